@@ -90,6 +90,7 @@ nav:
       - running/dask.md
   - Faults:
       - faults/injecting.md
+      - faults/drills.md
       - faults/disk-faults.md
       - faults/clock-faults.md
       - faults/steps.md

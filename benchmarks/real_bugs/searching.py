@@ -1,6 +1,7 @@
 """Perform one search with a budget of CPU time, and note when each of its failures appeared."""
 
 import json
+import re
 import shutil
 import signal
 import subprocess
@@ -66,12 +67,16 @@ def describe(run: Path) -> str:
     """Describe the conditions and the findings of a run that has failed."""
     result = json.loads((run / "result.json").read_text())
     options = json.loads((run / "run.json").read_text())["options"]
+    # A drill injects other faults, and calls the maintenance itself.
+    points = (result.get("crash_points") or {}).get("points", ())
+    at_points = {f for each in points for f, tries in each.get("actions", {}).items() if tries}
+    work = re.findall(r'"work": ?"(\w+)"', (run / "plan.json").read_text()) if points else ()
     lines = [
         f"run: {run.name}",
         f"nodes: {options['replicas']}",
         f"workload: {options['workload']}",
-        f"maintenance: {' '.join(options.get('maintenance', ()))}",
-        f"faults: {' '.join(result['faults'])}",
+        f"maintenance: {' '.join(sorted({*options.get('maintenance', ()), *work}))}",
+        f"faults: {' '.join([*result['faults'], *sorted(at_points)])}",
         *result["failures"],
     ]
     if found := result["counterexample"]:

@@ -27,7 +27,7 @@ from gong.harness.errors import StartError, UserCodeError
 from gong.harness.faults.interface import ActiveFault, Target
 from gong.harness.faults.moments.events import Events
 from gong.harness.faults.moments.leaders import has_leaders
-from gong.harness.faults.moments.watch import Choice, Event
+from gong.harness.faults.moments.watch import Choice, Event, Watch
 from gong.harness.faults.plan import Step
 from gong.harness.faults.record import FaultRecord
 from gong.harness.faults.traits import Traits
@@ -70,6 +70,8 @@ class ClusterControl(FaultRecord):
     """A Trio nursery for tasks that `inject` starts. They run until the fault is healed."""
     perform: Callable[[Iterable[Step | Choice]], Awaitable[list[Event]]]
     """Performs and records the steps of a `Strategy`, and returns the events that it has reached."""
+    on_watch: Callable[[Watch], None] | None = None
+    """Called when a step has begun to wait, so that a strategy can cause its event."""
 
     def __init__(
         self,
@@ -166,6 +168,10 @@ class ClusterControl(FaultRecord):
         """The links between the nodes. Change them with `set_links`."""
         assert self._cluster.network is not None, "list an Ability in the fault's `needs`"
         return self._cluster.network
+
+    def supports(self, ability: Ability) -> bool:
+        """Return whether the run's network has an ability that is not among the fault's `needs`."""
+        return self._cluster.network is not None and ability in self._cluster.network.abilities
 
     def disks(self, *nodes: int) -> list[Disk]:
         """Return the disks of these nodes, and of the nodes that share a process with them."""

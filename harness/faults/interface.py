@@ -18,6 +18,7 @@ from gong.harness.cluster.network.interface import Network
 from gong.harness.faults.coverage.calls import CallCoverage
 from gong.harness.faults.coverage.crashes import CrashCoverage
 from gong.harness.faults.coverage.events import EventCoverage
+from gong.harness.faults.coverage.housekeeping import Survey
 from gong.harness.faults.coverage.points import PointCoverage
 from gong.harness.faults.plan import CallFault, Crash, FaultTimes, Moment, PlannedFault, Step
 from gong.harness.faults.traits import Traits
@@ -57,6 +58,8 @@ class FaultStats:
     missed: dict[str, str] = field(default_factory=dict)
     """A warning for each stored point that a replay has not reached."""
     crash_points: CrashCoverage = field(default_factory=CrashCoverage)
+    survey: Survey = field(default_factory=Survey)
+    """Which kinds of work have led to which crash points in the run's drills."""
     events: EventCoverage = field(default_factory=EventCoverage)
     calls: CallCoverage = field(default_factory=CallCoverage)
     not_injected: dict[str, str] = field(default_factory=dict)

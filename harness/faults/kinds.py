@@ -7,6 +7,7 @@ from msgspec import ValidationError, convert
 
 from gong.harness.errors import InputError
 from gong.harness.faults.actions import clients, clock, disk, links, maintenance, process, threads
+from gong.harness.faults.drills import storage
 from gong.harness.faults.fault import Action, Fault, Kind, Strategy
 from gong.harness.faults.plan import Step
 from gong.harness.faults.strategies import (
@@ -81,6 +82,8 @@ _FAULTS: Final[tuple[type[Fault], ...]] = (
     clients.StallClients,
     clients.PauseClient,
     maintenance.KillAfterMaintenance,
+    storage.SoleWitness,
+    storage.Housekeeping,
 )
 KINDS: Final = {fault.name: fault for fault in _FAULTS}
 """The kinds of fault, by the names that `gong run --faults` accepts."""

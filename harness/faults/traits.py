@@ -101,7 +101,7 @@ class Placement(Enum):
     OWN_RUNS = auto()
     """A search of a stack gives it runs without other faults, even if `all` does not include it."""
     BEFORE_SECOND_CRASH = auto()
-    """A run with second crashes begins with it, if it has the kind of which this is a variant."""
+    """It has no effect, and exists for the faults of older programs."""
     AFTER_CATCHING_UP = auto()
     """In a run with staggered outages, it makes the node that has just caught up the leader."""
     DRILL = auto()

@@ -53,14 +53,18 @@ class Costs:
     shares_of_sizes: Mapping[int, float] = field(default_factory=dict)
     """For each number of nodes, the fraction of that time which its runs have taken."""
 
+    def allowance_s(self, nodes: int) -> float:
+        """Return the CPU time that the load and the faults of a run may take."""
+        # It would be a waste to start slow nodes for a run that costs less than their start.
+        return max(_ALLOWANCE_MIN_S, _ALLOWANCE_SHARE * self.spent_s, nodes * self.start_s)
+
     def fit(self, wanted: Load, *, least: Load, nodes: int, has_restarts: bool) -> Load:
         """Return as much of the `wanted` load as a run can afford, but no less than `least`.
 
         Costly operations lower the rate, which keeps the number of faults. Costly restarts and
         heartbeats shorten the run. If both are costly, each gets half of the allowance.
         """
-        # It would be a waste to start slow nodes for a run that costs less than their start.
-        allowance_s = max(_ALLOWANCE_MIN_S, _ALLOWANCE_SHARE * self.spent_s, nodes * self.start_s)
+        allowance_s = self.allowance_s(nodes)
         second_s = nodes * self.node_second_s
         if has_restarts:
             second_s += self.restarts_per_s * self.start_s

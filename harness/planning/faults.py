@@ -23,7 +23,6 @@ from gong.harness.planning.episodes.plans import Settings
 from gong.harness.planning.episodes.replicas import make_plan
 from gong.harness.planning.episodes.sequences import (
     plan_repeated_outage,
-    plan_second_crashes,
     plan_staggered_outages,
     plan_within_background,
 )
@@ -39,7 +38,6 @@ OF_PACKETS: Final = (Ability.LOSE, Ability.DUPLICATE, Ability.REORDER)
 
 _Planner: TypeAlias = Callable[[Sequence[str], Settings, Mapping[str, fault.Kind]], Plan]
 _SEQUENCES: Final[Mapping[FaultOrder | None, _Planner]] = {
-    "second crashes": plan_second_crashes,
     "staggered outages": plan_staggered_outages,
     "within background": plan_within_background,
     "repeated outage": plan_repeated_outage,
@@ -145,7 +143,8 @@ def _network_for(
     has_calls = bool(system.topology.layout(options.replicas).calls)
     # Only the supervisor can keep the end of a connection from the peers of a node without power.
     may_cut_power = Need.DISK in needs and options.virtual_time and options.replicas > 1
-    needs_links = has_link_faults or has_calls or may_cut_power
+    has_drill = Need.REQUESTS in needs and options.replicas > 2  # it cuts links if it can
+    needs_links = has_link_faults or has_calls or may_cut_power or has_drill
     network = wanted or (system.network(needs) if needs_links else "direct")
     if options.virtual_time and network == "namespaces":
         return "proxies"  # the supervisor routes the nodes' connections through them

@@ -27,6 +27,7 @@ FaultOrder: TypeAlias = Literal[
     "within background",
     "repeated outage",
 ]
+"""Only the stored runs of older versions have "second crashes"."""
 _TIME_OF_DAY: Final = re.compile(r"([01][0-9]|2[0-3])(:[0-5][0-9]){1,2}")
 
 COMMON: Final = "Common options"
@@ -345,6 +346,8 @@ class RunOptions(Options):
     """The special order or timing of a varied run's faults, if its recipe has one."""
     trials: int | None = None
     """How often a varied run repeats its drill. The load then ends, even before the time limit."""
+    drill_writes: int | None = None
+    """How many writes a varied run's drill may send in order to reach the housekeeping."""
     writes_per_key: int | None = None
     """After about so many writes, a varied run replaces a key. By default, the workload decides."""
     read_all_share: float | None = None
@@ -443,6 +446,7 @@ class PartialOptions(TypedDict, total=False):
     drawn_faults: tuple[str, ...]
     fault_order: FaultOrder | None
     trials: int | None
+    drill_writes: int | None
     writes_per_key: int | None
     read_all_share: float | None
     maintenance: tuple[str, ...]

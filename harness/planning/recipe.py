@@ -32,6 +32,7 @@ class Drawn:
     drawn_faults: tuple[str, ...]
     """If there are none, the run injects whatever `nemesis` says."""
     fault_order: FaultOrder | None = None
+    drill_writes: int | None = None
     trials: int | None = None
     replicas: int | None = None
     start_time: str | None = None
@@ -53,6 +54,7 @@ class Recipe(ABC):
     """One kind of run of a search. Its docstring names the kind of bug that it is for.
 
     A recipe chooses faults by their traits and never by their names, so it also draws users' faults.
+    Only the recipe of a drill knows its fault.
     """
 
     name: ClassVar[str]

@@ -67,6 +67,7 @@ async def run_cluster(
     options = run.options
     for points in observed.fault_stats.points:
         points.remember(options.already_tried)
+    observed.fault_stats.survey.writes_max = options.drill_writes
     directory.write_plan(_faults_of(run, directory))
     header = _header_of(run)
     waits_for_quiet = run.system.topology.waits_for_quiet(run.test.own_workload)
@@ -276,7 +277,10 @@ class _Run:
         async with trio.open_nursery() as injecting:
             injecting.start_soon(self._inject_faults, end + overtime_s, all_injected)
             with trio.move_on_at(min(end, early_end)):
-                await (all_injected.wait() if self._options.trials else trio.sleep_forever())
+                if self._options.trials:
+                    await all_injected.wait()
+                else:
+                    await trio.sleep_forever()
             if overtime_s:
                 with trio.move_on_after(overtime_s):
                     await all_injected.wait()

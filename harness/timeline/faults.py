@@ -47,6 +47,8 @@ class Fault:
     """What the fault did to a call between services, if its name does not say."""
     cut: tuple[tuple[str, str], ...] | None = None
     """The links that a partition has cut. Each end is `CLIENTS` or a `node_number`."""
+    excuses_crashes: bool = False
+    """Whether any of its steps declares that."""
     has_lost_data: bool | None = None
     """Whether a power cut has discarded anything on disk. It is None for other faults."""
 
@@ -121,6 +123,9 @@ def _fault_of(bands: Sequence[Band], size: int, confirmed: Mapping[int | None, i
         event=visible(max(str(band.value.get("event", "")) for band in bands)),
         action=_action(first),
         cut=_cut(first),
+        excuses_crashes=any(
+            declared_by(name_text(b.fault), b.value).excuses_crashes for b in bands
+        ),
         has_lost_data=any(losses) if losses else None,
         crash_points=tuple(visible(str(point)) for point in points if point),
     )

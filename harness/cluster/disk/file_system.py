@@ -172,7 +172,10 @@ class FileSystem:
                 self._usage.note_restart()
                 stale_names, stale_nodes = list(self._volume.root.entries), [ROOT]
                 self._operations.reboot()
-            elif command == "inject" and arguments[0] == "read-error":
+            # A held read keeps its page locked, so that page cannot be dropped.
+            elif command == "drop-cache" or (
+                command == "inject" and arguments[0] == "read-error" and not self._held
+            ):
                 stale_nodes = list(self._operations.nodes)  # or no read would reach the disk
             result = self._obey(command, arguments)
         for name in stale_names:
@@ -215,6 +218,8 @@ class FileSystem:
                 self._aim(points, is_inverted=is_inverted, pattern=pattern)
             case "aim-at-long-sync", ():
                 self._tripwire.awaits_long_sync = True
+            case "drop-cache", ():
+                self._tripwire.sees_reads = True
             case "reached", ():
                 return self._tripwire.reached
             case "crashed", ():

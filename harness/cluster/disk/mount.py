@@ -180,6 +180,10 @@ class Disk:
             self._write_log(describe_failure(fault, self._directory.name, calls, hits))
         return int(hits)
 
+    async def drop_cache(self) -> None:
+        """Evict the files from the page cache. From now on, there is a crash point before each read."""
+        await self._ask("drop-cache")
+
     async def flip_bit(self, seed: int) -> tuple[str, int] | None:
         """Flip a bit, and return its file and offset, or None if the disk has no data."""
         self._faults.add("corrupt")

@@ -72,7 +72,9 @@ class Tripwire:
         """How many more points the server passes, whether or not they are wanted."""
         self.awaits_long_sync = False
         """Whether it also stops before a sync of several blocks, which a power cut can tear."""
-        self._previous = ""
+        self.sees_reads = False
+        """Whether there is also a point before each read that the page cache cannot serve."""
+        self._previous = self._previous_read = ""
         self._is_recovering = False
         self._names: dict[str, set[str]] = {}
         self._general = lru_cache(self._generalize)
@@ -87,7 +89,7 @@ class Tripwire:
     def note_crash(self) -> None:
         """Count the following operations as a recovery."""
         self.aim((), is_inverted=False)
-        self._previous, self._is_recovering = "", True
+        self._previous, self._previous_read, self._is_recovering = "", "start", True
 
     def note_recovered(self) -> None:
         """Count the following operations as normal work."""
@@ -98,7 +100,10 @@ class Tripwire:
         operation = self._describe(request, inode_of)
         if operation is None or _is_from_harness(request.thread):
             return False
-        previous, self._previous = self._previous, operation
+        if request.operation == "read":  # it changes nothing, so the other points keep their names
+            previous, self._previous_read = self._previous_read or self._previous, operation
+        else:
+            previous, self._previous, self._previous_read = self._previous, operation, ""
         point = f"after `{previous}` and before `{operation}`"
         if self._is_recovering:
             point += IN_RECOVERY
@@ -115,7 +120,7 @@ class Tripwire:
         return is_named and re.search(self._pattern, point) is not None
 
     def _describe(self, request: Request, inode_of: Callable[[int], Inode]) -> str | None:
-        """Return the signature of a request, or None if the server changes nothing with it."""
+        """Return the signature of a request, or None if there is no crash point before it."""
 
         def path(*names: str, node: int = request.node) -> str:
             return self._general(inode_of(node).path(*names))
@@ -124,6 +129,10 @@ class Tripwire:
             # A store to a mapping has already happened, and survives the death of its process.
             case "write", _ if not request.is_from_mapping:
                 return f"write {path()}"
+            case "read", place if self.sees_reads and inode_of(request.node).file.needs_disk(
+                *place
+            ):
+                return f"read {path()}"
             case (("fsync" | "fallocate"), _):
                 return f"{request.operation} {path()}"
             case "setattr", (given, *_) if given & SET_SIZE:

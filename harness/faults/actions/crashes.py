@@ -19,7 +19,7 @@ async def crash(
     cluster: ClusterControl,
     random: Random,
     *,
-    how: Literal["kill", "power cut"],
+    how: Literal["kill", "power cut", "torn write"],
     together: bool = False,
     survivors: int | None = None,
     is_relapse: bool = False,
@@ -41,7 +41,9 @@ async def crash(
     await (cluster.kill(*nodes) if how == "kill" else cluster.cut_power(*nodes))
     for disk in cluster.disks(*nodes):
         # After a kill the kernel writes everything back, so each loss belongs to one crash.
-        await (disk.sync() if how == "kill" else disk.cut_power(survivors))
+        await (
+            disk.sync() if how == "kill" else disk.cut_power(survivors, tears=how == "torn write")
+        )
 
 
 async def _gather(

@@ -70,7 +70,6 @@ class TornWrite(PowerCut):
     """Cuts a node's power in a sync of several blocks, so that only the last of them is lost."""
 
     variant_of, during = "power-cut", ""
-    placement = (Placement.BEFORE_SECOND_CRASH,)  # other power cuts seldom tear a write
     in_all = tests_failover = False
     chooses_moment = True
     affects = "sync of several blocks"

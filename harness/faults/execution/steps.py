@@ -152,6 +152,8 @@ class Executor:
             delay_s=lambda each: delay_s + spares(each),
             also=also,
         ) as watch:
+            if cluster.on_watch:
+                cluster.on_watch(watch)
             await self._undo_during(partial(watch.wait, self._deadline(at, delay_s)), watch)
             cluster.event = watch.event
             if watch.event is None or not at.holds_node:

@@ -9,8 +9,7 @@ from typing import Final
 from msgspec import UNSET
 
 from gong.harness.faults.fault import Kind, Need, Placement, Role
-from gong.harness.faults.moments.watch import FILE
-from gong.harness.faults.plan import Aim, Moment, Plan, PlannedFault
+from gong.harness.faults.plan import Aim, Plan, PlannedFault
 from gong.harness.planning.episodes.plans import (
     FAILOVER_S,
     MOMENT_S,
@@ -21,17 +20,6 @@ from gong.harness.planning.episodes.plans import (
 )
 from gong.harness.streams import stream
 
-_FAILING_S: Final = (0.5, 1.2)
-"""How long a disk fails. It may have to wait for a write that it can cut short."""
-_FILE_WAIT_S: Final = 1.0
-"""How long a fault waits for a file operation. A server may never sync, or may map its files."""
-_BEFORE_SYNC: Final = Moment(
-    FILE, pattern="before `fsync ", nodes="same", within_s=_FILE_WAIT_S, is_optional=True
-)
-"""At this moment, a power cut has something to lose."""
-_CHANGES: Final = (4, 8, 16, 32)
-"""The file operations between a recovery and the second crash. After many more, a new log would
-have replaced the damaged one."""
 _LAG_S: Final = (0.5, 3.0)
 _CATCH_UP_S: Final = (0.1, 1.5)
 """The time between the return of a node and the election, which may interrupt its catching up."""
@@ -41,59 +29,10 @@ _LEAD_S: Final = (0.2, 1.5)
 """How long a background fault is in place before another begins."""
 
 
-def damages_disk(kind: Kind) -> bool:
-    """Return whether the fault leaves a node with files from which it has to recover."""
-    return Need.DISK in kind.needs and kind.role is not Role.BACKGROUND
-
-
 def is_crash(kind: Kind) -> bool:
     """Return whether the fault just kills one node or all nodes, perhaps by cutting their power."""
     is_plain = {*kind.needs} - {Need.DISK} == {Need.KILL} and not kind.chooses_moment
     return is_plain and not kind.is_momentary and kind.role in {Role.NODE, Role.CLUSTER}
-
-
-def plan_second_crashes(
-    kinds: Sequence[str], settings: Settings, registry: Mapping[str, Kind]
-) -> Plan:
-    """Take the kinds of damage in turn. A recovery, writes and another crash follow each of them."""
-    known = [registry[name] for name in kinds]
-    return plan_of(partial(_second_crashes, known, settings), kinds, settings, registry)
-
-
-def _second_crashes(kinds: Sequence[Kind], settings: Settings) -> Iterator[list[PlannedFault]]:
-    """Each fault is an episode of its own, so a paced plan awaits successful writes before it."""
-    random, at = stream(settings.seed, "plan"), FAILOVER_S
-    nodes, crashes = range(1, settings.nodes + 1), [*filter(is_crash, kinds)]
-    for damage in cycle(filter(damages_disk, kinds)):
-        # Intact replicas hide what one node has lost, unless it fails to start or to catch up.
-        hits_all = damage.role is not Role.NODE or random.random() < 2 / 3
-        hit = random.sample(nodes, len(nodes) if hits_all else 1)
-        fitting = [kind for kind in crashes if (kind.role is Role.CLUSTER) == (len(hit) > 1)]
-        crash = random.choice(fitting or crashes)
-        after_writes = Moment(
-            FILE,
-            nodes="same",
-            skip=random.choice(_CHANGES),
-            within_s=_FILE_WAIT_S,
-            is_optional=True,
-        )
-        for kind, moment in (
-            (damage, _BEFORE_SYNC if is_crash(damage) else None),
-            (crash, after_writes),
-        ):
-            targets: Sequence[Aim] = hit if kind.role is Role.NODE else [None]
-            for target in targets:
-                fault = PlannedFault(
-                    kind=kind.name,
-                    start_s=at,
-                    length_s=MOMENT_S if Need.KILL in kind.needs else _between(_FAILING_S, random),
-                    target=target,
-                    seed=_seed(random),
-                    at=moment or UNSET,
-                    wait_s=FAILOVER_S if kind.chooses_moment else UNSET,
-                )
-                yield [fault]
-                at = fault.end_s + MOMENT_S
 
 
 def plan_staggered_outages(

@@ -14,6 +14,7 @@ from gong.harness.planning.recipes import (
     races,
     sequences,
     stacks,
+    storage_drills,
     swarms,
 )
 
@@ -24,9 +25,10 @@ FOR_PROTOCOLS: Final = Repertoire(
         opening.Basics(),
         swarms.Elections(),
         swarms.Storage(),
+        storage_drills.SoleWitnesses(),
+        storage_drills.RareHousekeeping(),
         swarms.Others(),
         swarms.Progress(),
-        sequences.SecondCrashes(),
         sequences.StaggeredOutages(),
     ),
 )
@@ -37,7 +39,6 @@ FOR_DATABASES: Final = Repertoire(
     opening=(opening.Basics(), opening.Burst()),
     recipes=(
         *FOR_PROTOCOLS.recipes,
-        swarms.CrashesInMaintenance(),
         races.Contention(),
         races.LockRaces(),
         races.Starvation(),

@@ -3,43 +3,9 @@
 from dataclasses import replace
 
 from gong.harness.faults.fault import Kind, Placement, Role
-from gong.harness.planning.episodes.sequences import damages_disk, is_crash
 from gong.harness.planning.recipe import Drawn, Fixed, Recipe
 from gong.harness.planning.recipes.profile import Profile
 from gong.harness.planning.situation import Situation
-
-
-class SecondCrashes(Recipe):
-    """For a recovery that seems to work, but loses later writes, as after appending to a torn log."""
-
-    name = "second crashes"
-    after_runs = 2
-    profile = Profile(
-        rate=(30, 80),
-        length_s=(15, 20),
-        adapts_to_transactions=True,
-        has_main_workload=True,
-        is_length_fixed=True,
-    )
-
-    def suits(self, situation: Situation) -> bool:
-        """Require a kind of damage, and a crash."""
-        has_faults = situation.in_mix(damages_disk) and situation.in_mix(is_crash)
-        return situation.is_open and bool(has_faults)
-
-    def share(self, situation: Situation) -> Fixed:
-        """Take less time with transactions, where most of it goes to contention."""
-        return Fixed(0.03 if situation.has_transactions else 0.1)
-
-    def draw(self, situation: Situation) -> Drawn:
-        """Inject all kinds of damage, so that one run suffices if the nodes restart quickly."""
-        kinds = situation.in_mix(lambda kind: damages_disk(kind) or is_crash(kind))
-        situation.choices.random.shuffle(kinds)
-        names = [kind.name for kind in kinds]
-        special = _placed(Placement.BEFORE_SECOND_CRASH, situation)
-        first = [kind.name for kind in special if kind.variant_of in names]
-        drawn = self.profile.draw([*first, *names], situation)
-        return replace(drawn, fault_order="second crashes")
 
 
 class StaggeredOutages(Recipe):

@@ -10,7 +10,7 @@ from typing import Final
 from gong.harness.faults.fault import Kind, Need, Placement, Role
 from gong.harness.planning.memory import DRAWN, Choices, in_rotation
 from gong.harness.planning.recipe import Drawn, OfTheRest, Recipe
-from gong.harness.planning.recipes.profile import Profile, share_of_methods
+from gong.harness.planning.recipes.profile import Profile
 from gong.harness.planning.situation import Situation
 
 _FREQUENT_TURNS: Final = 5
@@ -53,10 +53,8 @@ class Storage(Recipe):
         return bool(situation.in_mix(_hits_disks)) or _names_disks(situation)
 
     def share(self, situation: Situation) -> OfTheRest:
-        """Take a larger part the less there is to test about elections."""
-        if not situation.in_mix(_hits_elections):
-            return OfTheRest(3)
-        return OfTheRest(1 if _knows_leader(situation) else 2)
+        """Take one part. The storage drills test more, but never crash several nodes together."""
+        return OfTheRest(1)
 
     def draw(self, situation: Situation) -> Drawn:
         """Draw one or two faults of disks."""
@@ -109,43 +107,12 @@ class Progress(Recipe):
         return self.profile.draw(faults, situation)
 
 
-class CrashesInMaintenance(Recipe):
-    """For a compaction or a checkpoint that is not atomic. The nodes crash in the middle of it."""
-
-    name = "maintenance"
-    profile = Profile(
-        rate=(30, 100),
-        length_s=(10, 25),
-        adapts_to_transactions=True,
-        maintenance=share_of_methods(1.0),
-        # A crash waits only a few seconds for a rare point, and then takes an ordinary write.
-        maintenance_interval_s=0.3,
-    )
-
-    def suits(self, situation: Situation) -> bool:
-        """Require declared maintenance, and a fault that crashes nodes at their file operations."""
-        return bool(situation.maintenance and situation.in_mix(_hits_crash_points))
-
-    def share(self, situation: Situation) -> OfTheRest:
-        """Take a larger part, because maintenance has many steps."""
-        return OfTheRest(1.5)
-
-    def draw(self, situation: Situation) -> Drawn:
-        """Call all of the maintenance, and draw the crashes."""
-        faults = _a_few(situation.in_mix(_hits_crash_points), situation.choices, most=2)
-        return self.profile.draw(faults, situation)
-
-
 def _hits_elections(kind: Kind) -> bool:
     return Placement.AT_ROLE_CHANGES in kind.placement
 
 
 def _hits_disks(kind: Kind) -> bool:
     return Need.DISK in kind.needs
-
-
-def _hits_crash_points(kind: Kind) -> bool:
-    return _hits_disks(kind) and Placement.EVERY_ROUND in kind.placement
 
 
 def _is_ordinary(kind: Kind) -> bool:

@@ -70,7 +70,7 @@ def _excuse(broken: Assertion, known: str | None, faults: Sequence[Fault]) -> st
         return "known failure"
     for fault in faults:
         is_active = fault.start <= broken.time <= fault.end + DELAY_MAX_S * NS_PER_S
-        if is_active and fault.declared.excuses_crashes and broken.node in fault.nodes:
+        if is_active and fault.excuses_crashes and broken.node in fault.nodes:
             return f"during {fault.name}, when a server is allowed to stop"
     return None
 

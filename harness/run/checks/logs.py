@@ -96,7 +96,7 @@ def log_findings(
     A dead thread does not count if its report matches `known`, or if gong was stopping its server.
     If `errors_spread`, a fault may cause errors in any node and much later, but none before it.
     """
-    excusing = [fault for fault in faults if fault.declared.excuses_crashes]
+    excusing = [fault for fault in faults if fault.excuses_crashes]
     stopping = [fault for fault in faults if fault.declared.stops_gradually]
     first = faults[0] if faults and errors_spread else None
     arrivals = read_arrivals(logs) if excusing or stopping or first else {}

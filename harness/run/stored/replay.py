@@ -47,7 +47,7 @@ def restated(options: RunOptions, given: PartialOptions) -> PartialOptions:
     if "keys" in given:
         del stored["write_once_keys"]
     if given.keys() & {"nemesis", "replicas"}:
-        stored["drawn_faults"], stored["fault_order"] = (), None
+        stored["drawn_faults"], stored["fault_order"], stored["trials"] = (), None, None
     if "workload" in given:
         del stored["workload_file"]
     is_own = given.get("system", options.system) == OWN
@@ -75,7 +75,7 @@ def replayed_plan(run: Path, options: PartialOptions, plan: Plan | None) -> Plan
             )
     # A fault that the run did not get to would choose new crash points or calls.
     aimed = {fault.kind for fault in plan if fault.points}
-    plan = tuple(fault for fault in plan if fault.points or fault.kind not in aimed)
+    plan = tuple(fault for fault in plan if fault.points or fault.steps or fault.kind not in aimed)
     return tuple(
         fault.fixed()
         for fault in plan

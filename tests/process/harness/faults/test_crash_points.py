@@ -68,13 +68,14 @@ def test_a_correct_store_passes_and_its_replay_has_the_points_that_were_tried(tm
     assert any(point.endswith("during recovery") for point in tried)
     plan = prepare_replay(finished.path, {}).plan
     assert {step.at.point for fault in plan for step in fault.steps} == tried
-    assert {*finished.result["tried"]} == {f"crash point: {point}" for point in tried}
+    assert {name.partition("crash point: ")[2] for name in finished.result["tried"]} == tried
 
 
 def test_a_replay_repeats_a_crash_that_came_a_few_changes_after_a_recovery(tmp_path):
     crashes = (Crash(point=GAP, how="kill"), Crash(point=GAP, how="kill", changes_since_recovery=4))
     plan = (PlannedFault(kind="crash-points", start_s=1, length_s=0.1, crashes=crashes),)
-    assert run("WithGap", tmp_path, plan).result["tried"] == [f"crash point: {GAP}"] * 2
+    tried = run("WithGap", tmp_path, plan).result["tried"]
+    assert tried == [f"crash point: {GAP}"] * 2 + [f"kill at crash point: {GAP}"] * 2
 
 
 def test_a_stored_point_is_hit_and_the_finding_names_it(tmp_path):

@@ -36,6 +36,10 @@ MAY_NAME_FAULTS = (
     "faults/kinds.py",  # the registry
     "faults/actions/calls.py",  # these two define the actions of strategies
     "faults/actions/crashes.py",
+    "faults/drills/",  # a drill has the effects of other faults, unless the test leaves them out
+    "faults/coverage/crashes.py",  # these two have the table of faults and crash points
+    "faults/coverage/housekeeping.py",
+    "planning/recipes/storage_drills.py",
     "faults/strategies/old_plans.py",  # it converts stored plans
     "report/declared.py",  # it interprets histories that have only names
     "planning/episodes/maelstrom.py",  # Maelstrom's options have names of their own
@@ -176,6 +180,7 @@ def test_faults_with_the_same_attributes_get_the_same_plan(mix, nodes):
 ONLY_IN_RECIPES = {
     Placement.CONTINUOUS,
     Placement.LAST,
+    Placement.DRILL,
     Placement.BEFORE_SECOND_CRASH,
     Placement.AFTER_CATCHING_UP,
 }

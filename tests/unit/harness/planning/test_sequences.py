@@ -11,8 +11,8 @@ from gong.harness.errors import InputError
 from gong.harness.faults.execution.full_minutes import wait_for_full_minute_s
 from gong.harness.faults.kinds import KINDS
 from gong.harness.planning import variation
-from gong.harness.planning.episodes.sequences import is_crash
 from gong.harness.planning.recipes import calendar, sequences
+from gong.harness.planning.recipes.storage_drills import RareHousekeeping, SoleWitnesses
 from gong.harness.run.job import Job
 from gong.harness.run.preparation import prepare, prepare_job
 from gong.harness.run.result import RunResult
@@ -45,27 +45,45 @@ def drawn(monkeypatch):
     return draw
 
 
-@pytest.mark.parametrize("nodes", [1, 3])
-@pytest.mark.parametrize("seed", range(3))
-def test_writes_and_a_crash_of_the_same_nodes_follow_each_kind_of_damage(drawn, nodes, seed):
-    run = drawn(sequences.SecondCrashes(), seed, replicas=nodes)
-    faults, damages = iter(run.plan), set()
-    while len(damages) < (5 if nodes == 1 else 6):  # one node has no power-cut-all
-        damage, fault = [next(faults)], next(faults)
-        while not (fault.at and fault.at.skip):
-            damage.append(fault)
-            fault = next(faults)
-        hit = {each.target or 0 for each in damage}
-        assert is_crash(run.kinds[fault.kind])
-        assert fault.awaits_recovery
-        assert fault.target is None or hit == {fault.target} or nodes == 1
-        damages |= {each.kind for each in damage}
-    assert damages >= {"torn-write", "power-cut", "disk-full", "disk-error", "crash-points"}
+ERRORS = {"disk-write-error", "disk-sync-error", "disk-read-error"}
 
 
-def test_no_power_is_cut_if_the_test_rules_that_out(drawn):
-    run = drawn(sequences.SecondCrashes(), nemesis="all,-power-cut")
-    assert {*run.kinds} == {"kill", "kill-all", "disk-full", "disk-error", "crash-points"}
+@pytest.mark.parametrize(
+    "recipe", [SoleWitnesses(), RareHousekeeping()], ids=lambda each: each.name
+)
+@pytest.mark.parametrize(
+    ("nemesis", "faults"),
+    [
+        ("all", {"kill", "power-cut", "torn-write", "disk-full", *ERRORS}),
+        ("all,-power-cut", {"kill", "disk-full", *ERRORS}),
+        ("all,-crash-points,-disk-full", ERRORS),
+        ("all,-disk-error,-torn-write", {"kill", "power-cut", "disk-full"}),
+        ("disk-read-error,pause", {"disk-read-error"}),
+        ("crash-points,-power-cut", {"kill"}),
+        ("all,-kill", None),
+        ("all,-crash-points,-disk-full,-disk-error", None),
+        ("kill,partition", None),
+    ],
+)
+def test_a_storage_drill_has_only_the_faults_that_the_test_allows(drawn, recipe, nemesis, faults):
+    run = drawn(recipe, nemesis=nemesis)
+    assert (run and {*run.kinds[recipe.drill.name].faults()}) == faults
+    if run:
+        assert [each.kind for each in run.plan] == [recipe.drill.name] * run.options.trials
+        assert ("partition" in run.kinds[recipe.drill.name].left_out) == ("all" not in nemesis)
+
+
+def test_a_storage_drill_keeps_the_options_that_the_test_has_given(drawn):
+    options = drawn(RareHousekeeping(), replicas=5, keys=30, time_limit_s=20.0).options
+    assert (options.replicas, options.time_limit_s) == (5, 20)
+    assert options.keys + options.write_once_keys == 30
+
+
+def test_each_further_run_for_housekeeping_writes_more_and_waits_longer(drawn):
+    first = drawn(RareHousekeeping()).options
+    later = drawn(RareHousekeeping(), already_tried=("focus: housekeeping",) * 3).options
+    assert later.drill_writes > 3 * first.drill_writes
+    assert later.time_limit_s > first.time_limit_s
 
 
 @pytest.mark.parametrize("seed", range(3))

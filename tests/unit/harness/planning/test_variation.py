@@ -187,16 +187,13 @@ def test_a_search_that_knows_no_leader_still_aims_at_elections_and_at_storage():
 @pytest.mark.parametrize("first_seed", [0, 100, 200])
 def test_the_first_run_with_faults_of_disks_crashes_nodes_at_file_operations(first_seed):
     prepared, _ = searched(Server, 8, first_seed=first_seed, time_limit_s=20.0)
-    assert "crash-points" in next(run for run in prepared if Need.DISK in needs(run)).kinds
+    first = next(run for run in prepared if Need.DISK in needs(run))
+    assert first.kinds.keys() & {"crash-points", "sole-witness"}
 
 
-def test_a_search_soon_crashes_the_nodes_during_frequent_maintenance():
-    prepared, _ = searched(Declaring, 12)
-    assert any(
-        run.options.maintenance == ("leads",) and run.options.maintenance_interval_s < 1
-        for run in prepared
-        if set(run.kinds) == {"crash-points"}
-    )
+def test_a_search_soon_performs_both_storage_drills():
+    prepared, _ = searched(Declaring, 12, virtual_time=True)
+    assert {("sole-witness",), ("housekeeping",)} <= values(prepared, "drawn_faults")
 
 
 @pytest.mark.slow

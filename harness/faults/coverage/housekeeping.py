@@ -1,0 +1,113 @@
+"""Which work leads a server to which crash points, and which fault a drill should try at which of them."""
+
+from collections import Counter, defaultdict
+from collections.abc import Callable, Collection, Sequence
+from dataclasses import dataclass, field
+from random import Random
+from typing import Final, NamedTuple
+
+from gong.harness.cluster.disk.tripwire import IN_RECOVERY, operations_at, uneventful
+from gong.harness.faults.coverage.crashes import CrashCoverage, faults_at
+
+CRASHES: Final = ("kill", "power-cut")
+
+
+class Cause(NamedTuple):
+    """A way to reach a crash point."""
+
+    work: str
+    amount: float
+    """How much of the work it has taken on average: writes, seconds or calls."""
+
+
+@dataclass(slots=True)
+class Survey:
+    """What the drills of a run have learned about a server's housekeeping."""
+
+    points: defaultdict[str, Counter[str]] = field(default_factory=lambda: defaultdict(Counter))
+    """For each kind of work, how often it has reached each crash point."""
+    amounts: defaultdict[str, float] = field(default_factory=lambda: defaultdict(float))
+    """How much of each kind of work that has taken."""
+    early: set[str] = field(default_factory=set)
+    """The file operations that the first few writes have caused."""
+    missed: set[str] = field(default_factory=set)
+    """The points that a trial has tried to reach in vain."""
+    writes: int = 0
+    """The number of bulk writes so far, including those of the trials."""
+    writes_max: int | None = None
+    """The limit on the writes of the survey, if a search has chosen one."""
+    victim: int = 0
+
+    def causes(self) -> dict[str, list[Cause]]:
+        """Return the ways to reach each point."""
+        found = defaultdict[str, list[Cause]](list)
+        for work, counts in self.points.items():
+            for point, count in counts.items():
+                found[point].append(Cause(work, self.amounts[work] / count))
+        return found
+
+    def operations(self, work: str) -> set[str]:
+        """Return the file operations that a kind of work has caused."""
+        return {operations_at(point)[1] for point in self.points[work]}
+
+
+class Cell(NamedTuple):
+    """A fault at a crash point."""
+
+    fault: str
+    point: str
+    accepts: Callable[[str], bool]
+    """Whether another point is as good. Threads interleave, so the same pair may not occur again."""
+
+
+def least_tried(
+    coverage: CrashCoverage, faults: Sequence[str], points: Collection[str], random: Random
+) -> Cell | None:
+    """Return the next cell of the table of faults and points, or None if none of them fit together.
+
+    A server may have hundreds of points, and a run has time for a few dozen cells. The faults therefore
+    take turns, and each visits every file operation before it returns to one in another context.
+    """
+    met, dull = coverage.met + coverage.met_earlier, uneventful(coverage.seen)
+    turns, of_operation, writes = Counter[str](), Counter[object](), Counter[str]()
+    of_file = Counter[str]()
+    for (fault, point), tries in met.items():
+        of_file[_path(point)] += tries
+        turns[fault] += tries if point in points else 0
+        of_operation[_effect(fault, point)] += tries
+    for point, count in coverage.seen.items():
+        call, _, path = operations_at(point)[1].partition(" ")
+        writes[path] += count if call == "write" else 0
+    possible = {fault for point in points for fault in faults_at(point)}
+    if not (fitting := [fault for fault in faults if fault in possible]):
+        return None
+    fault = min(fitting, key=lambda each: (turns[each], random.random()))
+
+    def rank(point: str) -> tuple[float, ...]:
+        # A point that has come up only once may belong to the first use of the data directory.
+        tries = met[fault, point] + (coverage.seen[point] < 2)
+        # An error does the most harm in the files that hold the data, and those are written most.
+        # Without the discount, each fault would spend its first turn on the log.
+        weight = writes[_path(point)] / (1 + of_file[_path(point)]) ** 2
+        promise = point not in dull if fault in CRASHES else weight
+        return tries, of_operation[_effect(fault, point)], -promise, random.random()
+
+    chosen = min((point for point in points if fault in faults_at(point)), key=rank)
+
+    unwanted = coverage.seen.keys() - points
+
+    def accepts(point: str) -> bool:
+        is_alike = _effect(fault, point) == _effect(fault, chosen) and fault in faults_at(point)
+        return is_alike and point not in unwanted and met[fault, point] <= met[fault, chosen]
+
+    return Cell(fault, chosen, accepts)
+
+
+def _path(point: str) -> str:
+    return operations_at(point)[1].partition(" ")[2]
+
+
+def _effect(fault: str, point: str) -> tuple[str, str, bool]:
+    """A crash is characterized by the last operation that happened, and an error by the one that fails."""
+    previous, following = operations_at(point)
+    return fault, previous if fault in CRASHES else following, point.endswith(IN_RECOVERY)
