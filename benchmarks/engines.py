@@ -80,7 +80,7 @@ def judge(parts: list[list[Operation]], model: Model) -> tuple[float, str]:
     for part in parts:
         answer: Accepted | Refuted | Declined = Declined("no engine")
         for engine in key_engines(model):
-            answer = engine.judge(part, model)
+            answer = engine.decide(part, model)
             if not isinstance(answer, Declined):
                 break
         answers.append(answer)

@@ -19,8 +19,8 @@ from pathlib import Path
 from gong.checker import Budget, find_model
 from gong.checker.budget import Meter
 from gong.checker.linearizability.key_engine import Accepted, Refuted
-from gong.checker.sequential import Order, validate_order
-from gong.checker.sequential.decide import judge
+from gong.checker.sequential import Consistency, validate_order
+from gong.checker.sequential.decide import search_history
 from gong.history import Operation, load
 from tests.support.checker.mdl_histories import bursting_history
 from tests.support.checker.session_histories import (
@@ -37,22 +37,25 @@ SIXTY = (
 MODEL = find_model("kv")  # kv also accepts `read` and `write`
 
 
-def cases() -> Iterator[tuple[str, Order, list[Operation]]]:
+def cases() -> Iterator[tuple[str, Consistency, list[Operation]]]:
     """Yield the name, consistency model and history of each case."""
     yield from register_cases()
     for operations, sessions in ((10_000, 5), (10_000, 20), (10_000, 50), (6_000, 100)):
         name = f"{operations} operations, {sessions} sessions, bursts"
         rng = random.Random(name)
         history = bursting_history(rng, operations=operations, sessions=sessions, keys=10)
-        yield name, Order.MDL, history
-        yield f"{name}, changed", Order.MDL, with_another_read(rng, history)
-    yield "sixty writers", Order.SEQUENTIAL, list(load(SIXTY).operations)
+        yield name, Consistency.MDL, history
+        yield f"{name}, changed", Consistency.MDL, with_another_read(rng, history)
+    yield "sixty writers", Consistency.SEQUENTIAL, list(load(SIXTY).operations)
 
 
-def register_cases() -> Iterator[tuple[str, Order, list[Operation]]]:
+def register_cases() -> Iterator[tuple[str, Consistency, list[Operation]]]:
     """Yield the cases that have only reads and writes."""
     sizes = ((300, 20), (1_000, 5), (1_000, 20), (10_000, 5), (10_000, 20))
-    for order, generate in ((Order.SEQUENTIAL, lagging_history), (Order.MDL, pipelined_history)):
+    for order, generate in (
+        (Consistency.SEQUENTIAL, lagging_history),
+        (Consistency.MDL, pipelined_history),
+    ):
         for operations, sessions in sizes:
             for values in (2, 3, 0):
                 name = (
@@ -71,11 +74,11 @@ def register_cases() -> Iterator[tuple[str, Order, list[Operation]]]:
                 yield f"{name}, changed", order, with_another_read(rng, history)
 
 
-def measure(operations: list[Operation], order: Order, engine: str, limit_s: float) -> str:
+def measure(operations: list[Operation], order: Consistency, engine: str, limit_s: float) -> str:
     """Return the verdict and its time, formatted for the table."""
     started = time.perf_counter()
     meter = Meter(Budget(time_limit_s=limit_s, memory_limit_mb=2_000))
-    found = judge(operations, MODEL, order, meter, engine=engine)
+    found = search_history(operations, MODEL, order, meter, engine=engine)
     if isinstance(found, Accepted):
         assert validate_order(operations, MODEL, found.order, order) is None
     seconds = time.perf_counter() - started

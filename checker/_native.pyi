@@ -4,9 +4,9 @@
 from typing import Any, TypeAlias
 
 from gong.checker.limits import Watch
-from gong.checker.linearizability.columnar.operations import View
+from gong.checker.linearizability.columnar.operations import NativeHistory
 from gong.checker.linearizability.search.lowering import MayBecome, Step
-from gong.checker.sequential.native import Lowered as LoweredOrders, Step as StepOrders
+from gong.checker.sequential.native import LoweredChains, StepCallback
 
 def search(
     live_count: int,
@@ -41,7 +41,7 @@ class RegistersFinding:
     @property
     def objects(self) -> int: ...
 
-def judge_registers(view: View, seconds: float, /) -> RegistersFinding: ...
+def judge_registers(view: NativeHistory, seconds: float, /) -> RegistersFinding: ...
 
 # The result of the register search; see native/search/registers.hpp.
 class RegistersSearched:
@@ -59,17 +59,17 @@ class RegistersSearched:
     def beside(self) -> list[int]: ...
 
 def search_registers(
-    view: View, configurations: int, easy: int, watch: Watch, /
+    view: NativeHistory, configurations: int, easy: int, watch: Watch, /
 ) -> RegistersSearched: ...
 
 # native/common/bindings.cpp, called by checker/linearizability/columnar/replay.py
-def replay(view: View, order: list[int], /) -> str: ...
+def replay(view: NativeHistory, order: list[int], /) -> str: ...
 
 # native/sequential/bindings.cpp, called by checker/sequential/native.py
 def search_orders(
-    lowered: LoweredOrders,
+    lowered: LoweredChains,
     looks_ahead: bool,
-    step: StepOrders,
+    step: StepCallback,
     watch: Watch,
     /,
 ) -> tuple[
@@ -191,7 +191,7 @@ class Swept:
     @property
     def objects(self) -> int: ...
 
-def sweep(view: View, narrow_above: int, way: int, watch: Watch, /) -> Swept | None: ...
+def sweep(view: NativeHistory, narrow_above: int, way: int, watch: Watch, /) -> Swept | None: ...
 
 # native/transactions/bindings.cpp, called by checker/transactions/native.py
 # Lists of edges with the fields of `Edge`, in which keys are JSON.
@@ -217,7 +217,7 @@ class TransactionAnalysis:
     def has_absences(self) -> bool: ...
     # A replayed order of the transactions as 32-bit integers, or None if the search found none.
     def serial_schedule(self, ordering: int, steps_max: int, watch: Watch, /) -> bytes | None: ...
-    # Each anomaly's name, total and examples, which have the fields of `Sighting`.
+    # Each anomaly's name, total and examples, which have the fields of `ReadAnomaly`.
     def anomalies(
         self,
     ) -> list[tuple[str, int, list[tuple[list[tuple[int, int]], int, list[int]]]]]: ...
@@ -246,12 +246,12 @@ class OrderedByVersions:
     def left(self) -> list[int]: ...
 
 def order_by_versions(
-    view: View, first: int, shares_versions: bool, watch: Watch, /
+    view: NativeHistory, first: int, shares_versions: bool, watch: Watch, /
 ) -> OrderedByVersions | None: ...
 
 # The replay on its own, for tests. Each entry is an operation and the version that it made.
 def replay_versions(
-    view: View, first: int, shares_versions: bool, order: list[tuple[int, int]], /
+    view: NativeHistory, first: int, shares_versions: bool, order: list[tuple[int, int]], /
 ) -> bool: ...
 
 # native/mvcc/bindings.cpp, called by checker/mvcc/native.py
@@ -259,5 +259,5 @@ def replay_versions(
 # The fields of `Coverage` if a log of writes explains the history, and otherwise None. `partial` has the
 # JSON of what each watch that broke had delivered.
 def prove_by_log(
-    view: View, partial: dict[int, str], in_real_time: bool, watch: Watch, /
+    view: NativeHistory, partial: dict[int, str], in_real_time: bool, watch: Watch, /
 ) -> dict[str, Any] | None: ...

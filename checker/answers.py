@@ -72,7 +72,7 @@ def is_number(value: Value) -> bool:
     return is_one and token(value) is not NOT_A_NUMBER
 
 
-def understood(kind: Answer, value: Value, output: Value) -> Any:  # noqa: ANN401 - as in `Action`
+def normalize_result(kind: Answer, value: Value, output: Value) -> Any:  # noqa: ANN401 - as in `Action`
     """Normalize a result to true or false, or return it unchanged if it must be rejected."""
     if output is False and kind not in _WITHOUT_FALSE:
         return False
@@ -83,12 +83,12 @@ def understood(kind: Answer, value: Value, output: Value) -> Any:  # noqa: ANN40
         return True if is_pair and token(output) == token(value[0]) else output
     # Zero is "nothing changed" to one system, and "no error" to another.
     is_unclear = (
-        output is False or (kind is Answer.CHANGED and output == 0) or says_not_done(output)
+        output is False or (kind is Answer.CHANGED and output == 0) or reports_failure(output)
     )
     return output if is_unclear else True
 
 
-def says_not_done(output: Value) -> bool:
+def reports_failure(output: Value) -> bool:
     """Whether a string or an object reports a failure or an unknown outcome."""
     if isinstance(output, dict):
         return any(
@@ -102,15 +102,15 @@ def _is_bad(name: str, told: Value) -> bool:
     if name in _WHETHER:
         return told is False
     if name in _CODES:
-        return (type(told) is int and told in _BAD_CODES) or says_not_done(told)
+        return (type(told) is int and told in _BAD_CODES) or reports_failure(told)
     return _not_done().match(name) is not None and told not in (None, "", False, 0)
 
 
 def problem(kind: Answer, f: str, output: Value) -> str | None:
-    """Return the reason to reject a result that `understood` has normalized, or None."""
+    """Return the reason to reject a result that `normalize_result` has normalized, or None."""
     if output is True or output is None or (output is False and kind not in _WITHOUT_FALSE):
         return None
-    unknown = "; record a timeout as info" if says_not_done(output) else ""
+    unknown = "; record a timeout as info" if reports_failure(output) else ""
     return f"{f} returned {show(output)}, expected {kind.value}{unknown}"
 
 
@@ -118,4 +118,4 @@ def is_unused(kind: Answer, value: Value, output: Value) -> bool:
     """Whether the result contains information that the model ignores."""
     is_plain = output is None or isinstance(output, bool) or token(output) == token(value)
     is_used = kind is Answer.SWAPPED or (kind is Answer.SUM and is_number(output))
-    return not is_plain and not is_used and understood(kind, value, output) is True
+    return not is_plain and not is_used and normalize_result(kind, value, output) is True

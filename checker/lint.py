@@ -16,7 +16,7 @@ from gong.checker.guarantee import GuaranteeModel
 from gong.checker.input.beginning import LOOKED_AT
 from gong.checker.input.coverage import coverage_warnings
 from gong.checker.input.interpretation import doubtful_failures, interpreted
-from gong.checker.input.scope import remarks_of
+from gong.checker.input.scope import annotations_of
 from gong.checker.model import Model, as_written, defines
 from gong.checker.models.built_in import traits_of
 from gong.checker.models.names import GETS, OVERWRITES, PUTS, an_operation
@@ -51,7 +51,7 @@ _PUTS: Final = PUTS | {"add", "append"}
 
 
 @runtime_checkable
-class Recorded(Protocol):
+class LoadedHistory(Protocol):
     """A history, as `gong.load` returns it."""
 
     @property
@@ -64,7 +64,7 @@ class Recorded(Protocol):
 
 
 def lint(
-    history: Recorded | Iterable[Operation], model: Model, verdict: Verdict | None = None
+    history: LoadedHistory | Iterable[Operation], model: Model, verdict: Verdict | None = None
 ) -> list[str]:
     """Return warnings about a history that is to be checked against `model`, one line each.
 
@@ -78,7 +78,7 @@ def lint(
     if not isinstance(history, History):
         history = (
             History(operations=history.operations, has_times=history.has_times)
-            if isinstance(history, Recorded)
+            if isinstance(history, LoadedHistory)
             else History(operations=list(history), has_times=False)
         )
     history = interpreted(history, model)
@@ -91,9 +91,9 @@ def lint(
         keys = _numbers_as_text("key", "object", _named_keys(first, model))
         return [*clocks, *keys, *_failed_timeouts(history, verdict), *coverage]
     operations, horizon = _beginning(history)
-    remarks = _remarks(history, model)
-    operations = [operation for operation in operations if operation.process not in remarks]
-    found = [_on_remarks(process, first, model) for process, first in remarks.items()]
+    annotators = _annotations(history, model)
+    operations = [operation for operation in operations if operation.process not in annotators]
+    found = [_annotation_warnings(process, first, model) for process, first in annotators.items()]
     found += _numbers_as_text("process", "client", {operation.process for operation in operations})
     found += [
         *_keys(operations, model),
@@ -134,15 +134,15 @@ def _beginning(history: History) -> tuple[list[Operation], int | None]:
     return list(columns.operations(0, OPERATIONS_MAX)), min(calls[OPERATIONS_MAX:])
 
 
-def _remarks(history: History, model: Model) -> dict[int | str, Operation]:
+def _annotations(history: History, model: Model) -> dict[int | str, Operation]:
     """Return the first operation of each process that recorded only annotations."""
     columns = history.columns
     if columns is not None and set(columns.native.names) <= set(model.operations):
         return {}
-    return remarks_of(history.operations, model)
+    return annotations_of(history.operations, model)
 
 
-def _on_remarks(process: int | str, first: Operation, model: Model) -> str:
+def _annotation_warnings(process: int | str, first: Operation, model: Model) -> str:
     return (
         f"process {show(process)} performs no operation of the model {model.name} (first "
         f"{first.f!r}, {_place(first)}), so its events are treated as annotations and are not "
@@ -335,7 +335,7 @@ def _values(operations: list[Operation], model: Model, horizon: int | None) -> I
     failed: dict[Hashable, Operation] = {}
     for operation in operations:
         key = token(operation.key)
-        for value in _put(operation):
+        for value in _values_written(operation):
             if operation.outcome is Outcome.FAILED or operation.is_mismatch:
                 failed.setdefault((key, token(value)), operation)
             else:
@@ -343,7 +343,7 @@ def _values(operations: list[Operation], model: Model, horizon: int | None) -> I
     revived: dict[Hashable, tuple[Operation, Operation]] = {}
     unwritten: dict[Hashable, Operation] = {}
     for operation in operations:
-        value = _got(operation)
+        value = _value_read(operation)
         key, found = token(operation.key), token(value)
         if value is None or found in written.get(key, ()) or _is_initial(value, model):
             continue
@@ -399,7 +399,7 @@ def _returns_written_values(model: Model) -> bool:
     return traits_of(model).returns_values
 
 
-def _put(operation: Operation) -> list[Any]:
+def _values_written(operation: Operation) -> list[Any]:
     """The values that an operation would make readable."""
     if operation.f == "cas":
         pair = operation.value
@@ -408,7 +408,7 @@ def _put(operation: Operation) -> list[Any]:
     return [operation.value] if operation.f in _PUTS else []
 
 
-def _got(operation: Operation) -> Any:  # noqa: ANN401 - any JSON value
+def _value_read(operation: Operation) -> Any:  # noqa: ANN401 - any JSON value
     is_known = operation.outcome is Outcome.OK and operation.f in GETS
     return operation.output if is_known else None
 

@@ -31,7 +31,7 @@ from typing import Any, ClassVar, Final, TypeVar, final
 
 from msgspec import Struct
 
-from gong.checker.answers import Answers, problem as answer_problem, understood
+from gong.checker.answers import Answers, normalize_result, problem as answer_problem
 from gong.checker.errors import ModelError, StepError, UnsupportedError
 from gong.checker.limits import LimitReached, check_time
 from gong.checker.support.initial_states import UnknownFormError, state_like
@@ -259,7 +259,7 @@ class Model(ABC):
         if operation.outcome is Outcome.UNKNOWN:
             output = UNKNOWN
         elif operation.f in self.answers:
-            output = understood(self.answers[operation.f], operation.value, output)
+            output = normalize_result(self.answers[operation.f], operation.value, output)
         value = None if operation.f in self.without_argument else operation.value
         return Action(operation.f, value, output, operation.key)
 

@@ -2,7 +2,8 @@
 
     validate -> run the plan -> replay the order -> reject ambiguous input -> shrink -> confirm -> explain
 
-`gong.checker.linearizability.plan` says which engines run, and `gong.checker.linearizability.engine` what they may return.
+`gong.checker.linearizability.plan` says which engines run, and `gong.checker.linearizability.engine`
+what they may return.
 
 Most histories are decided on columns. The Python engines, the searches and the shrinker are a hundred
 more modules, so they are imported only when a history needs them.
@@ -25,13 +26,20 @@ from gong.checker.explain.explanation import Anomaly
 from gong.checker.guarantee import GuaranteeModel
 from gong.checker.input.arguments import validate_operations
 from gong.checker.input.interpretation import interpreted
-from gong.checker.input.scope import judged, nothing_judged, place_of_incomparable
+from gong.checker.input.scope import client_history, place_of_incomparable, why_nothing_to_check
 from gong.checker.input.suspect_answers import reject_ambiguous_results
 from gong.checker.input.unkeyed import ObjectNames
 from gong.checker.limits import LimitReached, is_over, limited, watched
 from gong.checker.linearizability import plan
-from gong.checker.linearizability.columnar.operations import columns_for, picked
-from gong.checker.linearizability.engine import Engine, Ordered, Progress, Result, Task, Violated
+from gong.checker.linearizability.columnar.operations import columns_for, operations_at
+from gong.checker.linearizability.engine import (
+    Engine,
+    HistoryAccepted,
+    HistoryRefuted,
+    Progress,
+    Result,
+    Task,
+)
 from gong.checker.linearizability.witness import interleave, validate_order
 from gong.checker.model import CAUSAL, Model, defines
 from gong.checker.models.built_in import is_built_in, load, traits_of
@@ -91,7 +99,7 @@ class Unshrunk(Struct, frozen=True):
     """A violation that an engine found, with what is needed to shrink it."""
 
     task: Task
-    found: Violated
+    found: HistoryRefuted
 
 
 def run(
@@ -105,7 +113,7 @@ def run(
     decision = _decide(history, model, meter, options, names)
     if isinstance(decision, Unshrunk | NotLinearizable | Invalid):
         # These mistakes in the input can only cause a false violation, so other verdicts skip the work.
-        names.refuse_violation()
+        names.reject_violation()
         _guard(names.history, model, decision.found if isinstance(decision, Unshrunk) else decision)
     verdict = shrink(decision, options)
     # The verifier knows only the order of real time. A violation of `mdl` has steps if it breaks that.
@@ -155,7 +163,7 @@ def _start_meter(budget: Budget, model: Model, options: Options) -> Meter:
             load("sequential.proposed:verified")
         if not is_built_in(model):
             load("linearizability.confirmation:confirmed")
-            load("input.model_mistakes:refuse_mistakes")
+            load("input.model_mistakes:reject_mistakes")
     return Meter(budget)
 
 
@@ -172,11 +180,11 @@ def _decide(
         with limited(meter):
             is_columnar = isinstance(history, History) and history.columns is not None
             operations = () if is_columnar else _listed(history)
-            valid = names.history = judged(
+            valid = names.history = client_history(
                 _validated(history, operations, model, options), model, names
             )
             if options.distrusts_model and not is_built_in(model):
-                load("input.model_mistakes:refuse_mistakes")(_listed(valid), model)
+                load("input.model_mistakes:reject_mistakes")(_listed(valid), model)
             verdict = _without_engines(valid, model, meter, options)
             if verdict is not None:
                 return verdict
@@ -242,7 +250,7 @@ def _without_engines(
     These are a history without results, results that need a variant of the model, a proposed order that
     is valid, and a consistency model other than linearizability.
     """
-    if (reason := nothing_judged(history)) is not None:
+    if (reason := why_nothing_to_check(history)) is not None:
         from gong.checker.linearizability.search.prepare import validate_against_model  # noqa: PLC0415 - see above
 
         operations = _listed(history)
@@ -299,7 +307,7 @@ def _check_process_order(
             history, options, model, Meter(share), shrink=wants_core, consistency="linearizable"
         )
 
-    order = sequential.Order(consistency)
+    order = sequential.Consistency(consistency)
     return sequential.check(
         operations, model, order, meter, engine=options.engine, linearize=linearize
     )
@@ -380,9 +388,9 @@ def _traced(name: str, engine: Engine, task: Task, trace: Callable[[str], None])
 
 def _described(result: Result) -> str:
     match result:
-        case Ordered():
+        case HistoryAccepted():
             return "found an order"
-        case Violated():
+        case HistoryRefuted():
             return "found a violation"
         case Undecided():
             return "reached a limit"
@@ -397,17 +405,17 @@ def _described(result: Result) -> str:
 
 
 def _concluded(
-    task: Task, result: Ordered | Violated | Undecided
+    task: Task, result: HistoryAccepted | HistoryRefuted | Undecided
 ) -> Linearizable | Undecided | Unshrunk:
     """Combine the last engine's result with what the earlier engines decided."""
-    if isinstance(result, Ordered) and result.unreplayed is None:
+    if isinstance(result, HistoryAccepted) and result.unreplayed is None:
         return Linearizable(Witness(result.order), result.statistics)
     earlier = task.progress.statistics
     statistics = Statistics(
         partitions=max(earlier.partitions, result.statistics.partitions),
         engines=dict(Counter(earlier.engines) + Counter(result.statistics.engines)),
     )
-    if isinstance(result, Violated):
+    if isinstance(result, HistoryRefuted):
         return Unshrunk(task, structs.replace(result, statistics=statistics))
     if isinstance(result, Undecided):
         return replace(result, statistics=statistics)
@@ -420,7 +428,7 @@ def _concluded(
 # Replay
 
 
-def _replayed(task: Task, found: Ordered) -> Sequence[int]:
+def _replayed(task: Task, found: HistoryAccepted) -> Sequence[int]:
     """Replay the order of the last keys, and merge it with the order of those decided earlier."""
     assert found.unreplayed is not None
     wrong = validate_order(found.unreplayed, task.model, found.order)
@@ -442,20 +450,24 @@ def _replayed(task: Task, found: Ordered) -> Sequence[int]:
 
 
 def _guard(
-    history: History | list[Operation], model: Model, found: Violated | NotLinearizable | Invalid
+    history: History | list[Operation],
+    model: Model,
+    found: HistoryRefuted | NotLinearizable | Invalid,
 ) -> None:
-    from gong.checker.input.guards import refuse_false_violation  # noqa: PLC0415 - see above
+    from gong.checker.input.guards import reject_false_violation  # noqa: PLC0415 - see above
 
-    refuse_false_violation(history, model, found.counterexample)
+    reject_false_violation(history, model, found.counterexample)
 
 
-def _may_rest_on_ambiguity(task: Task, result: Ordered | Violated | Undecided) -> bool:
+def _may_rest_on_ambiguity(
+    task: Task, result: HistoryAccepted | HistoryRefuted | Undecided
+) -> bool:
     """Whether a result such as "NOT_FOUND", or "1" for 1, could have caused this verdict."""
-    if isinstance(result, Violated):
+    if isinstance(result, HistoryRefuted):
         return not task.progress.reads_match_writes
     # In a linearization every value that was read was written. But `contains "1"` can correctly
     # return false after `add 1`.
-    return isinstance(result, Ordered) and "contains" in task.model.operations
+    return isinstance(result, HistoryAccepted) and "contains" in task.model.operations
 
 
 # Shrink
@@ -484,12 +496,12 @@ def shrink(decision: Verdict | Unshrunk, options: Options) -> Verdict:
     return replace(verdict, shrinking_s=perf_counter() - started)
 
 
-def _scope(task: Task, found: Violated) -> Iterator[Operation]:
+def _scope(task: Task, found: HistoryRefuted) -> Iterator[Operation]:
     """Create the operations lazily, so that a limit reached meanwhile only ends the shrinking."""
     if found.operations is not None:
         yield from found.operations
     elif found.scope is not None:
-        yield from picked(task.history, sorted(found.scope))
+        yield from operations_at(task.history, sorted(found.scope))
     else:
         yield from task.history.operations
 

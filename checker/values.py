@@ -18,7 +18,7 @@ from typing import Any, Final
 from msgspec import Struct
 
 from gong.checker.errors import OperationError
-from gong.history.rich_values import Instance, spelled
+from gong.history.rich_values import Instance, canonical_text
 
 Value = Any
 """Any JSON value, as `history` holds it."""
@@ -149,6 +149,6 @@ def _words(value: Value) -> str:
     except (TypeError, ValueError):  # for example bytes, or a list that contains itself
         pass
     try:
-        return spelled(value)
+        return canonical_text(value)
     except (RecursionError, ValueError):  # ValueError: a number with thousands of digits
         return "a very long number" if isinstance(value, int) else reprlib.repr(value)

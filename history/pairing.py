@@ -2,7 +2,7 @@
 
 A response with `session` and `seq` belongs to the invocation with the same pair. Any other response
 belongs to the one open operation of its process, which is a number or a name. Events of the nemesis
-are annotations (also called remarks here), and so is an `info` of a name that never invokes.
+are annotations, and so is an `info` of a name that never invokes.
 Responses map to outcomes as follows:
 
     ok               OK; a cas has the output True
@@ -76,7 +76,7 @@ def pair(
     return pairing.finish()
 
 
-class Names:
+class NamedProcesses:
     """Decides whether the events of a named process are annotations or those of a client."""
 
     def __init__(self) -> None:
@@ -84,7 +84,7 @@ class Names:
         self._annotators: dict[str, int | None] = {}
         """The names that annotate, each with the line of its first annotation."""
 
-    def is_remark(self, event: Event, name: str, line: int | None = None) -> bool:
+    def is_annotation(self, event: Event, name: str, line: int | None = None) -> bool:
         """Return whether `event`, whose process is `name`, is an annotation.
 
         Raises:
@@ -97,7 +97,7 @@ class Names:
                 first = self._annotators[name]
                 where = "" if first is None else f" in line {first}"
                 raise HistoryError(
-                    f"{who(name)} invokes an operation, but its info{where} had no invocation"
+                    f"{describe_process(name)} invokes an operation, but its info{where} had no invocation"
                 )
             self._clients.add(name)
         if isinstance(event, Info) and name not in self._clients:
@@ -131,7 +131,7 @@ class Pairing:
         self._open_by_process: dict[int | str, _Call] = {}
         self._open_by_seq: dict[tuple[int | str, int], _Call] = {}
         self._used_seqs: dict[int | str, set[int]] = {}
-        self._names = Names()
+        self._names = NamedProcesses()
         self._retired_processes: dict[int | str, int] = {}
         """Processes that had an info, each with the line of that info."""
         self._retired_sessions: dict[int | str, int] = {}
@@ -153,19 +153,21 @@ class Pairing:
         if process is None:
             raise self._error(NO_PROCESS, line)
         try:
-            is_remark = isinstance(process, str) and self._names.is_remark(event, process, line)
+            is_annotation = isinstance(process, str) and self._names.is_annotation(
+                event, process, line
+            )
         except HistoryError as why:
             raise self._error(why.message, line) from why
         if self._ranked_by_time:
             if event.time is None:
                 self._check_index(event.index, line)
             if event.time is None or event.time != self._time:
-                self._move_time(event, line, is_remark=is_remark)
+                self._move_time(event, line, is_annotation=is_annotation)
         elif self._returned:
             self._rank_returned()
         position = self._position
         self._position = position + 1
-        if is_remark:
+        if is_annotation:
             self._annotations.append(event)
             return
         time = event.time
@@ -227,10 +229,10 @@ class Pairing:
             raise self._error(f"the event has index {index}, expected more than {last}", line)
         self._index = index
 
-    def _move_time(self, event: Event, line: int, *, is_remark: bool) -> None:
+    def _move_time(self, event: Event, line: int, *, is_annotation: bool) -> None:
         """Check the time of `event` against the previous time, and rank the earlier returns."""
         time = event.time
-        if not is_remark:
+        if not is_annotation:
             if self._is_timed is None:
                 self._is_timed = time is not None
             if self._is_timed and time is None:
@@ -258,7 +260,7 @@ class Pairing:
             raise self._error("the invocation has no f, expected the operation's name", line)
         if process in self._retired_processes:
             raise self._error(
-                f"{who(process)} is used again after its info in line "
+                f"{describe_process(process)} is used again after its info in line "
                 f"{self._retired_processes[process]}; after an unknown outcome, a client must "
                 "continue under a new process ID",
                 line,
@@ -289,7 +291,7 @@ class Pairing:
         elif process in self._open_by_process:
             first = self._open_by_process[process].line
             raise self._error(
-                f"{who(process)} invokes again while its invocation in line {first} has no "
+                f"{describe_process(process)} invokes again while its invocation in line {first} has no "
                 "response",
                 line,
             )
@@ -304,11 +306,11 @@ class Pairing:
             whose = f"seq {event.seq} of session {event.session}"
         else:
             call = self._open_by_process.pop(process, None)
-            whose = who(process)
+            whose = describe_process(process)
         if call is None:
             others = [other for other in self._open_by_process if str(other) == str(process)]
             hint = (
-                f"; the open invocation belongs to {who(others[0])}, which is a different process"
+                f"; the open invocation belongs to {describe_process(others[0])}, which is a different process"
                 if others
                 else ""
             )
@@ -444,7 +446,7 @@ def _operation(
     )
 
 
-def who(process: int | str) -> str:
+def describe_process(process: int | str) -> str:
     """Format a process for use in a message."""
     return f'process "{process}"' if isinstance(process, str) else f"process {process}"
 

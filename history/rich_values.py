@@ -15,7 +15,7 @@ from typing import Any, Final
 import msgspec
 
 from gong.history.nesting import DEPTH_MAX
-from gong.history.values import ODD_NUMBER, Double, is_odd, shown
+from gong.history.values import ODD_NUMBER, Double, is_special_float, shown
 
 BITS_MAX: Final = 4096
 """The largest integer, in bits: enough for a large key. Python formats integers in quadratic time."""
@@ -60,10 +60,10 @@ class Instance:
         return hash((self.class_name_, *self.parts_))
 
     def __repr__(self) -> str:
-        return spelled(self)
+        return canonical_text(self)
 
 
-def kept(value: Any, *, tell_apart: bool = True, depth: int = 0) -> Any:  # noqa: ANN401 - any value
+def snapshot_of(value: Any, *, tell_apart: bool = True, depth: int = 0) -> Any:  # noqa: ANN401 - any value
     """Return a snapshot of `value` made of CBOR types, so that later mutation cannot affect it.
 
     If `tell_apart` is false, 1 and 1.0 remain the same number, as in JSON.
@@ -87,7 +87,7 @@ def kept(value: Any, *, tell_apart: bool = True, depth: int = 0) -> Any:  # noqa
         return value
 
     def part(item: Any) -> Any:  # noqa: ANN401
-        return kept(item, tell_apart=tell_apart, depth=depth + 1)
+        return snapshot_of(item, tell_apart=tell_apart, depth=depth + 1)
 
     if isinstance(value, dict):
         return {part(name): part(item) for name, item in value.items()}
@@ -107,7 +107,7 @@ def _number(number: float | Decimal, *, tell_apart: bool) -> float | Decimal:
     if isinstance(number, Decimal):
         is_held = number.is_finite() and abs(number.adjusted()) <= _EXPONENT_MAX
     else:
-        is_held = not is_odd(number)
+        is_held = not is_special_float(number)
     if not is_held:
         raise ValueError(f"{number} {ODD_NUMBER}")
     is_whole = isinstance(number, float) and number.is_integer()
@@ -129,7 +129,7 @@ def _instance(value: Any, part: Callable[[Any], Any]) -> Instance:  # noqa: ANN4
     return Instance(type(value).__name__, {name: part(getattr(value, name)) for name in names})
 
 
-def spelled(value: Any) -> str:  # noqa: ANN401 - any value
+def canonical_text(value: Any) -> str:  # noqa: ANN401 - any value
     """Format a value identically in every process: as JSON if possible, otherwise as Python does."""
     match value:
         case None | bool() | int() | float() | str():
@@ -137,14 +137,16 @@ def spelled(value: Any) -> str:  # noqa: ANN401 - any value
 
             return json.dumps(value, ensure_ascii=False)
         case list() | tuple():
-            return f"[{', '.join(map(spelled, value))}]"
+            return f"[{', '.join(map(canonical_text, value))}]"
         case set() | frozenset():
-            return f"{{{', '.join(sorted(map(spelled, value)))}}}"
+            return f"{{{', '.join(sorted(map(canonical_text, value)))}}}"
         case dict():
-            pairs = (f"{spelled(name)}: {spelled(item)}" for name, item in value.items())
+            pairs = (
+                f"{canonical_text(name)}: {canonical_text(item)}" for name, item in value.items()
+            )
             return f"{{{', '.join(pairs)}}}"
         case Instance():
-            parts = (f"{name}={spelled(item)}" for name, item in value.parts_.items())
+            parts = (f"{name}={canonical_text(item)}" for name, item in value.parts_.items())
             return f"{value.class_name_}({', '.join(parts)})"
         case _:
             return repr(value)

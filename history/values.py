@@ -32,7 +32,7 @@ class Double(float):
     __hash__ = float.__hash__
 
 
-def is_odd(number: float) -> bool:
+def is_special_float(number: float) -> bool:
     """Return whether `number` is NaN, infinite or -0.0, which a history cannot hold."""
     return not math.isfinite(number) or (number == 0 and math.copysign(1, number) < 0)
 
@@ -50,7 +50,7 @@ def check_value(value: Any, depth: int = 0) -> None:  # noqa: ANN401 - any value
         raise ValueError(f"a value is nested deeper than {DEPTH_MAX} levels, or contains itself")
     match value:
         case float():
-            if is_odd(value):
+            if is_special_float(value):
                 raise ValueError(f"{value} {ODD_NUMBER}")
         case list() | tuple():
             for item in value:

@@ -1,8 +1,9 @@
 """What is wrong with a history, as facts. `gong.checker.explain.wording` turns them into text.
 
-Engines, searches and diagnoses report findings. The docstring of each kind says what must be true of the
-operations that were examined, and `tests/property/checker/test_explain.py` checks that it is. If only a part of the
-history was examined, a `Scope` says which part. The *culprit* is the operation whose result cannot be explained.
+Engines, searches and diagnoses report findings. The docstring of each kind says what must be true of
+the operations that were examined, and `tests/property/checker/test_explain.py` checks that it is. If
+only a part of the history was examined, a `Scope` says which part. The *culprit* is the operation whose
+result cannot be explained.
 """
 
 from collections.abc import Hashable, Iterator, Mapping
@@ -79,11 +80,11 @@ WHOLE = Scope()
 # Findings of the general search, for every model.
 
 
-class Never(Struct, frozen=True):
+class NoStateAllows(Struct, frozen=True):
     """No state that the object can have had allows the result."""
 
 
-class AtFirst(Struct, frozen=True):
+class OnlyInitialState(Struct, frozen=True):
     """The initial state allowed the result, and no operation led back to such a state."""
 
     state: State
@@ -108,7 +109,7 @@ class Undone(Struct, frozen=True):
     """Whether `by` changes the state itself. Otherwise it only observed a change."""
 
 
-class NoPlace(Struct, frozen=True):
+class NoLinearizationPoint(Struct, frozen=True):
     """The operations that completed before the culprit have a valid order, but not together with it."""
 
     culprit: Mention
@@ -118,7 +119,7 @@ class NoPlace(Struct, frozen=True):
     """Whether `possible` lists every such state."""
     unless_unanswered: bool = False
     """Whether operations with unknown outcome may have led to further states."""
-    origin: Never | AtFirst | Sources | Undone | None = None
+    origin: NoStateAllows | OnlyInitialState | Sources | Undone | None = None
     """Where the result could have come from, or None if that was not examined."""
 
 
@@ -157,7 +158,7 @@ class Differs(Struct, frozen=True):
     """All values that this part can have had when the culprit completed, in words."""
 
 
-class TooLate(Struct, frozen=True):
+class InvalidPrefix(Struct, frozen=True):
     """The operations that had completed with the culprit have no valid order. An earlier one may be at fault."""
 
     culprit: Mention
@@ -270,7 +271,7 @@ class NotUndone(Struct, frozen=True):
     """A later operation that saw the missing write, if a diagnosis found one."""
 
 
-class SeenInCircle(Struct, frozen=True):
+class SetCycle(Struct, frozen=True):
     """Their timing and their results for single elements put each operation before the next."""
 
     operations: tuple[Mention, ...]
@@ -330,7 +331,7 @@ class OrdersDisagree(Struct, frozen=True):
     """The element that comes first in `other`."""
 
 
-class NotOfPieces(Struct, frozen=True):
+class NotAConcatenation(Struct, frozen=True):
     """A string is not a concatenation of strings that were put or appended."""
 
     read: Mention
@@ -374,19 +375,19 @@ class Empty(Struct, frozen=True):
     """The empty list or string."""
 
 
-class Proof(Struct, frozen=True):
+class ObservedEffect(Struct, frozen=True):
     """The operation `of`, whose outcome is unknown, took effect, because `by` observed its value."""
 
     by: Mention
     of: Mention
 
 
-class NeverMade(Struct, frozen=True):
+class NeverWritten(Struct, frozen=True):
     """The culprit found a value that no operation wrote."""
 
     culprit: Mention
     value: Hashable
-    proofs: tuple[Proof, ...]
+    proofs: tuple[ObservedEffect, ...]
 
 
 class ReplacedTwice(Struct, frozen=True):
@@ -397,16 +398,16 @@ class ReplacedTwice(Struct, frozen=True):
     value: Hashable
     was_made: bool
     """Whether an operation wrote the value. Otherwise it was the initial value."""
-    proofs: tuple[Proof, ...]
+    proofs: tuple[ObservedEffect, ...]
     shown_by: tuple[Mention, ...]
     """Reads that show which value the two operations found, if they do not say so themselves."""
 
 
-class MadeInCircle(Struct, frozen=True):
+class WriteCycle(Struct, frozen=True):
     """Each operation found a value that only the previous one wrote, and the first follows the last."""
 
     operations: tuple[Mention, ...]
-    proofs: tuple[Proof, ...]
+    proofs: tuple[ObservedEffect, ...]
 
 
 class Replaced(Struct, frozen=True):
@@ -419,7 +420,7 @@ class Replaced(Struct, frozen=True):
     """An operation that follows `by` and completed before the culprit started. None means `by` itself."""
 
 
-class MadeLater(Struct, frozen=True):
+class WrittenLater(Struct, frozen=True):
     """The culprit found a value, but it completed before the first write of that value started."""
 
     culprit: Mention
@@ -427,13 +428,13 @@ class MadeLater(Struct, frozen=True):
     maker: Mention
 
 
-class Backwards(Struct, frozen=True):
+class RealTimeInversion(Struct, frozen=True):
     """The values put two operations in one order, and real time puts them in the other."""
 
     times: Precedence
 
 
-class NotAddedTo(Struct, frozen=True):
+class MissingAppend(Struct, frozen=True):
     """The culprit's result lacks a piece whose append completed before the culprit started."""
 
     culprit: Mention
@@ -482,7 +483,7 @@ class WronglyRefused(Struct, frozen=True):
     """A later operation that saw the missing write, if a diagnosis found one."""
 
 
-class StretchesOverlap(Struct, frozen=True):
+class ZonesOverlap(Struct, frozen=True):
     """Two sequences of values, each of which began before the other ended."""
 
     one: tuple[Hashable, Hashable]
@@ -496,7 +497,7 @@ class StretchesOverlap(Struct, frozen=True):
 # Findings about queues, stacks and priority queues.
 
 
-class Inside(Struct, frozen=True):
+class Presence(Struct, frozen=True):
     """An item was certainly present from the end of one operation to the start of another."""
 
     item: Hashable
@@ -567,17 +568,17 @@ class NeverEmpty(Struct, frozen=True):
     """The culprit found the collection empty, but some item was present during all of the operation."""
 
     culprit: Mention
-    cover: tuple[Inside, ...]
+    cover: tuple[Presence, ...]
 
 
-class GreaterInside(Struct, frozen=True):
+class GreaterPresent(Struct, frozen=True):
     """The culprit returned an item, but a greater one was present during all of the operation."""
 
     culprit: Mention
-    cover: tuple[Inside, ...]
+    cover: tuple[Presence, ...]
 
 
-class InTheWay(Struct, frozen=True):
+class Blocked(Struct, frozen=True):
     """Something happened to an item of a stack while other items were present."""
 
     item: Hashable
@@ -585,13 +586,13 @@ class InTheWay(Struct, frozen=True):
     """The operation on the item, or None if the event is not an operation."""
     is_insert: bool
     """Without an operation: whether the item was present initially. Otherwise it was never removed."""
-    cover: tuple[Inside, ...]
+    cover: tuple[Presence, ...]
 
 
-class NoneBelow(Struct, frozen=True):
+class NoBottomItem(Struct, frozen=True):
     """None of these items of a stack can have been below all the others."""
 
-    items: tuple[InTheWay, ...]
+    items: tuple[Blocked, ...]
 
 
 class Ahead(Struct, frozen=True):
@@ -607,7 +608,7 @@ class Ahead(Struct, frozen=True):
     """None means that nothing can have removed the other item yet."""
 
 
-class QueueCircle(Struct, frozen=True):
+class QueueCycle(Struct, frozen=True):
     """Each item was ahead of the next, and the last was ahead of the first."""
 
     steps: tuple[Ahead, ...]
@@ -652,7 +653,7 @@ class TooManyAdds(Struct, frozen=True):
     """The final read, if a diagnosis found that it misses no add."""
 
 
-class CountWentBack(Struct, frozen=True):
+class CounterDecreased(Struct, frozen=True):
     """A read returned less than an earlier read plus the adds between the two."""
 
     read: Mention
@@ -695,7 +696,7 @@ class TwoHolders(Struct, frozen=True):
 # Findings about sequential consistency and multi-dispatch linearizability.
 
 
-class Why(IntEnum):
+class EdgeKind(IntEnum):
     """The reason that one operation comes before another. The native search uses the same numbers."""
 
     ISSUED = 0
@@ -712,7 +713,7 @@ class Why(IntEnum):
     CLEARED = 10
 
 
-class WentOn(Struct, frozen=True):
+class SuffixRuleBroken(Struct, frozen=True):
     """An operation of a session took effect after an earlier one had certainly failed."""
 
     session: str
@@ -732,7 +733,7 @@ class NotInOrder(Struct, frozen=True):
     """The process or session that issued the culprit."""
 
 
-class LaterNeeds(Struct, frozen=True):
+class OverwritesNeededValue(Struct, frozen=True):
     """Every way to include the culprit in time overwrites a value that a later operation must find."""
 
     culprit: Mention
@@ -741,7 +742,7 @@ class LaterNeeds(Struct, frozen=True):
     total: int
 
 
-class Furthest(Struct, frozen=True):
+class LongestPrefix(Struct, frozen=True):
     """The longest valid sequence of operations, which cannot be extended to a whole order."""
 
     placed: int
@@ -752,10 +753,10 @@ class Furthest(Struct, frozen=True):
     """The number of further operations that could come next."""
 
 
-class Reason(Struct, frozen=True):
+class Constraint(Struct, frozen=True):
     """One operation must come before another."""
 
-    why: Why
+    why: EdgeKind
     before: Mention
     after: Mention
     about: Mention | None
@@ -773,20 +774,20 @@ class NoSource(Struct, frozen=True):
     """Whether the culprit found that a value was gone, as a failed cas does."""
 
 
-class Circle(Struct, frozen=True):
+class Cycle(Struct, frozen=True):
     """Each operation must come before the next, and the last before the first."""
 
     keeps_time: bool
     """Whether an order must respect real time, in addition to the order of each issuer."""
-    reasons: tuple[Reason, ...]
+    reasons: tuple[Constraint, ...]
     more: int
     """The number of reasons that are left out."""
 
 
 Finding = (
-    NoPlace
+    NoLinearizationPoint
     | Differs
-    | TooLate
+    | InvalidPrefix
     | Incompatible
     | Counted
     | NothingBetween
@@ -795,54 +796,61 @@ Finding = (
     | TooManyHolders
     | ElementTwice
     | NotUndone
-    | SeenInCircle
+    | SetCycle
     | AppendedOnce
     | NeverAppended
     | AppendedLater
     | ElementLost
     | WrongOrder
     | OrdersDisagree
-    | NotOfPieces
+    | NotAConcatenation
     | PieceTwice
     | PutInTheMiddle
     | PlacesDisagree
-    | NeverMade
+    | NeverWritten
     | ReplacedTwice
-    | MadeInCircle
+    | WriteCycle
     | Replaced
-    | MadeLater
-    | Backwards
-    | NotAddedTo
+    | WrittenLater
+    | RealTimeInversion
+    | MissingAppend
     | Overwritten
     | SwappedTwice
     | WronglyRefused
-    | StretchesOverlap
+    | ZonesOverlap
     | NeverInserted
     | TakenTwice
     | TakenTooOften
     | Skipped
     | OutOfOrder
     | NeverEmpty
-    | GreaterInside
-    | NoneBelow
-    | QueueCircle
+    | GreaterPresent
+    | NoBottomItem
+    | QueueCycle
     | NoSuchSum
     | TooFewAdds
     | TooManyAdds
-    | CountWentBack
+    | CounterDecreased
     | AcquiredTwice
     | NotHeld
     | TwoHolders
-    | WentOn
+    | SuffixRuleBroken
     | NotInOrder
-    | LaterNeeds
-    | Furthest
+    | OverwritesNeededValue
+    | LongestPrefix
     | NoSource
-    | Circle
+    | Cycle
 )
 """One violation, as the facts that an explanation states."""
 
-ACROSS_KEYS: Final = (WentOn, NotInOrder, LaterNeeds, Furthest, NoSource, Circle)
+ACROSS_KEYS: Final = (
+    SuffixRuleBroken,
+    NotInOrder,
+    OverwritesNeededValue,
+    LongestPrefix,
+    NoSource,
+    Cycle,
+)
 """The findings whose operations may be on different keys."""
 
 _Fact = TypeVar("_Fact")

@@ -19,13 +19,13 @@ from gong.checker.follow_up.key_orders.prefixes import last_valid
 from gong.checker.follow_up.lost_writes import (
     OPERATIONS_MAX,
     Recovery,
-    Register,
+    RegisterHistory,
     holds_values,
     on_key_of,
     with_lost_write,
 )
 from gong.checker.input.interpretation import interpreted
-from gong.checker.input.scope import without_remarks
+from gong.checker.input.scope import without_annotations
 from gong.checker.limits import LimitReached
 from gong.checker.linearizability.shrink.cut_down import cut_down_within
 from gong.checker.linearizability.shrink.deletions import apply
@@ -74,20 +74,20 @@ def with_damage(
         operations = history.operations if is_whole else on_key_of(culprit, history, model)
         parts, plain = _by_key(operations, model), model.reading(())
         registers = {
-            key: Register(history, plain, part)
+            key: RegisterHistory(history, plain, part)
             for key, part in parts.items()
             if holds_values(model) and not any(o.f == "append" for o in part)
         }
         losses = list(_losses(parts, registers, recovery))
-        stranded = _stranded_in_words([*registers.values()], losses, recovery)
+        stranded = _describe_stranded([*registers.values()], losses, recovery)
         if losses and found.core and found.anomaly in (Anomaly.STALE_READ, Anomaly.NO_VALID_ORDER):
             loss = min(losses, key=lambda each: each.writes[0].call)
             worse = _counterexample_of(loss, parts[loss.key], found, model)
             worse = with_lost_write(worse, history, model, recovery)
             if worse.anomaly is Anomaly.LOST_WRITE:
-                found = _with_line(worse, _first_in_words(found, culprit, worse))
+                found = _with_line(worse, _describe_first(found, culprit, worse))
     is_told = found.anomaly is Anomaly.LOST_WRITE and sum(len(each.writes) for each in losses) == 1
-    counted = "" if is_told else _count_in_words(losses, recovery, is_whole=is_whole)
+    counted = "" if is_told else _describe_count(losses, recovery, is_whole=is_whole)
     return _with_line(found, f"{counted} {stranded}".strip())
 
 
@@ -104,7 +104,7 @@ def _earliest(
     starts = [t for t, _ in recovery.faults if begin < t < (culprit.return_time or -inf)]
     if not starts:
         return found
-    part = without_remarks(on_key_of(culprit, history, model), model)
+    part = without_annotations(on_key_of(culprit, history, model), model)
     returns = sorted((o.return_time or 0, o.return_) for o in part if o.return_ is not None)
     counts = sorted({bisect_right(returns, time, key=lambda each: each[0]) for time in starts})
     ends = [returns[count - 1][1] for count in counts if count]
@@ -129,7 +129,9 @@ def _by_key(operations: Iterable[Operation], model: Model) -> dict[Hashable, lis
 
 
 def _losses(
-    parts: dict[Hashable, list[Operation]], registers: dict[Hashable, Register], recovery: Recovery
+    parts: dict[Hashable, list[Operation]],
+    registers: dict[Hashable, RegisterHistory],
+    recovery: Recovery,
 ) -> Iterator[_Loss]:
     for key, part in parts.items():
         register = registers.get(key)
@@ -217,7 +219,7 @@ def _counterexample_of(
     return again.counterexample if is_about_loss else found
 
 
-def _first_in_words(first: Counterexample, culprit: Operation, worse: Counterexample) -> str:
+def _describe_first(first: Counterexample, culprit: Operation, worse: Counterexample) -> str:
     """Mention the violation that the check had found, if it is another one."""
     if first.operation == worse.operation or first.anomaly is not Anomaly.STALE_READ:
         return ""
@@ -225,7 +227,7 @@ def _first_in_words(first: Counterexample, culprit: Operation, worse: Counterexa
     return f"There is also a stale read{on_key} ({where(culprit, shows_session=False)})."
 
 
-def _count_in_words(losses: Sequence[_Loss], recovery: Recovery, *, is_whole: bool) -> str:
+def _describe_count(losses: Sequence[_Loss], recovery: Recovery, *, is_whole: bool) -> str:
     writes = sorted((write for loss in losses for write in loss.writes), key=start)
     if not writes:
         return ""
@@ -242,8 +244,8 @@ def _count_in_words(losses: Sequence[_Loss], recovery: Recovery, *, is_whole: bo
     return f"{reads} miss {counted}{keys} ({first}).{unexamined}"
 
 
-def _stranded_in_words(
-    registers: Sequence[Register], losses: Sequence[_Loss], recovery: Recovery
+def _describe_stranded(
+    registers: Sequence[RegisterHistory], losses: Sequence[_Loss], recovery: Recovery
 ) -> str:
     """Count the writes of a node that went on by itself, as a deposed leader may.
 
@@ -256,7 +258,7 @@ def _stranded_in_words(
         return ""
     writes: dict[str, list[tuple[Operation, bool, bool]]] = {}
     for register in registers:
-        for node, each in _fates(register, recovery):
+        for node, each in _visibility_by_node(register, recovery):
             writes.setdefault(node, []).append(each)
     stranded: dict[str, list[Operation]] = {}
     for node, fates in writes.items():
@@ -275,8 +277,8 @@ def _stranded_in_words(
     )
 
 
-def _fates(
-    register: Register, recovery: Recovery
+def _visibility_by_node(
+    register: RegisterHistory, recovery: Recovery
 ) -> Iterator[tuple[str, tuple[Operation, bool, bool]]]:
     """Yield each acknowledged write's node, and whether it was seen, and missed, outside that node."""
     acknowledged = [o for o in register.writes if o.outcome is Outcome.OK]

@@ -18,7 +18,7 @@ from gong.checker.explain.diagnosis.case import end, start
 from gong.checker.explain.explanation import Anomaly, Explanation
 from gong.checker.explain.wording.timeline import where
 from gong.checker.input.interpretation import interpreted
-from gong.checker.linearizability.columnar.operations import picked
+from gong.checker.linearizability.columnar.operations import operations_at
 from gong.checker.model import ANYWHERE, Model
 from gong.checker.models.built_in import traits_of
 from gong.checker.models.names import an_operation
@@ -59,7 +59,7 @@ def with_lost_write(
         return found
     history, model = interpreted(history, model), model.reading(())
     read = history.operations[found.operation]
-    key = Register(history, model, on_key_of(read, history, model))
+    key = RegisterHistory(history, model, on_key_of(read, history, model))
     steps = [history.operations[step.operation] for step in details.steps]
     write = key.missed_write(read, steps)
     if write is None:
@@ -76,7 +76,11 @@ def holds_values(model: Model) -> bool:
 
 
 def _explained(
-    details: Explanation, key: "Register", read: Operation, write: Operation, recovery: Recovery
+    details: Explanation,
+    key: "RegisterHistory",
+    read: Operation,
+    write: Operation,
+    recovery: Recovery,
 ) -> Explanation:
     numbers = {step.operation: number for number, step in enumerate(details.steps, start=1)}
     step = f"step {numbers[read.index]}"
@@ -89,7 +93,7 @@ def _explained(
         on_key = "" if write.key is None else f" on key {show(write.key)}"
         headline = f"Lost write{on_key}: {what} was acknowledged, but its effect is missing later."
         details = replace(details, anomaly=Anomaly.LOST_WRITE, headline=headline)
-        closing = _loss_in_words(key, read, step, proof, recovery)
+        closing = _describe_loss(key, read, step, proof, recovery)
     elif seen is not None:
         closing = (
             f"The write had not been lost, because {an_operation(seen.f)} found "
@@ -110,8 +114,8 @@ def _explained(
     return replace(details, reason=f"{details.reason} {closing}")
 
 
-def _loss_in_words(
-    key: "Register", read: Operation, step: str, proof: Operation, recovery: Recovery
+def _describe_loss(
+    key: "RegisterHistory", read: Operation, step: str, proof: Operation, recovery: Recovery
 ) -> str:
     """Say how `proof` shows that the write which `read` missed is gone. `step` names `read` in the text."""
     when = "after the faults had ended" if recovery.faults else "long after the write"
@@ -127,7 +131,7 @@ def _loss_in_words(
     return f"The last read of the key returned the older value {old}, and it ran {when} ({place})."
 
 
-class Register:
+class RegisterHistory:
     """The operations on one key of a model that `holds_values`."""
 
     def __init__(self, history: History, model: Model, part: Sequence[Operation]) -> None:
@@ -289,7 +293,7 @@ def on_key_of(read: Operation, history: History, model: Model) -> list[Operation
             indices = columns.find([word], keys, model.operations)
         if len(indices) > OPERATIONS_MAX:
             return []
-        operations = picked(history, indices)
+        operations = operations_at(history, indices)
     known = (o for o in operations if o.f in model.operations)
     part = (o for o in known if o.outcome is not Outcome.FAILED and token(o.key) == key)
     listed = list(islice(part, OPERATIONS_MAX + 1))

@@ -17,12 +17,12 @@ from gong.checker.budget import Budget, Meter
 from gong.checker.errors import OperationError
 from gong.checker.follow_up.time_allowance import allowance_s
 from gong.checker.input.interpretation import interpreted
-from gong.checker.input.scope import without_remarks
+from gong.checker.input.scope import without_annotations
 from gong.checker.limits import LimitReached, limited, watched
 from gong.checker.linearizability.columnar.operations import (
     IS_NATIVE,
-    Order,
-    View,
+    NativeHistory,
+    NativeOrder,
     initial_word,
     is_known,
 )
@@ -100,10 +100,10 @@ def order_by_zones(
     for _ in range(_ROUNDS_MAX):
         if meter.exhausted() or not _leave_out(columns, value_of(key), outcomes):
             break
-        view = View(columns, model, initial, memoryview(outcomes))
+        view = NativeHistory(columns, model, initial, memoryview(outcomes))
         finding = judge_registers(view, meter.left_s() or 0.0)
         if finding.answer != "refuted":
-            return Order(finding.order) if finding.answer == "accepted" else None
+            return NativeOrder(finding.order) if finding.answer == "accepted" else None
         key = token(columns.operation(max(finding.operations)).key)
         violated.add(key)
     return None
@@ -167,7 +167,7 @@ def indices_by_key(history: History, model: Model) -> dict[Hashable, list[int]]:
         and set(columns.native.names) <= set(model.operations)
     )
     if columns is None or not is_plain:
-        for operation in watched(without_remarks(history.operations, model)):
+        for operation in watched(without_annotations(history.operations, model)):
             if operation.outcome is not Outcome.FAILED:
                 parts.setdefault(model.partition(operation), []).append(operation.index)
         return parts

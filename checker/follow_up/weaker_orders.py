@@ -14,12 +14,12 @@ from typing import Final
 from gong.checker.budget import Budget, Meter, with_memory_limit
 from gong.checker.errors import StepError
 from gong.checker.follow_up.time_allowance import allowance_s
-from gong.checker.input.scope import without_remarks
+from gong.checker.input.scope import without_annotations
 from gong.checker.limits import LimitReached, limited
 from gong.checker.linearizability.key_engine import Accepted, Refuted
 from gong.checker.model import Model
-from gong.checker.sequential.decide import judge
-from gong.checker.sequential.problem import Order
+from gong.checker.sequential.decide import search_history
+from gong.checker.sequential.problem import Consistency
 from gong.checker.sequential.witness import validate_order
 from gong.checker.verdict import NotLinearizable
 from gong.history import Operation
@@ -57,7 +57,7 @@ def with_weaker_orders(
     kept = None
     if left > 0 and len(operations) <= OPERATIONS_MAX:
         meter = Meter(Budget(time_limit_s=left, memory_limit_mb=budget.memory_limit_mb))
-        judged = list(without_remarks(with_distinct_ranks(list(operations)), model))
+        judged = list(without_annotations(with_distinct_ranks(list(operations)), model))
         with suppress(StepError):  # the model need not expect orders that contradict real time
             kept = _is_sequential(judged, model.reading(judged), meter, engine)
     return replace(verdict, also={**verdict.also, "sequential": kept})
@@ -66,11 +66,13 @@ def with_weaker_orders(
 def _is_sequential(
     operations: list[Operation], model: Model, meter: Meter, engine: str
 ) -> bool | None:
-    found = judge(operations, model, Order.SEQUENTIAL, meter, engine=engine, explain_s=0.0)
+    found = search_history(
+        operations, model, Consistency.SEQUENTIAL, meter, engine=engine, explain_s=0.0
+    )
     if isinstance(found, Accepted):
         try:
             with limited(meter):
-                wrong = validate_order(operations, model, found.order, Order.SEQUENTIAL)
+                wrong = validate_order(operations, model, found.order, Consistency.SEQUENTIAL)
         except LimitReached:
             return None
         assert wrong is None, f"the search produced an invalid witness: {wrong}"

@@ -120,7 +120,7 @@ def _check_queue(group: Sequence[Row], tally: Tally) -> None:
     tally.add_items("unexpected", key, [message for message, _ in unexpected])
     tally.add_items("duplicated", key, duplicated)
     tally.add_items("recovered", key, [*((unsettled & attempted) - acknowledged).elements()])
-    _judge_missing(group, [*(missing - delivered).elements()], started, delivered, tally)
+    _check_missing(group, [*(missing - delivered).elements()], started, delivered, tally)
     if unexpected and tally.is_first(Anomaly.NEVER_WRITTEN, len(unexpected)):
         message, operation = unexpected[0]
         tally.explain(
@@ -132,7 +132,7 @@ def _check_queue(group: Sequence[Row], tally: Tally) -> None:
         )
 
 
-def _judge_missing(
+def _check_missing(
     group: Sequence[Row],
     missing: Sequence[Hashable],
     sent: Container[Hashable],

@@ -58,7 +58,9 @@ class KafkaLog(GuaranteeModel):
             dependencies.add(log, committed)
         dependencies.report_cycles(tally)
         if logs.contradiction is not None:
-            return _despite(logs.contradiction, tally).verdict(guarantee, len(logs.by_key))
+            return _only_nonmonotonic(logs.contradiction, tally).verdict(
+                guarantee, len(logs.by_key)
+            )
         if not tally.count("polled"):
             tally.cannot_pass(None, "no poll returned a message, so the history proves nothing")
         tally.summarize("Messages", "attempted", "acknowledged", "polled", "lost", "unobserved")
@@ -70,7 +72,7 @@ class KafkaLog(GuaranteeModel):
         return tally.verdict(guarantee, len(logs.by_key))
 
 
-def _despite(contradiction: str, tally: Tally) -> Tally:
+def _only_nonmonotonic(contradiction: str, tally: Tally) -> Tally:
     """Keep only the offsets that go backwards, which a missing or an extra step cannot explain.
 
     Raises:

@@ -63,14 +63,14 @@ def validate_operations(operations: list[Operation]) -> None:
             f"JSON, and gong.load will read it"
         )
     for operation in watched(operations):
-        _refuse_impossible(operation)
+        _reject_impossible(operation)
     if len({operation.index for operation in watched(operations)}) < len(operations):
         raise OperationError(
             "several operations have the same index; expected distinct indices 0, 1, 2, …"
         )
 
 
-def _refuse_impossible(operation: Operation) -> None:
+def _reject_impossible(operation: Operation) -> None:
     outcome: object = operation.outcome
     where = f"operation {operation.index}"
     if not isinstance(outcome, Outcome):

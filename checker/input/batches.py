@@ -4,7 +4,7 @@ from collections.abc import Collection, Container, Hashable
 from typing import Final
 
 from gong.checker.errors import OperationError
-from gong.checker.input.beginning import Row, beginning
+from gong.checker.input.beginning import InputRow, first_rows
 from gong.checker.limits import watched
 from gong.checker.model import Model
 from gong.checker.models.built_in import traits_of
@@ -26,7 +26,7 @@ def is_batch(key: Value, result: Value, inserted: Container[_Name]) -> bool:
     return bool(result) and all((token(key), token(item)) in inserted for item in result)
 
 
-def refuse_returned_batch(row: Row, inserted: Container[_Name], model: Model) -> None:
+def reject_returned_batch(row: InputRow, inserted: Container[_Name], model: Model) -> None:
     """Raise `OperationError` if a removal returned a batch, and the model takes one item at a time."""
     if traits_of(model).is_collection and is_batch(row.key, row.output, inserted):
         raise OperationError(
@@ -36,17 +36,17 @@ def refuse_returned_batch(row: Row, inserted: Container[_Name], model: Model) ->
         )
 
 
-def refuse_batches(history: History | list[Operation], model: Model) -> None:
+def reject_batches(history: History | list[Operation], model: Model) -> None:
     """After a violation, search the whole history for batches. Raises `OperationError`."""
     columns = history.columns if isinstance(history, History) else None
     if columns is not None and b"[" not in columns.text_bytes and not len(columns.native.pairs):
         return
     count = len(history.operations if isinstance(history, History) else history)
-    refuse_batches_among([*watched(beginning(history, count))], model)
+    reject_batches_among([*watched(first_rows(history, count))], model)
 
 
-def refuse_batches_among(rows: Collection[Row], model: Model) -> None:
-    """Like `refuse_batches`, for the operations that a stream has kept."""
+def reject_batches_among(rows: Collection[InputRow], model: Model) -> None:
+    """Like `reject_batches`, for the operations that a stream has kept."""
     inserts = [row for row in rows if row.f in INSERTS]
     inserted = {(token(row.key), token(row.value)) for row in watched(inserts)}
     in_lists = {
@@ -60,7 +60,7 @@ def refuse_batches_among(rows: Collection[Row], model: Model) -> None:
         is_taken = row.f in _RETURN_ITEMS and row.outcome is Outcome.OK and row.output is not None
         if not is_taken or (key, token(row.output)) in inserted:
             continue
-        refuse_returned_batch(row, inserted, model)
+        reject_returned_batch(row, inserted, model)
         names = [(key, token(item)) for item in _items(row.output) or [row.output]]
         if all(name in in_lists and name not in inserted for name in names):
             insert = in_lists[names[0]]

@@ -16,7 +16,7 @@ LOOKED_AT: Final = 100
 """A recorder that writes transactions, or omits the key, does so from the first operations on."""
 
 
-class Row(NamedTuple):
+class InputRow(NamedTuple):
     """The fields of an operation that the input checks examine."""
 
     f: str
@@ -27,7 +27,7 @@ class Row(NamedTuple):
     outcome: Outcome
 
 
-def beginning(history: History | list[Operation], count: int) -> Iterator[Row]:
+def first_rows(history: History | list[Operation], count: int) -> Iterator[InputRow]:
     """Yield the first `count` operations as rows."""
     columns = history.columns if isinstance(history, History) else None
     operations = history.operations if isinstance(history, History) else history
@@ -43,13 +43,15 @@ def beginning(history: History | list[Operation], count: int) -> Iterator[Row]:
     for number, (f, key, argument, output, end) in enumerate(islice(rows, count)):
         line = columns.line(number)
         place = f"operation {number}" if line is None else f"line {line}"
-        yield Row(native.names[f], value(key), value(argument), value(output), place, OUTCOMES[end])
+        yield InputRow(
+            native.names[f], value(key), value(argument), value(output), place, OUTCOMES[end]
+        )
 
 
-def row_of(operation: Operation) -> Row:
+def row_of(operation: Operation) -> InputRow:
     """Convert an operation to a row."""
     o = operation
-    return Row(o.f, o.key, o.value, o.output, place_of(o), o.outcome)
+    return InputRow(o.f, o.key, o.value, o.output, place_of(o), o.outcome)
 
 
 def place_of(operation: Operation) -> str:

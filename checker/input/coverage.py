@@ -7,7 +7,7 @@ from collections.abc import Hashable, Iterable, Iterator
 from itertools import repeat
 
 from gong.checker.guarantee import GuaranteeModel
-from gong.checker.input.beginning import beginning, place_of
+from gong.checker.input.beginning import first_rows, place_of
 from gong.checker.input.value_flow import flow_of
 from gong.checker.model import Model
 from gong.checker.models.built_in import traits_of
@@ -30,7 +30,7 @@ def coverage_warnings(history: History, model: Model) -> Iterator[str]:
     total = ok + failed + unknown
     if failed + unknown > ok:
         yield (
-            f"most operations did not succeed ({_fates(failed, unknown)} out of {total}), so the "
+            f"most operations did not succeed ({_describe_outcomes(failed, unknown)} out of {total}), so the "
             f"verdict rests on the {ok} that did"
         )
     if isinstance(model, GuaranteeModel):
@@ -39,7 +39,7 @@ def coverage_warnings(history: History, model: Model) -> Iterator[str]:
     ok, failed, unknown = _counts(history, _READS)
     if not ok and failed + unknown:
         yield (
-            f"no read succeeded ({_fates(failed, unknown)}), so the history cannot show a stale "
+            f"no read succeeded ({_describe_outcomes(failed, unknown)}), so the history cannot show a stale "
             "read or a lost write"
         )
     if traits_of(model).is_lock:
@@ -61,7 +61,7 @@ def _counts(history: History, names: Iterable[str] | None) -> tuple[int, int, in
     return outcomes.count(0), outcomes.count(1), outcomes.count(2)
 
 
-def _fates(failed: int, unknown: int) -> str:
+def _describe_outcomes(failed: int, unknown: int) -> str:
     parts = [f"{failed} failed"] if failed else []
     if unknown:
         parts.append(f"{unknown} {'has' if unknown == 1 else 'have'} an unknown outcome")
@@ -73,7 +73,7 @@ def _empty_transactions(history: History, model: Model) -> Iterator[str]:
     flow = flow_of(model) if traits_of(model).is_transactional else None
     if flow is not None and not any(
         value is not None and (key, value) not in flow.written(row)
-        for row in beginning(history, len(history.operations))
+        for row in first_rows(history, len(history.operations))
         if row.outcome is Outcome.OK
         for key, value in flow.read(row)
     ):

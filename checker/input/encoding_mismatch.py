@@ -11,7 +11,7 @@ from collections.abc import Container, Hashable, Iterator
 from typing import Final
 
 from gong.checker.errors import OperationError
-from gong.checker.input.beginning import Row
+from gong.checker.input.beginning import InputRow
 from gong.checker.model import Model
 from gong.checker.models.built_in import traits_of
 from gong.checker.models.names import GETS
@@ -49,7 +49,7 @@ class EncodingMismatches:
         """Return a written value of which `value` is an encoding, or None."""
         return self._written.get((token(key), _form(value)))
 
-    def refuse(self, row: Row, put: Container[Name]) -> None:
+    def reject(self, row: InputRow, put: Container[Name]) -> None:
         """Check the result of a read or removal. `put` contains every written key and value.
 
         Raises:

@@ -13,26 +13,26 @@ from collections.abc import Callable, Container, Hashable, Iterable, Iterator, S
 from itertools import chain
 from typing import Final
 
-from gong.checker.answers import Answer, problem, says_not_done
+from gong.checker.answers import Answer, problem, reports_failure
 from gong.checker.errors import OperationError
 from gong.checker.guarantee import GuaranteeModel
-from gong.checker.input.batches import is_batch, refuse_batches
-from gong.checker.input.beginning import Row, beginning, place_of, row_of
+from gong.checker.input.batches import is_batch, reject_batches
+from gong.checker.input.beginning import InputRow, first_rows, place_of, row_of
 from gong.checker.input.encoding_mismatch import EncodingMismatches
 from gong.checker.input.interpretation import interpreted
 from gong.checker.input.suspect_answers import (
     LOOKED_AT,
     are_results_literal,
+    failed_timeout_error,
     is_sentinel,
     is_timeout,
     is_word,
-    of_lost,
-    refuse_other_kind,
+    reject_other_kind,
     reject_sentinel_values,
     show_timeout,
 )
-from gong.checker.input.transactions import refuse_transactions
-from gong.checker.input.unkeyed import ObjectNames, refuse_unkeyed
+from gong.checker.input.transactions import reject_transactions
+from gong.checker.input.unkeyed import ObjectNames, reject_unkeyed
 from gong.checker.input.value_flow import Flow, flow_of, has_rows_in_map, may_update
 from gong.checker.model import Model
 from gong.checker.models.built_in import traits_of
@@ -60,22 +60,22 @@ _ADVICE: Final = "A timeout has an unknown outcome: record it as info, not as fa
 _Recorded = History | list[Operation]
 
 
-def refuse_false_violation(history: _Recorded, model: Model, found: Counterexample) -> None:
+def reject_false_violation(history: _Recorded, model: Model, found: Counterexample) -> None:
     """Raise `OperationError` if a mistake in the recording explains the counterexample."""
     reject_sentinel_values(history, model)
     flow = flow_of(model)
     if traits_of(model).is_collection or (flow and "enqueue" in model.operations):
-        refuse_batches(interpreted(history, model), model)
+        reject_batches(interpreted(history, model), model)
     if flow is None or are_results_literal():
         return
     history = interpreted(history, model)
     if isinstance(model, GuaranteeModel) and not _CHANGE_ONE_OBJECT.isdisjoint(model.operations):
-        refuse_transactions(history, model)  # other models have met these guards before the search
-        refuse_unkeyed(history, names := ObjectNames(model))
-        names.refuse_violation()
+        reject_transactions(history, model)  # other models have met these guards before the search
+        reject_unkeyed(history, names := ObjectNames(model))
+        names.reject_violation()
     cited = cited_by(history, found)
-    _refuse_errors_as_results(history, cited)
-    _refuse_unwritten(history, model, flow, cited)
+    _reject_errors_as_results(history, cited)
+    _reject_unwritten(history, model, flow, cited)
 
 
 def timeout_warnings(history: History, found: Counterexample) -> Iterator[str]:
@@ -140,20 +140,20 @@ def _timed_out(history: _Recorded) -> Iterator[Operation]:
     return filter(may_update, ended_with(history, Outcome.FAILED, is_unknown))
 
 
-def _refuse_errors_as_results(history: _Recorded, cited: list[Operation]) -> None:
-    for o in ended_with(history, Outcome.OK, says_not_done, _ACKNOWLEDGED):
+def _reject_errors_as_results(history: _Recorded, cited: list[Operation]) -> None:
+    for o in ended_with(history, Outcome.OK, reports_failure, _ACKNOWLEDGED):
         if token(o.output) != token(o.value):
             raise OperationError(f"{place_of(o)}: {problem(Answer.DONE, o.f, o.output)}")
     for o in cited:
         is_text = o.f in _RETURN_ANY_VALUE and isinstance(o.output, str)
-        if is_text and o.output != o.value and says_not_done(o.output):
+        if is_text and o.output != o.value and reports_failure(o.output):
             raise OperationError(
                 f"{place_of(o)}: {o.f} returned {show(o.output)}, which looks like an error. "
                 "Record a timeout as info, and an operation that had no effect as fail"
             )
 
 
-def _refuse_unwritten(history: _Recorded, model: Model, flow: Flow, cited: list[Operation]) -> None:
+def _reject_unwritten(history: _Recorded, model: Model, flow: Flow, cited: list[Operation]) -> None:
     """Refuse a cited result that nobody wrote, if its form or a timeout accounts for it."""
     timed_out = {
         (token(key), token(value)): write
@@ -171,7 +171,7 @@ def _refuse_unwritten(history: _Recorded, model: Model, flow: Flow, cited: list[
     keys: set[Hashable] = set()
     is_store = "get" in model.operations and not isinstance(model, GuaranteeModel)
 
-    def learn(rows: Iterable[Row]) -> None:
+    def learn(rows: Iterable[InputRow]) -> None:
         for row in rows:
             for key, value in () if row.outcome is Outcome.FAILED else flow.written(row):
                 written.add((token(key), token(value)))
@@ -180,7 +180,7 @@ def _refuse_unwritten(history: _Recorded, model: Model, flow: Flow, cited: list[
                     keys.add(token(key))
                     key_encodings.put(None, key)
 
-    def refuse() -> None:
+    def reject() -> None:
         for read in (o for o in cited if o.outcome is Outcome.OK):
             for key, value in flow.read(row_of(read)):
                 name = token(key), token(value)
@@ -189,25 +189,25 @@ def _refuse_unwritten(history: _Recorded, model: Model, flow: Flow, cited: list[
                 if read.f.endswith("dequeue") and is_batch(key, value, written):
                     continue
                 if name in timed_out:
-                    raise of_lost(timed_out[name], read)
-                row = Row("read", key, None, value, place_of(read), Outcome.OK)
+                    raise failed_timeout_error(timed_out[name], read)
+                row = InputRow("read", key, None, value, place_of(read), Outcome.OK)
                 twin = None if name[0] in keys else key_encodings.original(None, key)
                 if twin is not None and not has_rows_in_map(read):
                     raise OperationError(
                         f"{row.place}: {read.f} returned the key {show(key)}, but the key "
                         f"{show(twin)} was written. Record keys with the same type and encoding"
                     )
-                refuse_other_kind(row, written, initial, model)
-                encodings.refuse(row, written)
+                reject_other_kind(row, written, initial, model)
+                encodings.reject(row, written)
                 if is_word(value) or (is_store and read.f != "range" and is_sentinel(value)):
                     raise OperationError(
                         f"{row.place}: {read.f} returned {show(value)}, which was never written. "
                         "Record a missing value as null and a timeout as info"
                     )
 
-    learn(chain(beginning(history, LOOKED_AT), map(row_of, cited)))
+    learn(chain(first_rows(history, LOOKED_AT), map(row_of, cited)))
     try:
-        refuse()
+        reject()
     except OperationError:  # only a suspicion justifies reading the whole history
-        learn(beginning(history, len(_operations(history))))
-    refuse()
+        learn(first_rows(history, len(_operations(history))))
+    reject()

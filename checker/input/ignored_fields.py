@@ -23,7 +23,7 @@ from gong.checker.limits import LimitReached, limited, watched
 from gong.checker.verdict import Counterexample, Linearizable, NotLinearizable, Undecided, Verdict
 from gong.history import History, HistoryError, Operation, Outcome
 from gong.history.formats.extra_fields import joined_key
-from gong.history.schema.fields import PASSED_OVER, Record, in_words, plain
+from gong.history.schema.fields import IGNORED, Record, describe_fields, plain
 
 Recheck = Callable[[list[Operation], Meter], Verdict]
 """Checks other operations in the same way as the history was checked."""
@@ -68,7 +68,7 @@ def caveat(
         if not trial.candidates:
             return None
         reason = why.message if isinstance(why, HistoryError) else "a limit was reached"
-        names = in_words(dict.fromkeys(name for split in trial.candidates for name in split))
+        names = describe_fields(dict.fromkeys(name for split in trial.candidates for name in split))
         return (
             f"gong ignored {names}, and could not find out whether the violation disappears when "
             f"the history is split accordingly: {reason}."
@@ -191,7 +191,7 @@ def _follows_from(groups: Iterable[list[Operation]], part: Callable[[Operation],
 
 
 def _behaves_like_key(rows: list[_Row], split: Sequence[str]) -> bool:
-    if any(plain(name) in PASSED_OVER or _ROUTING.search(plain(name)) for name in split):
+    if any(plain(name) in IGNORED or _ROUTING.search(plain(name)) for name in split):
         return False
     if any(record.get(name) is None for _, record in rows for name in split):
         return False
@@ -217,7 +217,7 @@ def _conclusion(history: History, split: Sequence[str], rows: list[_Row]) -> str
     has_keys = any(operation.key is not None for operation, _ in rows)
     present = list(history.key_fields or ["key"] * has_keys)
     option = f"--key-fields {shlex.quote(','.join([*present, *split]))}"
-    names, is_one = in_words(split), len(split) == 1
+    names, is_one = describe_fields(split), len(split) == 1
     separates = "it separates" if is_one else "they separate"
     with limited(Meter(Budget())):  # the search is over, and this is one pass
         is_ambiguous = not history.key_fields and _behaves_like_key(rows, split)

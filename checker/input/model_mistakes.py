@@ -38,7 +38,7 @@ class _Trial(NamedTuple):
     after: State
 
 
-def refuse_mistakes(operations: Sequence[Operation], model: Model) -> None:
+def reject_mistakes(operations: Sequence[Operation], model: Model) -> None:
     """Try the model on some of the operations.
 
     Raises:
@@ -51,11 +51,11 @@ def refuse_mistakes(operations: Sequence[Operation], model: Model) -> None:
     # A state may be too deep to examine. The search reports a limit, and says more about the place.
     with suppress(RecursionError, LimitReached):
         trials = list(_trials(operations, model))
-        _refuse_pairs(trials, model)
-        _refuse_hidden_state(trials, model)
+        _reject_pairs(trials, model)
+        _reject_hidden_state(trials, model)
 
 
-def _refuse_hidden_state(trials: list[_Trial], model: Model) -> None:
+def _reject_hidden_state(trials: list[_Trial], model: Model) -> None:
     """Repeat the trials backwards. A model may have a cache, so only its results show a mistake."""
     end = process_time() + _TRIALS_S
     for state, action, after in reversed(trials):
@@ -63,7 +63,7 @@ def _refuse_hidden_state(trials: list[_Trial], model: Model) -> None:
             break
         with suppress(StepError):
             if _differs(after, model.after(state, action)):
-                _refuse(
+                _reject(
                     model,
                     f"gave two different results for the same {action.f} in the state "
                     f"{state!r:.60}: `step` must depend only on the state and the action, so keep "
@@ -94,7 +94,7 @@ def _trials(operations: Sequence[Operation], model: Model) -> Iterator[_Trial]:
         except StepError:
             continue
         if _differs(before, state):
-            _refuse(
+            _reject(
                 model,
                 f"changed its state in place for {action.f}: `step` must return a new state, "
                 "because gong goes back to the old one to try other orders. Use a tuple or a "
@@ -107,11 +107,11 @@ def _trials(operations: Sequence[Operation], model: Model) -> Iterator[_Trial]:
         yield _Trial(state, action, after)
 
 
-def _refuse(model: Model, mistake: str) -> NoReturn:
+def _reject(model: Model, mistake: str) -> NoReturn:
     raise ModelError(f"the model {model.name} {mistake} ({place_of_definition(model.step)})")
 
 
-def _refuse_pairs(trials: list[_Trial], model: Model) -> None:
+def _reject_pairs(trials: list[_Trial], model: Model) -> None:
     """Refuse a `step` that always returns whether the action is legal, together with a state.
 
     A real state may be a pair with a flag too, as that of a lock is. But then the initial state is
@@ -137,7 +137,7 @@ def _refuse_pairs(trials: list[_Trial], model: Model) -> None:
                 for _, action, after in first
             )
         if is_mistake:
-            _refuse(
+            _reject(
                 model,
                 f"returns a pair such as {first[0].after!r:.60}, as a Step of Porcupine does, and "
                 "so would accept every history: `step` must return only the next state, or "

@@ -1,7 +1,7 @@
 """Select the operations to check: separate clients from annotators, and detect empty histories.
 
 A process with a numeric ID is a client. A named process is either a client or a source of
-annotations (called *remarks* here), such as a nemesis. Only the model can tell them apart: a
+annotations, such as a nemesis. Only the model can tell them apart: a
 process is a source of annotations if the model knows none of its operations. If that would be a
 guess, the history is rejected, because ignoring a real operation can both hide a violation and
 cause a false positive.
@@ -14,9 +14,9 @@ from typing import Final
 from gong.checker.errors import OperationError
 from gong.checker.input.beginning import LOOKED_AT, place_of
 from gong.checker.input.interpretation import Interpreter, interpreted
-from gong.checker.input.transactions import refuse_transactions
-from gong.checker.input.unclear_locks import refuse_unclear_locks
-from gong.checker.input.unkeyed import ObjectNames, refuse_unkeyed
+from gong.checker.input.transactions import reject_transactions
+from gong.checker.input.unclear_locks import reject_unclear_locks
+from gong.checker.input.unkeyed import ObjectNames, reject_unkeyed
 from gong.checker.limits import watched
 from gong.checker.model import Model
 from gong.checker.models.built_in import traits_of
@@ -39,14 +39,14 @@ _OTHER_WORDS: Final = frozenset({
 
 
 @cache
-def _words_of_clients() -> frozenset[str]:
+def _client_operation_names() -> frozenset[str]:
     """Return the operation names that identify a client, possibly of a different model."""
     from gong.checker.models.catalogue import MODELS  # noqa: PLC0415 - rarely needed
 
     return _OTHER_WORDS.union(*(model.operations for model in MODELS.values()))
 
 
-def judged(
+def client_history(
     history: History | list[Operation], model: Model, names: ObjectNames
 ) -> History | list[Operation]:
     """Return the history as `model` interprets it, without annotations, and record it in `names`.
@@ -55,14 +55,14 @@ def judged(
         OperationError: an event could be either an annotation or an operation, or the operations
             are transactions, lack their keys or use locks ambiguously.
     """
-    _refuse_replaced_arguments(history, model)
+    _reject_replaced_arguments(history, model)
     history = names.history = interpreted(history, model)
     if _may_name_objects(history):
-        refuse_transactions(history, model)
-        refuse_unkeyed(history, names)
-    refuse_unclear_locks(history, model)
+        reject_transactions(history, model)
+        reject_unkeyed(history, names)
+    reject_unclear_locks(history, model)
     if isinstance(history, History):
-        _refuse_doubtful(history.annotations, model)
+        _reject_doubtful(history.annotations, model)
         columns = history.columns
         if columns is not None and set(columns.native.names) <= set(model.operations):
             return history
@@ -71,7 +71,7 @@ def judged(
     return history if clients is operations else list(clients)
 
 
-def _refuse_replaced_arguments(history: History | list[Operation], model: Model) -> None:
+def _reject_replaced_arguments(history: History | list[Operation], model: Model) -> None:
     """Reject a Jepsen history in which the result of a put was read as the value that it wrote."""
     other_name = traits_of(model).put_with_result
     warnings = history.warnings if isinstance(history, History) else ()
@@ -94,11 +94,11 @@ def _may_name_objects(history: History | list[Operation]) -> bool:
     )
 
 
-def without_remarks(operations: Sequence[Operation], model: Model) -> Sequence[Operation]:
+def without_annotations(operations: Sequence[Operation], model: Model) -> Sequence[Operation]:
     """Return the clients' operations as `model` interprets them, or `operations` if unchanged.
 
     Raises:
-        OperationError: see `judged`.
+        OperationError: see `client_history`.
     """
     return _of_clients(interpreted(operations, model), model)
 
@@ -107,10 +107,10 @@ def client_operations(history: History, model: Model) -> list[Operation]:
     """Return the clients' operations, with the model's spelling of their names.
 
     Raises:
-        OperationError: the model does not have one of the operations. See also `judged`.
+        OperationError: the model does not have one of the operations. See also `client_history`.
     """
-    _refuse_doubtful(history.annotations, model)
-    operations = without_remarks(list(watched(history.operations)), model)
+    _reject_doubtful(history.annotations, model)
+    operations = without_annotations(list(watched(history.operations)), model)
     known = frozenset(model.operations)
     for operation in watched(operations if known else ()):
         if operation.f not in known:
@@ -122,17 +122,17 @@ def client_operations(history: History, model: Model) -> list[Operation]:
 
 
 def _of_clients(operations: Sequence[Operation], model: Model) -> Sequence[Operation]:
-    remarks = remarks_of(operations, model)
-    if not remarks:
+    annotators = annotations_of(operations, model)
+    if not annotators:
         return operations
-    return [operation for operation in watched(operations) if operation.process not in remarks]
+    return [operation for operation in watched(operations) if operation.process not in annotators]
 
 
-def remarks_of(operations: Iterable[Operation], model: Model) -> dict[int | str, Operation]:
+def annotations_of(operations: Iterable[Operation], model: Model) -> dict[int | str, Operation]:
     """Return the first operation of each process that recorded only annotations.
 
     Raises:
-        OperationError: see `judged`.
+        OperationError: see `client_history`.
     """
     known = frozenset(model.operations)
     if not known:  # only `step` knows which operations are valid
@@ -149,7 +149,7 @@ def remarks_of(operations: Iterable[Operation], model: Model) -> dict[int | str,
             # rejects its unknown operations.
             foreign.pop(operation.process, None)
     for process, operation in foreign.items():
-        _refuse_client(process, operation.f, place_of(operation), model)
+        _reject_client(process, operation.f, place_of(operation), model)
     return foreign
 
 
@@ -159,37 +159,37 @@ class NonClientProcesses:
     def __init__(self, model: Model) -> None:
         self._model = model
         self._clients: set[str] = set()
-        self._remarks: dict[str, str] = {}
+        self._annotators: dict[str, str] = {}
         """The first operation name of each process that is treated as a source of annotations."""
 
-    def is_remark(self, event: Event) -> bool:
+    def is_annotation(self, event: Event) -> bool:
         """Whether `event` belongs to a process that has performed no operation of the model.
 
         Raises:
             OperationError: a process that was treated as a source of annotations turns out to be a
-                client. See also `judged`.
+                client. See also `client_history`.
         """
         process, known = event.process, self._model.operations
         if not isinstance(process, str) or not known:
             return False
         if isinstance(event, Invocation) and event.f in known:
-            if process in self._remarks:
+            if process in self._annotators:
                 raise OperationError(
                     f"process {show(process)} invokes {event.f!r}, but its earlier events were "
                     f"treated as annotations because the model {self._model.name} has no "
-                    f"operation {self._remarks[process]!r}"
+                    f"operation {self._annotators[process]!r}"
                 )
             self._clients.add(process)
         elif isinstance(event, Invocation) and process not in self._clients:
             f = str(event.f)
-            _refuse_client(process, f, f"process {show(process)}", self._model)
-            self._remarks.setdefault(process, f)
-        return process in self._remarks
+            _reject_client(process, f, f"process {show(process)}", self._model)
+            self._annotators.setdefault(process, f)
+        return process in self._annotators
 
 
-def _refuse_client(process: int | str, f: str, where: str, model: Model) -> None:
+def _reject_client(process: int | str, f: str, where: str, model: Model) -> None:
     """Reject a process that uses an operation of another model, since it is probably a client."""
-    if process != NEMESIS and f.lower() in _words_of_clients():
+    if process != NEMESIS and f.lower() in _client_operation_names():
         raise OperationError(
             f"{where}: the model {model.name} has no operation {f!r}, expected "
             f"{', '.join(model.operations)}; if process {show(process)} is not a client, name it "
@@ -197,7 +197,7 @@ def _refuse_client(process: int | str, f: str, where: str, model: Model) -> None
         )
 
 
-def nothing_judged(history: History | Sequence[Operation]) -> str | None:
+def why_nothing_to_check(history: History | Sequence[Operation]) -> str | None:
     """Return the reason why this history cannot show a violation, or None if it can.
 
     An operation without a response may or may not have taken effect, so a history without responses
@@ -227,7 +227,7 @@ def place_of_incomparable(operations: Iterable[Operation]) -> str:
     return "the initial state"
 
 
-def _refuse_doubtful(annotations: Iterable[Event], model: Model) -> None:
+def _reject_doubtful(annotations: Iterable[Event], model: Model) -> None:
     name = Interpreter(model).name
     for event in annotations:
         if event.process != NEMESIS and name(event.f or "") in model.operations:

@@ -15,10 +15,10 @@ from functools import reduce
 from operator import or_
 from typing import Final
 
-from gong.checker.answers import says_not_done
+from gong.checker.answers import reports_failure
 from gong.checker.errors import OperationError
-from gong.checker.input.batches import refuse_returned_batch
-from gong.checker.input.beginning import Row, beginning, place_of
+from gong.checker.input.batches import reject_returned_batch
+from gong.checker.input.beginning import InputRow, first_rows, place_of
 from gong.checker.input.encoding_mismatch import EXACT_MAX, EncodingMismatches
 from gong.checker.limits import watched
 from gong.checker.model import Model
@@ -87,18 +87,20 @@ def reject_ambiguous_results(history: History | list[Operation], model: Model) -
     columns = history.columns if isinstance(history, History) else None
     if columns is not None and _has_only_numbers(columns, model):
         return
-    rows = list(beginning(history, LOOKED_AT))
-    put = {name for row in rows if row.outcome is not Outcome.FAILED and (name := name_put(row))}
+    rows = list(first_rows(history, LOOKED_AT))
+    put = {
+        name for row in rows if row.outcome is not Outcome.FAILED and (name := written_pair(row))
+    }
     initial = initial_values(model)
     mismatches = EncodingMismatches(initial, model)
     for row in rows:
-        if row.outcome is not Outcome.FAILED and (name := name_put(row)) is not None:
+        if row.outcome is not Outcome.FAILED and (name := written_pair(row)) is not None:
             mismatches.put(row.key, value_of(name[1]))
     for row in rows:
         if row.f in GETS and row.outcome is not Outcome.OK:
             continue  # the output of such an operation is meaningless
-        refuse_other_kind(row, put, initial, model)
-        mismatches.refuse(row, put)
+        reject_other_kind(row, put, initial, model)
+        mismatches.reject(row, put)
     if not traits.returns_values:
         return
     operations = history.operations if isinstance(history, History) else history
@@ -168,7 +170,7 @@ def is_ambiguous(value: Value) -> bool:
     return isinstance(value, str) and (
         _NOTHING.match(value) is not None
         or _TIMEOUT.search(value) is not None
-        or says_not_done(value)
+        or reports_failure(value)
     )
 
 
@@ -198,7 +200,7 @@ def _reject_placeholders_and_timeouts(
     for operation in watched(operations):
         if operation.f == "append":
             return  # a read returns a concatenation, which no single operation wrote
-        name = name_put(operation)
+        name = written_pair(operation)
         if name is not None and operation.outcome is not Outcome.FAILED:
             written.add(name)
     initial = initial_values(model)
@@ -220,7 +222,7 @@ def _reject_read_timeouts(
             and name in timed_out
             and name not in written
         ):
-            raise of_lost(timed_out[name], read)
+            raise failed_timeout_error(timed_out[name], read)
 
 
 def reject_placeholder(read: Operation) -> None:
@@ -235,7 +237,7 @@ def reject_placeholder(read: Operation) -> None:
     )
 
 
-def of_lost(write: Operation, read: Operation) -> OperationError:
+def failed_timeout_error(write: Operation, read: Operation) -> OperationError:
     """Return the error for a write that was recorded as failed after a timeout, but was read."""
     return OperationError(
         f"{place_of(write)}: {write.f} {show(write.value)} failed with "
@@ -257,7 +259,7 @@ def show_timeout(error: Value) -> str:
     return show(f"…{found.string[max(0, found.start() - 15) : found.end() + 20]}…")
 
 
-def name_put(row: Row | Operation) -> _Name | None:
+def written_pair(row: InputRow | Operation) -> _Name | None:
     """Return the key and the value that the operation writes, or None if it writes nothing."""
     if row.f in _PUTS_IN:
         return token(row.key), token(row.value)
@@ -275,8 +277,8 @@ def initial_values(model: Model) -> frozenset[Hashable]:
     )
 
 
-def refuse_other_kind(
-    row: Row, put: Container[_Name], initial: Container[Hashable], model: Model
+def reject_other_kind(
+    row: InputRow, put: Container[_Name], initial: Container[Hashable], model: Model
 ) -> None:
     """Reject a result that has another type than the written value, or that wraps that value."""
     key = token(row.key)
@@ -294,7 +296,7 @@ def refuse_other_kind(
     output = token(row.output)
     if row.f not in GETS or (key, output) in put or output in initial:
         return
-    refuse_returned_batch(row, put, model)
+    reject_returned_batch(row, put, model)
     for part in _parts(row.output):
         if (key, token(part)) in put:
             raise OperationError(

@@ -9,7 +9,7 @@ single value that was never written. So would the result of a read of several ob
 from typing import Final
 
 from gong.checker.errors import OperationError
-from gong.checker.input.beginning import LOOKED_AT, Row, beginning
+from gong.checker.input.beginning import LOOKED_AT, InputRow, first_rows
 from gong.checker.model import Model
 from gong.checker.models.built_in import is_built_in
 from gong.checker.values import Value, show
@@ -22,18 +22,18 @@ _PARTS: Final = 3
 """The length of a micro-operation: its function, its key and its value."""
 
 
-def refuse_transactions(history: History | list[Operation], model: Model) -> None:
+def reject_transactions(history: History | list[Operation], model: Model) -> None:
     """Reject transactions among the first operations, if `model` is a built-in model.
 
     Raises:
         OperationError: an operation is a transaction, or reads several things at once.
     """
-    for row in beginning(history, LOOKED_AT):
-        refuse_transaction(row, model)
+    for row in first_rows(history, LOOKED_AT):
+        reject_transaction(row, model)
 
 
-def refuse_transaction(row: Row, model: Model) -> None:
-    """Apply the check of `refuse_transactions` to one operation.
+def reject_transaction(row: InputRow, model: Model) -> None:
+    """Apply the check of `reject_transactions` to one operation.
 
     Raises:
         OperationError: the operation is a transaction, or reads several things at once.

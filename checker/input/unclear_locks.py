@@ -13,17 +13,17 @@ from gong.history import History, Operation, Outcome
 from gong.history.columns import FALSE, TEXT
 
 
-def refuse_unclear_locks(history: History | list[Operation], model: Model) -> None:
+def reject_unclear_locks(history: History | list[Operation], model: Model) -> None:
     """Check the arguments and results of the operations on a mutex.
 
     Raises:
         OperationError: null may mean "already held", or an argument may be the name of a lock.
     """
     if isinstance(model, Mutex) and not _is_clear(history):
-        locks = LockWords()
+        locks = LockUsage()
         operations = history.operations if isinstance(history, History) else history
         for operation in watched(operations):
-            locks.hear(operation)
+            locks.observe(operation)
 
 
 def _is_clear(history: History | list[Operation]) -> bool:
@@ -36,7 +36,7 @@ def _is_clear(history: History | list[Operation]) -> bool:
     return len(columns.answers({"acquire"}) - {FALSE}) <= 1
 
 
-class LockWords:
+class LockUsage:
     """Tracks the lock arguments and results seen so far, to detect ambiguous combinations."""
 
     def __init__(self) -> None:
@@ -45,18 +45,18 @@ class LockWords:
         self._named: dict[int | str, Operation] = {}
         """The first operation of each process that has a string as its argument."""
 
-    def hear(self, operation: Operation) -> None:
+    def observe(self, operation: Operation) -> None:
         """Examine the next finished operation.
 
         Raises:
-            OperationError: see `refuse_unclear_locks`.
+            OperationError: see `reject_unclear_locks`.
         """
         if operation.f == "acquire" and operation.outcome is Outcome.OK:
-            self._hear_answer(operation)
+            self._observe_result(operation)
         if operation.key is None and isinstance(operation.value, str):
-            self._hear_name(operation)
+            self._observe_name(operation)
 
-    def _hear_answer(self, operation: Operation) -> None:
+    def _observe_result(self, operation: Operation) -> None:
         """Reject a mix of null and other results: Redis returns OK on success and nil on failure."""
         if operation.output is None:
             self._null_result = self._null_result or operation
@@ -70,7 +70,7 @@ class LockWords:
                 "was acquired, and false if it was already held"
             )
 
-    def _hear_name(self, operation: Operation) -> None:
+    def _observe_name(self, operation: Operation) -> None:
         """Reject a process that uses two names. A constant name may just identify the process."""
         before = self._named.setdefault(operation.process, operation)
         if before.value != operation.value:

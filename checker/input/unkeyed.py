@@ -9,7 +9,7 @@ all reads but one look stale.
 from typing import NoReturn
 
 from gong.checker.errors import OperationError
-from gong.checker.input.beginning import LOOKED_AT, Row, beginning
+from gong.checker.input.beginning import LOOKED_AT, InputRow, first_rows
 from gong.checker.model import Model
 from gong.checker.models.built_in import is_built_in, traits_of
 from gong.checker.values import Value, show
@@ -19,15 +19,15 @@ from gong.history.schema.fields import KEY, Fields
 from gong.history.schema.keyed import is_key, is_pair, only_item
 
 
-def refuse_unkeyed(history: History | list[Operation], names: "ObjectNames") -> None:
+def reject_unkeyed(history: History | list[Operation], names: "ObjectNames") -> None:
     """Reject a history for a built-in model if its first operations have keys in their arguments.
 
     Raises:
         OperationError: the arguments appear to contain keys.
     """
-    for row in beginning(history, LOOKED_AT):
-        names.hear(row)
-    names.refuse()
+    for row in first_rows(history, LOOKED_AT):
+        names.observe(row)
+    names.reject()
 
 
 class ObjectNames:
@@ -37,16 +37,16 @@ class ObjectNames:
         self.history: History | list[Operation] = []
         """The history being checked, kept so that it can be examined again after a violation."""
         self._is_looked_for = is_built_in(model) and not traits_of(model).reads_take_argument
-        self._read: Row | None = None
+        self._read: InputRow | None = None
         """The first read whose argument may be a key."""
-        self._write: Row | None = None
+        self._write: InputRow | None = None
         """The first write without a key."""
         self._has_plain_write = False
-        self._answered: Row | None = None
-        self._other: Row | None = None
+        self._answered: InputRow | None = None
+        self._other: InputRow | None = None
         """`_answered` and `_other` are two successful reads that name different objects."""
 
-    def hear(self, row: Row) -> None:
+    def observe(self, row: InputRow) -> None:
         """Examine the next finished operation."""
         if row.key is not None:
             self._is_looked_for = False
@@ -61,7 +61,7 @@ class ObjectNames:
                 if only_item(row.value) != only_item(self._answered.value):
                     self._other = self._other or row
 
-    def refuse(self) -> None:
+    def reject(self) -> None:
         """Reject the operations seen so far if they appear to be on several objects.
 
         Raises:
@@ -71,15 +71,15 @@ class ObjectNames:
             return
         if self._read is not None and not self._has_plain_write:
             is_split = is_pair(self._write.value)
-            _refuse(
+            _reject(
                 self._read,
                 self._write,
                 ". To check this history as it is, pass --keyed" if is_split else "",
             )
         if self._answered is not None and self._other is not None:
-            _refuse(self._answered, self._other, "")
+            _reject(self._answered, self._other, "")
 
-    def refuse_violation(self) -> None:
+    def reject_violation(self) -> None:
         """After a violation, reject the history if even one read names an object.
 
         The writes may have gone to other objects, so the violation may be a false positive.
@@ -96,7 +96,7 @@ class ObjectNames:
             )
 
 
-def _refuse(one: Row, other: Row, or_split: str) -> NoReturn:
+def _reject(one: InputRow, other: InputRow, or_split: str) -> NoReturn:
     raise OperationError(
         f"{one.f} {show(one.value)} and {other.f} {show(other.value)} seem to have keys in their "
         f'arguments, but no operation has a key. Record it with Call("{other.f}", key=…, value=…) '
@@ -104,7 +104,7 @@ def _refuse(one: Row, other: Row, or_split: str) -> NoReturn:
     )
 
 
-def _may_name_object(read: Row) -> bool:
+def _may_name_object(read: InputRow) -> bool:
     """Whether the argument of a read looks like a key, rather than a copy of its result."""
     return _has_member_for_key(read.value) or (
         is_key(only_item(read.value)) and only_item(read.value) != read.output

@@ -7,7 +7,7 @@ from collections.abc import Callable, Collection, Iterable, Iterator
 from itertools import chain
 from typing import Final, NamedTuple
 
-from gong.checker.input.beginning import Row
+from gong.checker.input.beginning import InputRow
 from gong.checker.model import Model
 from gong.checker.models.built_in import load, record_of
 from gong.checker.models.predicates import RowReader
@@ -36,8 +36,8 @@ _OBSERVERS: Final = READS | {
 class Flow(NamedTuple):
     """The values that an operation tries to write, and those that it read if it succeeded."""
 
-    written: Callable[[Row], Iterable[_Pair]]
-    read: Callable[[Row], Iterable[_Pair]]
+    written: Callable[[InputRow], Iterable[_Pair]]
+    read: Callable[[InputRow], Iterable[_Pair]]
 
 
 def may_update(operation: Operation) -> bool:
@@ -67,14 +67,14 @@ def _steps(micro_operations: Value, *names: str) -> Iterator[_Pair]:
                 pass
 
 
-def _argument(row: Row) -> Iterator[_Pair]:
+def _argument(row: InputRow) -> Iterator[_Pair]:
     if row.f in _STORES:
         yield row.key, row.value
     elif row.f == "cas" and isinstance(row.value, list | tuple):
         yield from ((row.key, value) for value in row.value[1:])
 
 
-def _elements(row: Row) -> Iterator[_Pair]:
+def _elements(row: InputRow) -> Iterator[_Pair]:
     if row.f.endswith("dequeue"):
         yield row.key, row.output
         yield from ((row.key, item) for item in _items(row.output))
@@ -82,12 +82,12 @@ def _elements(row: Row) -> Iterator[_Pair]:
         yield from ((row.key, item) for item in _items(row.output))
 
 
-def _without_version(row: Row) -> Iterator[_Pair]:
+def _without_version(row: InputRow) -> Iterator[_Pair]:
     if row.f in READS and row.output:
         yield row.key, row.output[0]
 
 
-def _result(row: Row) -> Iterator[_Pair]:
+def _result(row: InputRow) -> Iterator[_Pair]:
     if row.f in READS:
         yield row.key, row.output
     elif (
@@ -96,30 +96,30 @@ def _result(row: Row) -> Iterator[_Pair]:
         yield row.key, row.value[0]
 
 
-def _micro_writes(row: Row) -> Iterator[_Pair]:
+def _micro_writes(row: InputRow) -> Iterator[_Pair]:
     written = row.value or row.output
     if isinstance(written, dict):  # an init, whose names may stand for integers
         return chain(written.items(), RowReader(()).rows(written) or ())
     return _steps(written, "w", "write", "append", "insert")
 
 
-def _micro_reads(row: Row) -> Iterator[_Pair]:
+def _micro_reads(row: InputRow) -> Iterator[_Pair]:
     yield from _steps(row.output, "r", "read")
     for _, rows in _steps(row.output, "rp"):
         yield from RowReader(()).rows(rows) or ()
 
 
-def _micro_elements(row: Row) -> Iterator[_Pair]:
+def _micro_elements(row: InputRow) -> Iterator[_Pair]:
     return ((key, item) for key, items in _micro_reads(row) for item in _items(items))
 
 
-def _sent(row: Row) -> Iterator[_Pair]:
+def _sent(row: InputRow) -> Iterator[_Pair]:
     """Keys become strings, as they are in the JSON object that a poll returns."""
     sends = [(row.key, row.value)] if row.f == "send" else []
     return ((str(key), message) for key, message in [*_steps(row.value, "send")] or sends)
 
 
-def _polled(row: Row) -> Iterator[_Pair]:
+def _polled(row: InputRow) -> Iterator[_Pair]:
     if not row.f.endswith(("poll", "txn")):
         return
     results = [row.output if row.key is None else {row.key: row.output}]
@@ -130,17 +130,17 @@ def _polled(row: Row) -> Iterator[_Pair]:
             yield from ((str(key), message) for _, message in _items(entries))
 
 
-def _rows(row: Row) -> Iterator[_Pair]:
+def _rows(row: InputRow) -> Iterator[_Pair]:
     """Find the rows of a snapshot, or the events in the batches of a watch."""
     for part in _items(row.output[2] if row.f == "txn" else row.output):
         yield from ((found[0], found[1]) for found in _items(part) if len(_items(found)) > 2)
 
 
-def _plain_rows(row: Row) -> Iterable[_Pair]:
+def _plain_rows(row: InputRow) -> Iterable[_Pair]:
     return map(tuple, row.output) if row.f == "range" else _result(row)
 
 
-def _argument_or_pairs(row: Row) -> Iterable[_Pair]:
+def _argument_or_pairs(row: InputRow) -> Iterable[_Pair]:
     if row.f == "txn" and isinstance(row.value, dict):
         return _steps(row.value.get("then"), "put")
     if row.f != "write-many":

@@ -23,8 +23,8 @@ from gong.checker.support.user_code import place_of_definition
 from gong.checker.values import Value, token
 from gong.checker.verdict import Counterexample, Linearizable, NotLinearizable, Undecided
 from gong.checker.verifier.brute_force import has_order
-from gong.checker.verifier.certificate import Core
-from gong.checker.verifier.conditions import Rest
+from gong.checker.verifier.certificate import CoreEvidence
+from gong.checker.verifier.conditions import RemainingHistory
 from gong.checker.verifier.verify import CONFIGURATIONS_MAX, Flaw, flaw_of_core
 from gong.history import Operation
 
@@ -96,7 +96,7 @@ def _verify_core(
     found: Counterexample, operations: Sequence[Operation], model: Model
 ) -> tuple[bool, Flaw | None]:
     """Return whether the core proves the violation, and its flaw if it certainly does not."""
-    core = Core(
+    core = CoreEvidence(
         operations=found.core, steps=found.steps, is_minimal=found.is_minimal, found_by=found.rule,
         found=found.operations, explanation=found.explanation,
     )  # fmt: skip
@@ -107,7 +107,7 @@ def _verify_core(
 
 def _has_order(found: Counterexample, operations: Sequence[Operation], model: Model) -> bool | None:
     model = model.reading(operations)
-    whole = Rest(_object_of(found, operations, model), model)
+    whole = RemainingHistory(_object_of(found, operations, model), model)
     return has_order(whole, CONFIGURATIONS_MAX, trusts_observers=False)
 
 

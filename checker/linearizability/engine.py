@@ -4,7 +4,8 @@ An engine is a function from a `Task` to a `Result`. It only decides. Checking t
 order, shrinking a violation and choosing the next engine are left to `gong.checker.pipeline`.
 
 An engine receives all keys at once, because a Python call for each key would slow the C++ engines down.
-The Python engines take one key at a time, and `gong.checker.linearizability.per_key` adapts them to this interface.
+The Python engines take one key at a time, and `gong.checker.linearizability.per_key` adapts them to
+this interface.
 """
 
 from collections.abc import Callable, Sequence
@@ -23,7 +24,7 @@ if TYPE_CHECKING:
     from concurrent.futures import Executor
 
 
-class Stuck(Protocol):
+class SweepHint(Protocol):
     """Where a sweep found no order. This is a hint, and may point at a correct part of the history."""
 
     @property
@@ -71,13 +72,13 @@ class Progress(Struct, frozen=True, kw_only=True):
     left: list[int] | None = None
     """The operations of the undecided keys. None stands for the whole history."""
     statistics: Statistics = field(default_factory=Statistics)
-    stuck: Stuck | None = None
+    stuck: SweepHint | None = None
     contradiction: Contradiction | None = None
     reads_match_writes: bool = False
     """True if the engine saw that all it read had been written, so that no result is ambiguous."""
 
 
-class Ordered(Struct, frozen=True):
+class HistoryAccepted(Struct, frozen=True):
     """A linearization that completes the check."""
 
     order: Sequence[int]
@@ -104,7 +105,7 @@ class Excerpt(Struct, frozen=True):
     """
 
 
-class Violated(Struct, frozen=True):
+class HistoryRefuted(Struct, frozen=True):
     """One key is not linearizable."""
 
     counterexample: Counterexample
@@ -116,7 +117,7 @@ class Violated(Struct, frozen=True):
     excerpt: Excerpt | None = None
 
 
-Result = Ordered | Violated | Undecided | Progress | None
+Result = HistoryAccepted | HistoryRefuted | Undecided | Progress | None
 """`Undecided` means that a limit was reached and ends the plan. None means that the engine declined."""
 
 
@@ -139,7 +140,7 @@ class Task(Struct, kw_only=True):
         return self.history.columns
 
     @property
-    def stuck(self) -> Stuck:
+    def stuck(self) -> SweepHint:
         """The hint of the last sweep. The plan runs an engine that needs it only if there is one."""
         assert self.progress.stuck is not None
         return self.progress.stuck

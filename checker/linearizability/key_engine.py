@@ -43,7 +43,7 @@ class KeyEngine(Protocol):
     name: str
     """Its label in `Statistics.engines`. Several engines can share a label."""
 
-    def judge(self, part: list[Operation], model: Model) -> Accepted | Refuted | Declined:
+    def decide(self, part: list[Operation], model: Model) -> Accepted | Refuted | Declined:
         """Decide `part`: the operations of one object in file order, excluding failed ones.
 
         Each engine states its cost. Most take O(n log n), but the exact searches

@@ -82,7 +82,7 @@ KEY_ENGINES: Final = {
     "appended-text": "linearizability.specialized.lists.appends:AppendedText",
     "equal-pieces": "linearizability.specialized.lists.equal_pieces:EqualPieces",
     "appended-list": "linearizability.specialized.lists.appends:AppendedList",
-    "prefixes": "linearizability.specialized.lists.prefixes:Prefixes",
+    "prefixes": "linearizability.specialized.lists.prefixes:ListPrefixes",
     "distinct-queue": "linearizability.specialized.collections.fifo_queue:DistinctQueue",
     "retried-queue": "linearizability.specialized.collections.retries:RetriedQueue",
     "distinct-stack": "linearizability.specialized.collections.stack:DistinctStack",
@@ -97,7 +97,7 @@ KEY_ENGINES: Final = {
         "linearizability.specialized.collections.greedy_matching:for_priority_queue"
     ),
     "set-elements": "linearizability.specialized.set.by_element:SetElements",
-    "set-reads": "linearizability.specialized.set.reads:ReadSets",
+    "set-reads": "linearizability.specialized.set.reads:SetReads",
     "few-elements": "linearizability.specialized.set.few_elements:FewElements",
     "silent-elements": "linearizability.variants.silent_set:SilentElements",
     "unowned-mutex": "linearizability.specialized.mutex:UnownedMutex",

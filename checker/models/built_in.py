@@ -166,14 +166,14 @@ BUILT_IN: Final = {
 """The models that a user can name."""
 
 _VARIANTS: Final = (
-    replace(BUILT_IN["set"], place="models.set:Changing"),
-    Record("models.set:Unsaid", _elementary(is_set=True), Plan(per_key=("silent-elements",))),
-    replace(BUILT_IN["counter"], place="models.counter:Unanswered"),
+    replace(BUILT_IN["set"], place="models.set:AlwaysChangingSet"),
+    Record("models.set:SilentSet", _elementary(is_set=True), Plan(per_key=("silent-elements",))),
+    replace(BUILT_IN["counter"], place="models.counter:SilentCounter"),
     Record("models.counter:SumAfter", _elementary()),
     Record("models.counter:SumBefore", _elementary()),
     Record("linearizability.search.coupled_keys:CoupledKeys"),
     Record("linearizability.variants.silent_set:_Element"),
-    Record("linearizability.shrink.counting:Tallied"),
+    Record("linearizability.shrink.counting:CountModel"),
 )
 """The models that the checker chooses or builds itself."""
 

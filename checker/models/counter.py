@@ -144,14 +144,14 @@ def _is_finite(value: Value) -> bool:
     return is_number(value) and value - value == 0
 
 
-class Unanswered(Counter):
+class SilentCounter(Counter):
     """A counter that ignores the results of adds."""
 
     def __init__(self, initial: State) -> None:
         self.initial = initial
 
 
-class SumAfter(Unanswered):
+class SumAfter(SilentCounter):
     """A counter whose `add`, if it returns a number, returns the sum after the add."""
 
     name = "counter that answers"
@@ -159,24 +159,24 @@ class SumAfter(Unanswered):
     def action(self, operation: Operation) -> Action:
         """Keep the number that the operation returned."""
         action = super().action(operation)
-        is_told = operation.outcome is Outcome.OK and is_number(operation.output)
-        return structs.replace(action, output=operation.output) if is_told else action
+        has_sum = operation.outcome is Outcome.OK and is_number(operation.output)
+        return structs.replace(action, output=operation.output) if has_sum else action
 
-    def told(self, before: State, after: State) -> State:
+    def expected_result(self, before: State, after: State) -> State:
         """Return the sum that an add is expected to return."""
         del before
         return after
 
     def sum_after(self, amount: float, answer: float) -> float:
         """Return the sum after an add of `amount` that returned `answer`."""
-        before: float = self.told(0, amount)
+        before: float = self.expected_result(0, amount)
         return answer + amount - before
 
     def step(self, state: State, action: Action) -> State:
         """Act as a counter, and also check the result of an add."""
         after = super().step(state, action)
-        is_told = action.f == "add" and is_number(action.output)
-        is_wrong = is_told and not _may_read_as(self.told(state, after), action.output)
+        has_sum = action.f == "add" and is_number(action.output)
+        is_wrong = has_sum and not _may_read_as(self.expected_result(state, after), action.output)
         return ILLEGAL if is_wrong else after
 
     def only_in(self, action: Action) -> State:
@@ -185,24 +185,24 @@ class SumAfter(Unanswered):
             return super().only_in(action)
         if not self.is_exact or type(action.output) is not int or type(action.value) is not int:
             return ANYWHERE
-        return action.output - (self.told(0, action.value))
+        return action.output - (self.expected_result(0, action.value))
 
     def problem(self, action: Action) -> str | None:
         """Accept any number as the result of an add."""
-        is_told = action.f == "add" and is_number(action.output)
-        return super().problem(structs.replace(action, output=True) if is_told else action)
+        has_sum = action.f == "add" and is_number(action.output)
+        return super().problem(structs.replace(action, output=True) if has_sum else action)
 
     def describe(self, action: Action) -> str:
         """`add 1 returned 8`."""
-        is_told = action.f == "add" and is_number(action.output)
+        has_sum = action.f == "add" and is_number(action.output)
         words = super().describe(action)
-        return f"{words} returned {show(action.output)}" if is_told else words
+        return f"{words} returned {show(action.output)}" if has_sum else words
 
 
 class SumBefore(SumAfter):
     """A counter whose `add` returns the sum before the add."""
 
-    def told(self, before: State, after: State) -> State:
+    def expected_result(self, before: State, after: State) -> State:
         """Return the sum that an add is expected to return."""
         del after
         return before

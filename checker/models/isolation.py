@@ -14,7 +14,7 @@ from typing import Final, NamedTuple
 from gong.checker.errors import UnsupportedError
 
 
-class Base(StrEnum):
+class BaseLevel(StrEnum):
     """A level that does not constrain the order of a client's transactions. The weakest is first."""
 
     READ_UNCOMMITTED = "read-uncommitted"
@@ -70,58 +70,58 @@ PHANTOMS: Final = frozenset(
 """The cycles that repeatable read allows, because they pass through a predicate."""
 
 _WEAKEST_TO_FORBID: Final = {
-    "garbage-read": (Base.READ_UNCOMMITTED,),
-    "duplicate-elements": (Base.READ_UNCOMMITTED,),
-    "misordered-appends": (Base.READ_UNCOMMITTED,),
-    "predicate-mismatch": (Base.READ_UNCOMMITTED,),
-    "duplicate-rows": (Base.READ_UNCOMMITTED,),
-    "cyclic-versions": (Base.READ_UNCOMMITTED,),
-    "G0": (Base.READ_UNCOMMITTED,),
-    "G1a": (Base.READ_COMMITTED,),
-    "dirty-update": (Base.READ_COMMITTED,),
-    "G1b": (Base.READ_COMMITTED,),
-    "incompatible-order": (Base.READ_COMMITTED,),
-    "future-read": (Base.READ_COMMITTED,),
-    "G1c": (Base.READ_COMMITTED,),
-    "lost-update": (Base.CURSOR_STABILITY,),
-    "G-single-item": (Base.CONSISTENT_VIEW, Base.REPEATABLE_READ),
-    "predicate-read-miss": (Base.CONSISTENT_VIEW,),
-    "PMP": (Base.CONSISTENT_VIEW,),
-    "G-single": (Base.CONSISTENT_VIEW,),
-    "internal": (Base.READ_ATOMIC,),
-    "G-nonadjacent-item": (Base.SNAPSHOT_ISOLATION, Base.REPEATABLE_READ),
-    "G-nonadjacent": (Base.SNAPSHOT_ISOLATION,),
-    "G2-item": (Base.REPEATABLE_READ,),
-    "G2": (Base.SERIALIZABLE,),
+    "garbage-read": (BaseLevel.READ_UNCOMMITTED,),
+    "duplicate-elements": (BaseLevel.READ_UNCOMMITTED,),
+    "misordered-appends": (BaseLevel.READ_UNCOMMITTED,),
+    "predicate-mismatch": (BaseLevel.READ_UNCOMMITTED,),
+    "duplicate-rows": (BaseLevel.READ_UNCOMMITTED,),
+    "cyclic-versions": (BaseLevel.READ_UNCOMMITTED,),
+    "G0": (BaseLevel.READ_UNCOMMITTED,),
+    "G1a": (BaseLevel.READ_COMMITTED,),
+    "dirty-update": (BaseLevel.READ_COMMITTED,),
+    "G1b": (BaseLevel.READ_COMMITTED,),
+    "incompatible-order": (BaseLevel.READ_COMMITTED,),
+    "future-read": (BaseLevel.READ_COMMITTED,),
+    "G1c": (BaseLevel.READ_COMMITTED,),
+    "lost-update": (BaseLevel.CURSOR_STABILITY,),
+    "G-single-item": (BaseLevel.CONSISTENT_VIEW, BaseLevel.REPEATABLE_READ),
+    "predicate-read-miss": (BaseLevel.CONSISTENT_VIEW,),
+    "PMP": (BaseLevel.CONSISTENT_VIEW,),
+    "G-single": (BaseLevel.CONSISTENT_VIEW,),
+    "internal": (BaseLevel.READ_ATOMIC,),
+    "G-nonadjacent-item": (BaseLevel.SNAPSHOT_ISOLATION, BaseLevel.REPEATABLE_READ),
+    "G-nonadjacent": (BaseLevel.SNAPSHOT_ISOLATION,),
+    "G2-item": (BaseLevel.REPEATABLE_READ,),
+    "G2": (BaseLevel.SERIALIZABLE,),
 }
 
 _EXTENDS: Final = {
-    Base.READ_UNCOMMITTED: (),
-    Base.READ_COMMITTED: (Base.READ_UNCOMMITTED,),
-    Base.MONOTONIC_ATOMIC_VIEW: (Base.READ_COMMITTED,),
-    Base.READ_ATOMIC: (Base.MONOTONIC_ATOMIC_VIEW,),
-    Base.CAUSAL: (Base.READ_ATOMIC,),
-    Base.CURSOR_STABILITY: (Base.READ_COMMITTED,),
-    Base.CONSISTENT_VIEW: (Base.CURSOR_STABILITY, Base.MONOTONIC_ATOMIC_VIEW),
-    Base.SNAPSHOT_ISOLATION: (Base.CONSISTENT_VIEW, Base.CAUSAL),
-    Base.REPEATABLE_READ: (Base.CURSOR_STABILITY, Base.CAUSAL),
-    Base.SERIALIZABLE: (Base.SNAPSHOT_ISOLATION, Base.REPEATABLE_READ),
+    BaseLevel.READ_UNCOMMITTED: (),
+    BaseLevel.READ_COMMITTED: (BaseLevel.READ_UNCOMMITTED,),
+    BaseLevel.MONOTONIC_ATOMIC_VIEW: (BaseLevel.READ_COMMITTED,),
+    BaseLevel.READ_ATOMIC: (BaseLevel.MONOTONIC_ATOMIC_VIEW,),
+    BaseLevel.CAUSAL: (BaseLevel.READ_ATOMIC,),
+    BaseLevel.CURSOR_STABILITY: (BaseLevel.READ_COMMITTED,),
+    BaseLevel.CONSISTENT_VIEW: (BaseLevel.CURSOR_STABILITY, BaseLevel.MONOTONIC_ATOMIC_VIEW),
+    BaseLevel.SNAPSHOT_ISOLATION: (BaseLevel.CONSISTENT_VIEW, BaseLevel.CAUSAL),
+    BaseLevel.REPEATABLE_READ: (BaseLevel.CURSOR_STABILITY, BaseLevel.CAUSAL),
+    BaseLevel.SERIALIZABLE: (BaseLevel.SNAPSHOT_ISOLATION, BaseLevel.REPEATABLE_READ),
 }
 
 
 @cache
-def _includes(base: Base, other: Base) -> bool:
+def _includes(base: BaseLevel, other: BaseLevel) -> bool:
     return base is other or any(_includes(weaker, other) for weaker in _EXTENDS[base])
 
 
 class Level(NamedTuple):
     """An isolation level."""
 
-    base: Base
+    base: BaseLevel
     ordering: Ordering = Ordering.NONE
 
     def __str__(self) -> str:
-        if self == (Base.SERIALIZABLE, Ordering.REALTIME):
+        if self == (BaseLevel.SERIALIZABLE, Ordering.REALTIME):
             return DEFAULT_LEVEL
         if self == CAUSAL:
             return self.base.value
@@ -144,13 +144,13 @@ class Level(NamedTuple):
 
 DEFAULT_LEVEL: Final = "strict-serializable"
 
-CAUSAL: Final = Level(Base.CAUSAL, Ordering.PROCESS)
+CAUSAL: Final = Level(BaseLevel.CAUSAL, Ordering.PROCESS)
 
 MISSED_WRITES: Final = {
-    "non-monotonic-read": Level(Base.MONOTONIC_ATOMIC_VIEW),
-    "fractured-read": Level(Base.READ_ATOMIC),
-    "non-monotonic-read-process": Level(Base.MONOTONIC_ATOMIC_VIEW, Ordering.PROCESS),
-    "fractured-read-process": Level(Base.READ_ATOMIC, Ordering.PROCESS),
+    "non-monotonic-read": Level(BaseLevel.MONOTONIC_ATOMIC_VIEW),
+    "fractured-read": Level(BaseLevel.READ_ATOMIC),
+    "non-monotonic-read-process": Level(BaseLevel.MONOTONIC_ATOMIC_VIEW, Ordering.PROCESS),
+    "fractured-read-process": Level(BaseLevel.READ_ATOMIC, Ordering.PROCESS),
     "causality-violation": CAUSAL,
 }
 """The anomalies in which a read misses a write that a level makes visible, each with that level."""
@@ -161,18 +161,18 @@ ANOMALIES: Final = tuple(dict.fromkeys((*_WEAKEST_TO_FORBID, *CYCLES, *MISSED_WR
 """The names of all anomalies, in the order in which they are reported."""
 
 _ORDERINGS: Final = {
-    Base.MONOTONIC_ATOMIC_VIEW: (Ordering.NONE, Ordering.PROCESS),
-    Base.READ_ATOMIC: (Ordering.NONE, Ordering.PROCESS),
-    Base.CAUSAL: (Ordering.PROCESS,),
-    Base.CURSOR_STABILITY: (Ordering.NONE,),
-    Base.CONSISTENT_VIEW: (Ordering.NONE,),
-    Base.REPEATABLE_READ: (Ordering.NONE,),
+    BaseLevel.MONOTONIC_ATOMIC_VIEW: (Ordering.NONE, Ordering.PROCESS),
+    BaseLevel.READ_ATOMIC: (Ordering.NONE, Ordering.PROCESS),
+    BaseLevel.CAUSAL: (Ordering.PROCESS,),
+    BaseLevel.CURSOR_STABILITY: (Ordering.NONE,),
+    BaseLevel.CONSISTENT_VIEW: (Ordering.NONE,),
+    BaseLevel.REPEATABLE_READ: (Ordering.NONE,),
 }
 """The base levels that do not combine with every ordering."""
 
 LEVELS: Final = tuple(
     Level(base, ordering)
-    for base in reversed(Base)
+    for base in reversed(BaseLevel)
     for ordering in reversed(_ORDERINGS.get(base, tuple(Ordering)))
 )
 """All levels. Each comes before the levels that it implies, so the default is first."""
@@ -232,13 +232,13 @@ class KeyRule(StrEnum):
 
 
 _IMPLIED_BY: Final = {
-    KeyRule.WFR: Level(Base.READ_COMMITTED),
+    KeyRule.WFR: Level(BaseLevel.READ_COMMITTED),
     KeyRule.SEQUENTIAL: CAUSAL,
-    KeyRule.LINEARIZABLE: Level(Base.SNAPSHOT_ISOLATION, Ordering.REALTIME),
+    KeyRule.LINEARIZABLE: Level(BaseLevel.SNAPSHOT_ISOLATION, Ordering.REALTIME),
 }
 
 
-class Claim(NamedTuple):
+class IsolationClaim(NamedTuple):
     """Levels that must all hold, and the assumptions under which they are checked."""
 
     levels: tuple[Level, ...]
@@ -257,7 +257,7 @@ class Claim(NamedTuple):
         )
 
 
-def claim_named(name: str) -> Claim:
+def claim_named(name: str) -> IsolationClaim:
     """Parse a name such as "serializable" or "read-atomic,cursor-stability+sequential-keys".
 
     Raises:
@@ -271,7 +271,7 @@ def claim_named(name: str) -> Claim:
                 f"there is no assumption {rule!r}; expected the levels, followed by any of "
                 f"+{', +'.join(KeyRule)}"
             )
-    return Claim(
+    return IsolationClaim(
         tuple(dict.fromkeys(map(level_named, levels.split(",")))),
         tuple(rule for rule in KeyRule if rule in rules),
     )

@@ -43,7 +43,7 @@ class Deleted(Struct, frozen=True):
     position: int
 
 
-class Condition(NamedTuple):
+class RowCondition(NamedTuple):
     """A range of keys, or a test of values."""
 
     name: str
@@ -80,7 +80,7 @@ class Condition(NamedTuple):
 class Predicate(NamedTuple):
     """Conditions that a row must all meet. A range comes first."""
 
-    conditions: tuple[Condition, ...]
+    conditions: tuple[RowCondition, ...]
 
     def matches(self, key: Hashable, value: Hashable) -> bool:
         """Whether a read of the predicate must return this version."""
@@ -100,7 +100,7 @@ def predicate_of(given: Value) -> Predicate | None:
     return Predicate(tuple(sorted(conditions, key=lambda condition: condition.name != "range")))
 
 
-def _conditions(given: Value) -> list[Condition] | None:
+def _conditions(given: Value) -> list[RowCondition] | None:
     if given is True or given in ("true", ":true"):
         return []
     is_shaped = isinstance(given, list | tuple) and given and isinstance(given[0], str)
@@ -113,13 +113,13 @@ def _conditions(given: Value) -> list[Condition] | None:
         case "range", [None, None]:
             return []
         case "range", [low, high] if set(types) - {type(None)} in ({int}, {str}):
-            return [Condition(name, low, high)]
+            return [RowCondition(name, low, high)]
         case "mod", [modulus, remainder] if types == [int, int] and int(modulus) > 0:
-            return [Condition(name, modulus, remainder)]
+            return [RowCondition(name, modulus, remainder)]
         case "=", [value] if value is not None:
-            return [Condition(name, token(value))]
+            return [RowCondition(name, token(value))]
         case _, [bound] if name in _COMPARISONS and types[0] in (int, float):
-            return [Condition(name, bound)]
+            return [RowCondition(name, bound)]
     return None
 
 
@@ -203,7 +203,7 @@ class _Index:
                 yield self.rows[place]
 
 
-class Table:
+class RowTable:
     """A table that starts empty, and whose possible rows are known in advance.
 
     It builds an index for each kind of condition, so that a read costs time only for the rows that
@@ -250,19 +250,19 @@ class Table:
         """Return an index, and the part of it that contains every row that matches."""
         condition = predicate.conditions[0] if predicate.conditions else None
         match condition:
-            case Condition("range", low, high):
+            case RowCondition("range", low, high):
                 index = self._index(condition.key_type, condition, operator.itemgetter(0))
                 start = 0 if low is None else bisect_left(index.ranks, low)
                 stop = len(index.rows) if high is None else bisect_left(index.ranks, high)
                 return index, range(start, stop)
-            case Condition("=", value):
+            case RowCondition("=", value):
                 index = self._index("=", condition, lambda row: self._numbers[row[1]])
                 return index, _equal_to(index, self._numbers.get(value, -1))
-            case Condition("mod", modulus, remainder):
+            case RowCondition("mod", modulus, remainder):
                 if modulus in self._indexes or len(self._indexes) < _INDEXES_MAX:
                     index = self._index(modulus, condition, lambda row: row[1] % modulus)
                     return index, _equal_to(index, remainder)
-            case Condition(name, bound):
+            case RowCondition(name, bound):
                 index = self._index("<", condition, operator.itemgetter(1))
                 equal = _equal_to(index, bound)
                 is_below = name.startswith("<")
@@ -273,7 +273,7 @@ class Table:
         return index, range(len(index.rows))
 
     def _index(
-        self, name: Hashable, condition: Condition | None, rank: Callable[[Any], Any]
+        self, name: Hashable, condition: RowCondition | None, rank: Callable[[Any], Any]
     ) -> _Index:
         if name not in self._indexes:
             rows = (row for row in self._rows if condition is None or condition.applies_to(*row))

@@ -2,7 +2,8 @@
 
 An `add` that returned false found the element present, and a `remove` that returned false found it
 absent, so both are observers. Many recorders record no result, or the element again.
-`gong.checker.linearizability.variants.silent_adds` checks such histories, in which a change may have had no effect.
+`gong.checker.linearizability.variants.silent_adds` checks such histories, in which a change may have
+had no effect.
 """
 
 from collections import Counter
@@ -118,7 +119,7 @@ class Set(BaseModel):
     def action(self, operation: Operation) -> Action:
         """In a variant that leaves unclear results open, accept any result in their place."""
         action = super().action(operation)
-        is_open = self._leaves_open and action.f in self.answers and _is_unsaid(operation)
+        is_open = self._leaves_open and action.f in self.answers and _is_silent(operation)
         return structs.replace(action, output=UNKNOWN) if is_open else action
 
     def reading(self, operations: Iterable[Operation]) -> Model:
@@ -130,7 +131,7 @@ class Set(BaseModel):
             for operation in watched(operations)
             if operation.f in self.answers and operation.outcome is not Outcome.FAILED
         ]
-        unsaid = [change for change in watched(changes) if _is_unsaid(change)]
+        unsaid = [change for change in watched(changes) if _is_silent(change)]
         if not unsaid:
             return self
         count = Counter((token(o.key), token(o.value)) for o in watched(changes))
@@ -143,7 +144,7 @@ class Set(BaseModel):
         if not is_open:
             return self
         # A user's subclass may have rules of its own, and so keeps its class.
-        return Unsaid(self.initial) if is_built_in(self) else copy_with(self, _leaves_open=True)
+        return SilentSet(self.initial) if is_built_in(self) else copy_with(self, _leaves_open=True)
 
     def parse_initial(self, value: Value) -> State:
         """Accept a list of elements, or null for the empty set."""
@@ -172,7 +173,7 @@ def _same(output: Value, state: AbstractSet[Hashable]) -> bool:
     return len(output) == len(state) and frozenset(map(token, output)) == state
 
 
-class Changing(Set):
+class AlwaysChangingSet(Set):
     """A set in which every result other than false means that the operation changed the set."""
 
     def __init__(self, initial: State) -> None:
@@ -184,14 +185,14 @@ class Changing(Set):
         return self
 
 
-class Unsaid(Changing):
+class SilentSet(AlwaysChangingSet):
     """A set in which a result of null, or of the element, does not say whether the set changed."""
 
     name = "set that answers nothing"
     _leaves_open = True
 
 
-def _is_unsaid(operation: Operation) -> bool:
+def _is_silent(operation: Operation) -> bool:
     """Whether a completed `add` or `remove` leaves open if it changed anything."""
     output = operation.output
     is_again = output is not True and token(output) == token(operation.value)

@@ -24,7 +24,7 @@ WRONG_COMPARISON: Final = "wrong comparison"
 WRONG_PREVIOUS: Final = "wrong previous value"
 
 
-class Finding(Struct, frozen=True):
+class MvccFinding(Struct, frozen=True):
     """An anomaly with the parts of its explanation. The last line reveals it."""
 
     anomaly: str

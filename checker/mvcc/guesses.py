@@ -22,7 +22,7 @@ from msgspec.structs import replace
 from gong.checker.guarantees.tally import Tally
 from gong.checker.limits import check_limits
 from gong.checker.mvcc.replay import Mismatch, Repair, Replay
-from gong.checker.mvcc.writers import Kind, Writers
+from gong.checker.mvcc.writers import WriteClass, Writers
 
 _STEPS_MIN: Final = 300_000
 _STEPS_PER_STOP: Final = 10
@@ -35,14 +35,14 @@ class _Guess:
     """The best explanation if no option works."""
     revision: int
     """Where the current option is."""
-    options: Iterator[tuple[int, Kind]] = field(init=False)
+    options: Iterator[tuple[int, WriteClass]] = field(init=False)
     blamed: set[int] = field(default_factory=set)
     """The revisions of the earlier guesses that had a part in ruling out options."""
-    kind: Kind | None = None
+    kind: WriteClass | None = None
     adds_stop: bool = False
 
 
-class Search:
+class LogSearch:
     """Completes the log of changes with writes of unknown outcome."""
 
     def __init__(self, replay: Replay, writers: Writers) -> None:
@@ -102,10 +102,10 @@ class Search:
         guess.options = chain(*options)
         return guess
 
-    def _claims(self, revision: int) -> Iterator[tuple[int, Kind]]:
+    def _claims(self, revision: int) -> Iterator[tuple[int, WriteClass]]:
         return ((revision, kind) for kind in self._writers.claimants(revision))
 
-    def _kinds_for(self, repair: Repair) -> list[Kind]:
+    def _kinds_for(self, repair: Repair) -> list[WriteClass]:
         writers, key = self._writers, repair.key
         if not repair.removes:
             return writers.putting(key)
@@ -117,8 +117,8 @@ class Search:
         return self._guessed[bisect_right(self._guessed, low) : bisect_right(self._guessed, high)]
 
     def _options(
-        self, guess: _Guess, revisions: Iterable[int], kinds: Sequence[Kind]
-    ) -> Iterator[tuple[int, Kind]]:
+        self, guess: _Guess, revisions: Iterable[int], kinds: Sequence[WriteClass]
+    ) -> Iterator[tuple[int, WriteClass]]:
         for revision in revisions:
             check_limits()
             deadline, latest = self._writers.deadline(revision), []
@@ -130,7 +130,7 @@ class Search:
             latest.sort(key=lambda pair: -pair[0])
             yield from ((revision, kind) for _, kind in latest)
 
-    def _any_write(self, guess: _Guess, revision: int) -> Iterator[tuple[int, Kind]]:
+    def _any_write(self, guess: _Guess, revision: int) -> Iterator[tuple[int, WriteClass]]:
         deadline = self._writers.deadline(revision)
         for kind in self._writers.latest_kinds(deadline):
             if kind.count_before(deadline):
@@ -166,7 +166,7 @@ class Search:
         self._place(guess, *option)
         return None
 
-    def _place(self, guess: _Guess, revision: int, kind: Kind) -> None:
+    def _place(self, guess: _Guess, revision: int, kind: WriteClass) -> None:
         stops = self._replay.stops
         self._replay.rewind(revision)
         place = bisect_left(stops, revision)

@@ -9,10 +9,10 @@ from collections.abc import Sequence
 from itertools import chain
 
 from gong.checker.limits import watched
-from gong.checker.mvcc.records import Batch, Change, Key, Records, Snapshot, Watch, of_key
+from gong.checker.mvcc.records import Batch, Change, Key, Records, Snapshot, WatchRecord, of_key
 
 
-def separate_initial_events(records: Records, watches: Sequence[Watch]) -> None:
+def separate_initial_events(records: Records, watches: Sequence[WatchRecord]) -> None:
     """Replace the initial events of these watches with snapshots."""
     lasting = _never_deleted(records) if watches else []
     for watch in watched(watches):

@@ -25,12 +25,12 @@ from gong.checker.guarantees.rows import Row, RowStream
 from gong.checker.guarantees.tally import Tally
 from gong.checker.limits import watched
 from gong.checker.linearizability.search import REFERENCE
-from gong.checker.mvcc.findings import Finding, line
+from gong.checker.mvcc.findings import MvccFinding, line
 from gong.checker.mvcc.gaps import unseen_revisions
-from gong.checker.mvcc.guesses import Search
+from gong.checker.mvcc.guesses import LogSearch
 from gong.checker.mvcc.initial_events import separate_initial_events
 from gong.checker.mvcc.native import prove_natively
-from gong.checker.mvcc.real_time import Frontier, check_real_time
+from gong.checker.mvcc.real_time import RevisionFrontier, check_real_time
 from gong.checker.mvcc.records import Records
 from gong.checker.mvcc.replay import Replay
 from gong.checker.mvcc.streams import segments_of
@@ -94,7 +94,7 @@ class MvccStore(GuaranteeModel):
         for row, revision in records.premature:
             _future_read(row, revision).report(tally)
         segments = segments_of(records.watches, tally)
-        frontier = Frontier(records.reached) if guarantee in (_STRICT, _GAPLESS) else None
+        frontier = RevisionFrontier(records.reached) if guarantee in (_STRICT, _GAPLESS) else None
         writers = Writers(records, frontier, tally)
         if frontier is not None:
             check_real_time(records, frontier, tally)
@@ -102,7 +102,7 @@ class MvccStore(GuaranteeModel):
             finding.report(tally)
         unseen = unseen_revisions(records, writers, tally) if guarantee == _GAPLESS else None
         if not tally.examples:
-            Search(Replay(records, segments, writers, unseen), writers).run(tally)
+            LogSearch(Replay(records, segments, writers, unseen), writers).run(tally)
         return self._summarized(tally, coverage_of(records, segments, writers))
 
     def _summarized(self, tally: Tally, coverage: Coverage) -> Tally:
@@ -123,8 +123,8 @@ def _partial_result(history: History, row: Row) -> Value:
         raise OperationError(f"cannot read the events of watches that broke: {why}") from why
 
 
-def _future_read(row: Row, revision: int) -> Finding:
-    return Finding(
+def _future_read(row: Row, revision: int) -> MvccFinding:
+    return MvccFinding(
         Anomaly.FUTURE_READ, row.key,
         "a read succeeded at a revision that the store had not reached",
         [line(row, f"succeeded, but reported that the store was at revision {revision}")],

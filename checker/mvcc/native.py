@@ -10,7 +10,7 @@ import msgspec
 
 from gong.checker.guarantees.rows import Row, RowStream
 from gong.checker.limits import Watch
-from gong.checker.linearizability.columnar.operations import View
+from gong.checker.linearizability.columnar.operations import NativeHistory
 from gong.checker.model import Model
 from gong.checker.mvcc.summary import Coverage
 from gong.checker.support.native_part import native_part
@@ -32,5 +32,5 @@ def prove_natively(
                 return None
             delivered[row.index] = text.decode()
     with Watch() as watch:
-        figures = prove(View(rows.columns, model), delivered, in_real_time, watch)
+        figures = prove(NativeHistory(rows.columns, model), delivered, in_real_time, watch)
     return None if figures is None else Coverage(**figures)

@@ -13,11 +13,11 @@ from gong.checker.explain.explanation import Anomaly
 from gong.checker.guarantees.rows import Row
 from gong.checker.guarantees.tally import Tally
 from gong.checker.limits import watched
-from gong.checker.mvcc.findings import Finding, line, line_of_write
+from gong.checker.mvcc.findings import MvccFinding, line, line_of_write
 from gong.checker.mvcc.records import Records
 
 
-class Frontier:
+class RevisionFrontier:
     """The highest revision that completed operations had shown, as a function of time."""
 
     def __init__(self, reached: Iterable[tuple[Row, int]]) -> None:
@@ -39,16 +39,16 @@ class Frontier:
         return self.first_showing(revision).end if revision <= self._highest[-1] else inf
 
 
-def check_real_time(records: Records, frontier: Frontier, tally: Tally) -> None:
+def check_real_time(records: Records, frontier: RevisionFrontier, tally: Tally) -> None:
     """Report the reads and the acknowledged writes whose revision is too low."""
     # A feed may deliver a change before reads can see it, so watches do not count for reads.
     visible = frontier
     if records.watches:
-        visible = Frontier(pair for pair in records.reached if pair[0].f != "watch")
+        visible = RevisionFrontier(pair for pair in records.reached if pair[0].f != "watch")
     for row, revision in watched(records.current):
         if revision < (highest := visible.before(row)):
             earlier = line(visible.first_showing(highest), f"returned revision {highest}")
-            Finding(
+            MvccFinding(
                 Anomaly.STALE_READ, row.key,
                 f"a read missed revision {highest}, which existed before the read started",
                 [earlier, line(row, f"returned the state at revision {revision}")],
@@ -57,7 +57,7 @@ def check_real_time(records: Records, frontier: Frontier, tally: Tally) -> None:
     for revision, write in watched(records.acknowledged):
         if revision <= (highest := frontier.before(write.row)):
             earlier = line(frontier.first_showing(highest), f"returned revision {highest}")
-            Finding(
+            MvccFinding(
                 Anomaly.REORDERED_WRITES, write.row.key,
                 f"a write got revision {revision} after the store had reached revision {highest}",
                 [earlier, line_of_write(write, revision)],

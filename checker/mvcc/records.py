@@ -139,7 +139,7 @@ class Comparison(Struct, gc=False, eq=False):
     held: bool
 
 
-class Watch(Struct, gc=False, eq=False):
+class WatchRecord(Struct, gc=False, eq=False):
     """What one watch on the keys from `start` up to `end` delivered."""
 
     row: Row
@@ -179,7 +179,7 @@ class Records:
         """The writes whose outcome or revision is unknown, in the order of their calls."""
         self.snapshots: Final[dict[int, list[Snapshot]]] = {}
         """By their revision."""
-        self.watches: Final[list[Watch]] = []
+        self.watches: Final[list[WatchRecord]] = []
         self.reached: Final[list[tuple[Row, int]]] = []
         """Each operation that shows that the store had reached a revision, in the order of calls."""
         self.current: Final[list[tuple[Row, int]]] = []
@@ -403,7 +403,7 @@ class Records:
             batches = self._batches(row)
         batches = [b if type(b) is int else self._seen(row, b) for b in batches if b != ()]
         initial = False if query.revision else query.initial
-        self.watches.append(Watch(row, start, end, query.revision, batches, initial))
+        self.watches.append(WatchRecord(row, start, end, query.revision, batches, initial))
         if batches:
             last = batches[-1]
             self.reached.append((row, last if isinstance(last, int) else last[-1][2]))

@@ -18,7 +18,7 @@ from gong.checker.explain.wording.phrases import count_of
 from gong.checker.guarantees.tally import Line
 from gong.checker.limits import watched
 from gong.checker.mvcc import findings
-from gong.checker.mvcc.findings import Finding, describe_change, line, line_of_write
+from gong.checker.mvcc.findings import MvccFinding, describe_change, line, line_of_write
 from gong.checker.mvcc.records import Change, Comparison, Key, Records, Snapshot, Write
 from gong.checker.mvcc.streams import Segment
 from gong.checker.mvcc.writers import Writers
@@ -47,7 +47,7 @@ class Repair(Struct, frozen=True):
 class Mismatch(Struct, frozen=True):
     """A result that differs from the store."""
 
-    finding: Finding
+    finding: MvccFinding
     revision: int
     causes: tuple[int, ...] = ()
     """The revisions whose writes contradict the result."""
@@ -192,7 +192,7 @@ class Replay:
         key, _, made = row
         is_taken = revision in self._writers.at
         lines = self._lines(made, revision) + ([] if is_taken else self._writers.reaching(revision))
-        finding = Finding(
+        finding = MvccFinding(
             findings.DUPLICATE_REVISION if is_taken else Anomaly.REORDERED_WRITES, key,
             f"the key existed, but its delete returned revision {revision}, which was already used",
             [*lines, line_of_write(claim, revision)],
@@ -203,7 +203,7 @@ class Replay:
     def _not_leased(self, change: Change) -> Mismatch:
         key, _, revision = change
         _, _, made = row = self._rows[key]
-        finding = Finding(
+        finding = MvccFinding(
             Anomaly.LOST_WRITE, key, "a revocation deleted a key that did not have its lease",
             [*self._lines(made, revision), self._writers.sighting(change)],
             "A put detaches a key from its earlier lease.",
@@ -231,7 +231,7 @@ class Replay:
             elif since < wanted <= revision:
                 repairs.append(Repair(key, wanted - 1, wanted, None))
         words, truth = ("took effect", "false") if held else ("reported a mismatch", "true")
-        finding = Finding(
+        finding = MvccFinding(
             findings.WRONG_COMPARISON, next((key for key, _ in wrong or conditions), None),
             f"a transaction {words}, although its condition was {truth} at revision {revision}",
             [*self._lines(*causes), line(comparison.row, words)],
@@ -266,7 +266,7 @@ class Replay:
             lines = [line(snapshot.row, words)]
             reason = "A read must return keys of its range, in ascending order, up to its limit."
             return Mismatch(
-                Finding(findings.MALFORMED_RANGE, None, problem, lines, reason), revision
+                MvccFinding(findings.MALFORMED_RANGE, None, problem, lines, reason), revision
             )
         if expected == snapshot.rows:
             return self._miscounted(snapshot, revision, self._keys[cut:end])
@@ -322,7 +322,7 @@ class Replay:
         keys = [key for key, _ in write.changes]
         absent = keys if write.cleared is None else self._absent_keys(*write.cleared)
         deleted, repairs = self._creations(absent, revision - 1)
-        finding = Finding(
+        finding = MvccFinding(
             findings.SKIPPED_REVISION, write.row.key,
             f"revision {revision} belongs to a write that found nothing to delete",
             [line_of_write(self._writers.at[r], r) for r in (*sorted(deleted)[-1:], revision)],
@@ -343,17 +343,19 @@ class Replay:
         repairs = (Repair(key, self._creatable_after(key), revision, None) for key in latest)
         return tuple(filter(None, latest.values())), tuple(repairs)
 
-    def _wrong(self, snapshot: Snapshot, key: Key, summary: str, words: str, *made: int) -> Finding:
+    def _wrong(
+        self, snapshot: Snapshot, key: Key, summary: str, words: str, *made: int
+    ) -> MvccFinding:
         lines = [*self._lines(*made), line(snapshot.row, words)]
         if snapshot.is_initial:
             reason = (
                 "The initial events of a watch must be the state from which its changes continue."
             )
-            return Finding(findings.INCONSISTENT_SNAPSHOT, key, summary, lines, reason)
+            return MvccFinding(findings.INCONSISTENT_SNAPSHOT, key, summary, lines, reason)
         if snapshot.row.f == "watch":
             reason = "The previous value in an event must be that of the revision before the event."
-            return Finding(findings.WRONG_PREVIOUS, key, summary, lines, reason)
-        return Finding(findings.INCONSISTENT_SNAPSHOT, key, summary, lines, _RULE)
+            return MvccFinding(findings.WRONG_PREVIOUS, key, summary, lines, reason)
+        return MvccFinding(findings.INCONSISTENT_SNAPSHOT, key, summary, lines, _RULE)
 
     def _compare_events(self, segment: Segment) -> Mismatch | None:
         """`Writers` has matched each event with its write, so only missing events are left to find."""
@@ -389,18 +391,18 @@ def _malformed(snapshot: Snapshot) -> str | None:
     return None
 
 
-def _missed(segment: Segment, change: Change, write: Write) -> Finding:
+def _missed(segment: Segment, change: Change, write: Write) -> MvccFinding:
     key, _, revision = change
     summary, written = f"a watch skipped {describe_change(change)}", line_of_write(write, revision)
     if part := next((event for event in segment.events if event[2] == revision), None):
         words = f"delivered {describe_change(part)}, but no event for key {show(key)}"
         lines = [written, line(segment.watch.row, words)]
         reason = "A watch must deliver all events of a revision together."
-        return Finding(findings.TORN_TRANSACTION, key, summary, lines, reason)
+        return MvccFinding(findings.TORN_TRANSACTION, key, summary, lines, reason)
     after = next((event[2] for event in segment.events if event[2] > revision), None)
     words = f"delivered revision {after}" if after else f"reported progress up to {segment.last}"
     lines = [written, line(segment.watch.row, f"{words}, but not revision {revision}")]
     reason = (
         "A watch must deliver every change of its keys from its start on, or end with an error."
     )
-    return Finding(findings.MISSED_EVENT, key, summary, lines, reason)
+    return MvccFinding(findings.MISSED_EVENT, key, summary, lines, reason)

@@ -9,8 +9,8 @@ from msgspec import Struct
 from gong.checker.guarantees.tally import Tally
 from gong.checker.limits import watched
 from gong.checker.mvcc import findings
-from gong.checker.mvcc.findings import Finding, describe_change, line
-from gong.checker.mvcc.records import Change, Key, Watch
+from gong.checker.mvcc.findings import MvccFinding, describe_change, line
+from gong.checker.mvcc.records import Change, Key, WatchRecord
 
 _IN_LOG_ORDER: Final = itemgetter(2, 0)
 
@@ -18,14 +18,14 @@ _IN_LOG_ORDER: Final = itemgetter(2, 0)
 class Segment(Struct, gc=False, eq=False):
     """A watch's statement that these are all changes of its keys from revision `first` to `last`."""
 
-    watch: Watch
+    watch: WatchRecord
     first: int
     last: int
     events: list[Change]
     """Ordered by revision, and then by key."""
 
 
-def segments_of(watches: Sequence[Watch], tally: Tally) -> list[Segment]:
+def segments_of(watches: Sequence[WatchRecord], tally: Tally) -> list[Segment]:
     """Return a segment for each batch that advances a watch, and report the watches that are wrong."""
     segments = []
     for watch in watched(watches):
@@ -45,7 +45,7 @@ def segments_of(watches: Sequence[Watch], tally: Tally) -> list[Segment]:
     return segments
 
 
-def _flaw(watch: Watch) -> Finding | None:
+def _flaw(watch: WatchRecord) -> MvccFinding | None:
     start, end, first = watch.start, watch.end, watch.revision or 0
     delivered: set[tuple[Key, int]] = set()
     latest = progress = 0
@@ -74,8 +74,8 @@ def _flaw(watch: Watch) -> Finding | None:
 
 
 def _wrong_event(
-    watch: Watch, event: Change, latest: int, progress: int, *, is_repeated: bool
-) -> Finding:
+    watch: WatchRecord, event: Change, latest: int, progress: int, *, is_repeated: bool
+) -> MvccFinding:
     key, _, revision = event
     words = f"delivered {describe_change(event)}"
     if not watch.start <= key < watch.end or revision < (watch.revision or 0):
@@ -110,5 +110,7 @@ def _wrong_event(
     )  # fmt: skip
 
 
-def _found(watch: Watch, anomaly: str, key: Key, summary: str, words: str, *, rule: str) -> Finding:
-    return Finding(anomaly, key, summary, [line(watch.row, words)], rule)
+def _found(
+    watch: WatchRecord, anomaly: str, key: Key, summary: str, words: str, *, rule: str
+) -> MvccFinding:
+    return MvccFinding(anomaly, key, summary, [line(watch.row, words)], rule)

@@ -10,15 +10,15 @@ from itertools import chain
 
 from gong.checker.guarantees.rows import Row
 from gong.checker.limits import watched
-from gong.checker.mvcc.findings import MISSED_EVENT, Finding, line
-from gong.checker.mvcc.records import Key, Records, Watch
+from gong.checker.mvcc.findings import MISSED_EVENT, MvccFinding, line
+from gong.checker.mvcc.records import Key, Records, WatchRecord
 from gong.checker.values import show
 
 _Put = tuple[Row, Hashable]
 """A write, and the value that it gives the key in question."""
 
 
-def skipped_puts(records: Records) -> Iterator[Finding]:
+def skipped_puts(records: Records) -> Iterator[MvccFinding]:
     """Yield a finding for each such put and each watch."""
     unlocated: dict[Key, list[_Put]] = {}
     for write in watched(records.unplaced):
@@ -40,7 +40,7 @@ def skipped_puts(records: Records) -> Iterator[Finding]:
                     yield _finding(watch, key, before, put, after)
 
 
-def _values_by_key(watch: Watch) -> dict[Key, dict[Hashable, None]]:
+def _values_by_key(watch: WatchRecord) -> dict[Key, dict[Hashable, None]]:
     values: dict[Key, dict[Hashable, None]] = {}
     for batch in (watch.initial_events, *watch.batches):
         for key, value, _ in () if isinstance(batch, int) else batch:
@@ -60,10 +60,10 @@ def _call(put: _Put) -> int:
     return put[0].call
 
 
-def _finding(watch: Watch, key: Key, before: _Put, put: _Put, after: _Put) -> Finding:
+def _finding(watch: WatchRecord, key: Key, before: _Put, put: _Put, after: _Put) -> MvccFinding:
     words = f"delivered {show(before[1])} and {show(after[1])}, but not {show(put[1])}"
     lines = [line(before[0], "completed"), line(put[0], "completed"), line(after[0], "started")]
-    return Finding(
+    return MvccFinding(
         MISSED_EVENT,
         key,
         f"a watch skipped the write of {show(put[1])}",

@@ -13,18 +13,18 @@ from gong.checker.limits import watched
 from gong.checker.mvcc.findings import (
     DUPLICATE_REVISION,
     SKIPPED_REVISION,
-    Finding,
+    MvccFinding,
     describe_change,
     line,
     line_of_write,
 )
-from gong.checker.mvcc.real_time import Frontier
+from gong.checker.mvcc.real_time import RevisionFrontier
 from gong.checker.mvcc.records import Change, Key, Records, Write
 
 _FIRST: Final = itemgetter(0)
 
 
-class Kind:
+class WriteClass:
     """The writes of unknown revision that make the same changes."""
 
     def __init__(self, example: Write) -> None:
@@ -57,7 +57,7 @@ def _call(write: Write) -> int:
 class Writers:
     """The known writes by their revision, and the writes that can have made the other revisions."""
 
-    def __init__(self, records: Records, frontier: Frontier | None, tally: Tally) -> None:
+    def __init__(self, records: Records, frontier: RevisionFrontier | None, tally: Tally) -> None:
         """Report the changes that no write can have made. `frontier` is None to ignore real time."""
         self.at: Final[dict[int, Write]] = {}
         self.open: Final[dict[int, list[Change]]] = {}
@@ -70,13 +70,13 @@ class Writers:
         }
         """The keys that a revocation may delete, depending on their value."""
         self._shown, self._refused, self._frontier = records.shown, records.refused, frontier
-        self._by_change: dict[tuple[Key, Hashable], list[Kind]] = {}
-        self._putting: dict[Key, list[Kind]] = {}
-        self._clearing: list[Kind] = []
+        self._by_change: dict[tuple[Key, Hashable], list[WriteClass]] = {}
+        self._putting: dict[Key, list[WriteClass]] = {}
+        self._clearing: list[WriteClass] = []
         kinds = self._index(records.unplaced)
         for revision, write in watched(records.acknowledged):
             if (other := self.at.setdefault(revision, write)) is not write:
-                Finding(
+                MvccFinding(
                     DUPLICATE_REVISION, None, f"two different writes have revision {revision}",
                     [line_of_write(other, revision), line_of_write(write, revision)],
                     "Each revision belongs to one write. If the system went back to an earlier "
@@ -93,12 +93,12 @@ class Writers:
             if maker and not (maker.makes(change[0], change[1]) and maker.row.call < reader.end):
                 self._mismatch(change, maker).report(tally)
 
-    def _index(self, unplaced: list[Write]) -> Iterable[Kind]:
-        kinds: dict[Hashable, Kind] = {}
+    def _index(self, unplaced: list[Write]) -> Iterable[WriteClass]:
+        kinds: dict[Hashable, WriteClass] = {}
         for write in watched(unplaced):
             request = write.changes, write.cleared, write.conditions, write.leased
             if (kind := kinds.get(request)) is None:
-                kind = kinds[request] = Kind(write)
+                kind = kinds[request] = WriteClass(write)
                 for key, value in write.changes:
                     self._by_change.setdefault((key, value), []).append(kind)
                     if value is not None:
@@ -125,19 +125,19 @@ class Writers:
             return self._frontier.deadline(revision)
         return min((self._shown[change].end for change in self.open.get(revision, ())), default=inf)
 
-    def kinds_for(self, revision: int) -> Iterator[Kind]:
+    def kinds_for(self, revision: int) -> Iterator[WriteClass]:
         """Yield the kinds of write that make every change that was seen at an open revision."""
         changes = self.open[revision]
         key, value, _ = max(changes, key=lambda change: change[1] is not None)
         kinds = self.deleting(key) if value is None else self._by_change.get((key, value), [])
         return (k for k in kinds if all(k.example.makes(c[0], c[1]) for c in changes))
 
-    def claimants(self, revision: int) -> Iterator[Kind]:
+    def claimants(self, revision: int) -> Iterator[WriteClass]:
         """Yield a kind for each delete that returned this revision and can have made it."""
         for write in self.claims.get(revision, ()):
             fits = all(write.makes(key, value) for key, value, _ in self.open.get(revision, ()))
             if fits and write.row.call < self.deadline(revision):
-                kind = Kind(write)
+                kind = WriteClass(write)
                 kind.unused.append(write)
                 yield kind
 
@@ -145,9 +145,9 @@ class Writers:
         """Return the number of writes that a guess can use, and that started before the deadline."""
         return bisect_left(self._unplaced, deadline, key=_FIRST)
 
-    def latest_kinds(self, deadline: float) -> Iterator[Kind]:
+    def latest_kinds(self, deadline: float) -> Iterator[WriteClass]:
         """Yield each kind of those writes once, beginning with the one that started last."""
-        seen: set[Kind] = set()
+        seen: set[WriteClass] = set()
         for place in reversed(range(self.count_unplaced(deadline))):
             if (kind := self._unplaced[place][1]) not in seen:
                 seen.add(kind)
@@ -157,12 +157,12 @@ class Writers:
         """Return the keys for which `putting` has a kind."""
         return self._putting.keys()
 
-    def deleting(self, key: Key) -> list[Kind]:
+    def deleting(self, key: Key) -> list[WriteClass]:
         """Return the kinds of write that delete a key."""
         clearing = (kind for kind in self._clearing if kind.example.makes(key, None))
         return [*self._by_change.get((key, None), ()), *clearing]
 
-    def putting(self, key: Key) -> list[Kind]:
+    def putting(self, key: Key) -> list[WriteClass]:
         """Return the kinds of write that give a key a value."""
         return self._putting.get(key, [])
 
@@ -181,10 +181,10 @@ class Writers:
         is_earlier = row is not None and row.call < self._shown[change].end
         return [line(row, "reported that its condition failed")] if row and is_earlier else []
 
-    def unwritten(self, revision: int) -> Finding:
+    def unwritten(self, revision: int) -> MvccFinding:
         """Return the finding for a revision that no write is left to fill."""
         if revision not in self.open:
-            return Finding(
+            return MvccFinding(
                 SKIPPED_REVISION, None, f"no write made revision {revision}",
                 self.reaching(revision),
                 "Every revision must belong to a write of the history. No acknowledged write "
@@ -194,7 +194,7 @@ class Writers:
         for claim in self.claims.get(revision, ()):
             if claim.makes(*changes[0][:2]) and claim.row.call > self._shown[changes[0]].end:
                 return self._mismatch(changes[0], claim)
-        return Finding(
+        return MvccFinding(
             Anomaly.NEVER_WRITTEN, changes[0][0],
             f"a result shows revision {revision}, which no client had written",
             [*self._refusal(changes[0]), *map(self.sighting, changes[:2])],
@@ -202,13 +202,15 @@ class Writers:
             "outcome is left that can have made it.",
         )  # fmt: skip
 
-    def _mismatch(self, change: Change, write: Write) -> Finding:
+    def _mismatch(self, change: Change, write: Write) -> MvccFinding:
         key, value, revision = change
         lines = [line_of_write(write, revision), self.sighting(change)]
         if write.makes(key, value):
             summary = f"revision {revision} was seen before the write that made it had started"
             reason = "A result cannot depend on a later request."
-            return Finding(Anomaly.FUTURE_READ, key, summary, lines, reason)
+            return MvccFinding(Anomaly.FUTURE_READ, key, summary, lines, reason)
         summary = f"a result shows a change that the write of revision {revision} did not make"
         lines = [*self._refusal(change), *lines]
-        return Finding(Anomaly.NEVER_WRITTEN, key, summary, lines, "Each revision has one write.")
+        return MvccFinding(
+            Anomaly.NEVER_WRITTEN, key, summary, lines, "Each revision has one write."
+        )

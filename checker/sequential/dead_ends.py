@@ -14,12 +14,19 @@ from msgspec import structs
 
 from gong.checker.explain.diagnosis import diagnose
 from gong.checker.explain.explanation import Anomaly
-from gong.checker.explain.findings import Finding, Furthest, LaterNeeds, Mention, NotInOrder, WentOn
+from gong.checker.explain.findings import (
+    Finding,
+    LongestPrefix,
+    Mention,
+    NotInOrder,
+    OverwritesNeededValue,
+    SuffixRuleBroken,
+)
 from gong.checker.explain.wording import explanation_of
 from gong.checker.linearizability.key_engine import Refuted
 from gong.checker.model import Action, Model
-from gong.checker.sequential.problem import LostPredecessor, Order, Problem
-from gong.checker.sequential.search import Search, Stuck
+from gong.checker.sequential.problem import Consistency, FailedPredecessor, SequentialProblem
+from gong.checker.sequential.search import DeadEnd, SequentialSearch
 from gong.checker.verdict import Counterexample
 from gong.history import Operation
 
@@ -35,7 +42,7 @@ def refuted(
     return Refuted(Counterexample.of(culprit, indices, explanation_of(finding)), rule, finding)
 
 
-def explain(search: Search, stuck: Stuck) -> Refuted:
+def explain(search: SequentialSearch, stuck: DeadEnd) -> Refuted:
     """Report the operation at which the longest partial order got stuck."""
     problem = search.problem
     waiting = problem.returns[stuck.event]
@@ -44,24 +51,26 @@ def explain(search: Search, stuck: Stuck) -> Refuted:
         for chain, position in zip(problem.chains, stuck.positions, strict=True)
         if position < len(chain) and problem.calls[chain[position]] < problem.deadlines[stuck.event]
     ]
-    if problem.order is Order.MDL:
+    if problem.order is Consistency.MDL:
         return _stuck_at_a_return(search, stuck, waiting, next_ones)
-    return stuck_nowhere_in_time(
+    return explain_longest_prefix(
         problem, stuck.placed, next_ones, lambda part: search.store.state(stuck.store, part)
     )
 
 
-def explain_lost_predecessor(lost: LostPredecessor, model: Model) -> Refuted:
+def explain_failed_predecessor(violation: FailedPredecessor, model: Model) -> Refuted:
     """Report a violation of the suffix rule."""
     # A failed operation need not fit the model, so the model is not asked for its action.
-    failed = Mention(lost.failed, Action(lost.failed.f, lost.failed.value), model)
-    completed = Mention(lost.completed, model.action(lost.completed), model)
-    found = WentOn(lost.session, completed, failed)
-    return refuted(lost.completed, [lost.completed, lost.failed], found, "suffix rule")
+    failed = Mention(violation.failed, Action(violation.failed.f, violation.failed.value), model)
+    completed = Mention(violation.completed, model.action(violation.completed), model)
+    found = SuffixRuleBroken(violation.session, completed, failed)
+    return refuted(
+        violation.completed, [violation.completed, violation.failed], found, "suffix rule"
+    )
 
 
 def with_diagnosis(
-    found: Refuted, parts: Iterable[Sequence[Operation]], model: Model, order: Order
+    found: Refuted, parts: Iterable[Sequence[Operation]], model: Model, order: Consistency
 ) -> Refuted:
     """Explain the violation as a common anomaly on the culprit's key, if it is one.
 
@@ -73,7 +82,7 @@ def with_diagnosis(
     if finding is None:
         return found
     details = explanation_of(finding, example.key)
-    if order is Order.SEQUENTIAL and details.anomaly is not Anomaly.NEVER_WRITTEN:
+    if order is Consistency.SEQUENTIAL and details.anomaly is not Anomaly.NEVER_WRITTEN:
         return found
     operations = tuple(sorted({*example.operations, *(step.operation for step in details.steps)}))
     return structs.replace(
@@ -81,13 +90,15 @@ def with_diagnosis(
     )
 
 
-def mention(problem: Problem, number: int) -> Mention:
+def mention(problem: SequentialProblem, number: int) -> Mention:
     """Return operation `number` together with its action and model."""
     table = problem.tables[problem.parts[number]]
     return Mention(problem.operations[number], table.actions[problem.kinds[number]], table.model)
 
 
-def _stuck_at_a_return(search: Search, stuck: Stuck, waiting: int, next_ones: list[int]) -> Refuted:
+def _stuck_at_a_return(
+    search: SequentialSearch, stuck: DeadEnd, waiting: int, next_ones: list[int]
+) -> Refuted:
     problem = search.problem
     if search.has_looked_ahead:
         return stuck_looking_ahead(problem, stuck.placed, waiting)
@@ -104,15 +115,17 @@ def _stuck_at_a_return(search: Search, stuck: Stuck, waiting: int, next_ones: li
     return refuted(problem.operations[waiting], [problem.operations[n] for n in shown], found)
 
 
-def stuck_looking_ahead(problem: Problem, placed: int, waiting: int) -> Refuted:
+def stuck_looking_ahead(problem: SequentialProblem, placed: int, waiting: int) -> Refuted:
     """Report an `mdl` violation for which only a search with lookahead has finished."""
     culprit = problem.operations[waiting]
     total = sum(len(chain) for chain in problem.chains)
-    return refuted(culprit, [culprit], LaterNeeds(mention(problem, waiting), placed, total))
+    return refuted(
+        culprit, [culprit], OverwritesNeededValue(mention(problem, waiting), placed, total)
+    )
 
 
-def stuck_nowhere_in_time(
-    problem: Problem, placed: int, next_ones: list[int], state_of: Callable[[int], int]
+def explain_longest_prefix(
+    problem: SequentialProblem, placed: int, next_ones: list[int], state_of: Callable[[int], int]
 ) -> Refuted:
     """Report a sequential violation: the longest partial order, and what could extend it."""
     total = sum(len(chain) for chain in problem.chains)
@@ -123,6 +136,6 @@ def stuck_nowhere_in_time(
         (mention(problem, number), problem.tables[part].states[state_of(part)])
         for number, part in zip(shown, parts, strict=True)
     )
-    found = Furthest(placed, total, following, len(next_ones) - len(shown))
+    found = LongestPrefix(placed, total, following, len(next_ones) - len(shown))
     operations = [problem.operations[number] for number in shown]
     return refuted(operations[0], operations, found)

@@ -31,19 +31,30 @@ from gong.checker.linearizability.key_engine import Accepted, Refuted
 from gong.checker.linearizability.search import REFERENCE
 from gong.checker.linearizability.search.general import OutOfBudget
 from gong.checker.linearizability.search.partition import effort, partition
-from gong.checker.linearizability.search.wing_gong import Found
+from gong.checker.linearizability.search.wing_gong import SearchAccepted
 from gong.checker.model import Model
 from gong.checker.sequential.chains import Chain, chains
-from gong.checker.sequential.cycles import explain_answer, first_waiting, with_circle
+from gong.checker.sequential.cycles import explain_answer, first_waiting, with_cycle
 from gong.checker.sequential.dead_ends import (
     explain,
-    explain_lost_predecessor,
+    explain_failed_predecessor,
     mention,
     with_diagnosis,
 )
-from gong.checker.sequential.native import Answer, Stopped, lower_problem, native_orders, run
-from gong.checker.sequential.problem import Order, Problem, lost_predecessor, prepare
-from gong.checker.sequential.search import Search, Stuck
+from gong.checker.sequential.native import (
+    SequentialResult,
+    SequentialStopped,
+    lower_problem,
+    native_orders,
+    run,
+)
+from gong.checker.sequential.problem import (
+    Consistency,
+    SequentialProblem,
+    failed_predecessor,
+    prepare,
+)
+from gong.checker.sequential.search import DeadEnd, SequentialSearch
 from gong.checker.sequential.tails import without_unseen_tails
 from gong.checker.sequential.witness import validate_order
 from gong.checker.verdict import (
@@ -78,7 +89,7 @@ Preparing the searches takes a few seconds at this size.
 def check(
     operations: list[Operation],
     model: Model,
-    order: Order,
+    order: Consistency,
     meter: Meter,
     *,
     linearize: Callable[[Budget], Verdict],
@@ -92,7 +103,7 @@ def check(
     Raises:
         LimitReached: there is no time left to start the search or to replay the witness.
     """
-    if order is Order.MDL:
+    if order is Consistency.MDL:
         at_once = _without_tails(operations, model, meter, engine)
         if at_once is not None:
             return at_once
@@ -103,13 +114,13 @@ def check(
         case Linearizable(witness):
             if validate_order(operations, model, witness.order, order) is None:
                 return in_time
-        case NotLinearizable() if order is Order.MDL:
+        case NotLinearizable() if order is Consistency.MDL:
             return replace(in_time, also={"linearizable": False})
         case _:
             pass
     statistics = replace(in_time.statistics, partitions=1, engines={ENGINE: 1})
     is_in_time = isinstance(in_time, Linearizable)
-    match judge(operations, model, order, meter, is_in_time=is_in_time, engine=engine):
+    match search_history(operations, model, order, meter, is_in_time=is_in_time, engine=engine):
         case Accepted(found):
             meter.share(1)
             wrong = validate_order(operations, model, found, order)
@@ -117,7 +128,7 @@ def check(
             return Linearizable(Witness(tuple(found)), statistics)
         case Refuted(counterexample):
             linear = None if isinstance(in_time, Undecided) else isinstance(in_time, Linearizable)
-            also = {"linearizable": linear} if order is Order.MDL else {}
+            also = {"linearizable": linear} if order is Consistency.MDL else {}
             return NotLinearizable(counterexample, statistics, also)
         case OutOfBudget(reason):
             return Undecided(reason, replace(statistics, engines={}))
@@ -134,10 +145,12 @@ def _without_tails(
         rest = without_unseen_tails(operations)
     if len(rest) == len(operations):
         return None
-    found = judge(rest, model, Order.MDL, _part_of(meter), engine=engine, explain_s=0.0)
+    found = search_history(
+        rest, model, Consistency.MDL, _part_of(meter), engine=engine, explain_s=0.0
+    )
     if (
         not isinstance(found, Accepted)
-        or validate_order(operations, model, found.order, Order.MDL) is not None
+        or validate_order(operations, model, found.order, Consistency.MDL) is not None
     ):
         return None
     crashed = sum(operation.outcome is Outcome.UNKNOWN for operation in operations)
@@ -147,10 +160,10 @@ def _without_tails(
     return Linearizable(Witness(tuple(found.order)), statistics)
 
 
-def judge(
+def search_history(
     operations: list[Operation],
     model: Model,
-    order: Order,
+    order: Consistency,
     meter: Meter,
     *,
     is_in_time: bool = False,
@@ -175,12 +188,14 @@ def judge(
     try:
         with limited(meter):
             issued = chains(operations)
-            lost = lost_predecessor(issued)
-            if order is Order.MDL and lost is not None:
-                return explain_lost_predecessor(lost, model)
+            violation = failed_predecessor(issued)
+            if order is Consistency.MDL and violation is not None:
+                return explain_failed_predecessor(violation, model)
             parts = sorted(partition(operations, model).values(), key=effort)
             search = _Searcher(issued, model, engine, explain_s)
-            is_stricter_likely = is_in_time and order is Order.SEQUENTIAL and lost is None
+            is_stricter_likely = (
+                is_in_time and order is Consistency.SEQUENTIAL and violation is None
+            )
             found = _in_turn(search, parts, order, meter, is_stricter_likely=is_stricter_likely)
     except LimitReached as why:
         return OutOfBudget(f"{why} before the search ended")
@@ -194,7 +209,7 @@ def judge(
 def _in_turn(
     search: "_Searcher",
     parts: list[list[Operation]],
-    order: Order,
+    order: Consistency,
     meter: Meter,
     *,
     is_stricter_likely: bool,
@@ -202,7 +217,7 @@ def _in_turn(
     """Run the cheaper searches that may decide the history, then search all objects together."""
     if is_stricter_likely:
         if not search.is_native:  # the native search already tries real-time orders first
-            found = search(parts, Order.MDL, _part_of(meter))
+            found = search(parts, Consistency.MDL, _part_of(meter))
             if isinstance(found, Accepted):
                 return found
     elif 1 < len(parts) <= _ALONE_MAX / sum(map(len, parts)):
@@ -238,7 +253,7 @@ class _Searcher(Struct, frozen=True):
         return self.engine != REFERENCE and native_orders() is not None
 
     def __call__(
-        self, parts: list[list[Operation]], order: Order, meter: Meter
+        self, parts: list[list[Operation]], order: Consistency, meter: Meter
     ) -> Accepted | Refuted | OutOfBudget:
         """Search for an order of the operations in `parts`."""
         with limited(meter):
@@ -249,7 +264,7 @@ class _Searcher(Struct, frozen=True):
         if native is None or lowered is None:
             return self._by_reference(problem, meter)
         answer = run(native, problem, lowered, meter)
-        if isinstance(answer, Stopped):
+        if isinstance(answer, SequentialStopped):
             if not answer.fronts:
                 return OutOfBudget(f"{answer.why} before the search ended")
             return _out_of_budget(problem, answer.why, first_waiting(problem, answer.fronts))
@@ -259,37 +274,41 @@ class _Searcher(Struct, frozen=True):
             case "stuck":
                 return self._explained(problem, answer, meter)
 
-    def _by_reference(self, problem: Problem, meter: Meter) -> Accepted | Refuted | OutOfBudget:
-        search = Search(problem)
+    def _by_reference(
+        self, problem: SequentialProblem, meter: Meter
+    ) -> Accepted | Refuted | OutOfBudget:
+        search = SequentialSearch(problem)
         with limited(meter):
             found = search.run(meter.exhausted)
-        if isinstance(found, Found):
+        if isinstance(found, SearchAccepted):
             return self._accepted(problem, found.order)
-        if isinstance(found, Stuck):
+        if isinstance(found, DeadEnd):
             if search.has_looked_ahead:
                 plain = self._without_looking_ahead(problem, meter, self.explain_s)
                 search, found = plain or (search, found)
             return explain(search, found)
         return _out_of_budget(problem, found.why, problem.returns[found.event])
 
-    def _accepted(self, problem: Problem, numbers: list[int]) -> Accepted:
+    def _accepted(self, problem: SequentialProblem, numbers: list[int]) -> Accepted:
         placed = [problem.operations[number].index for number in watched(numbers)]
-        if problem.order is Order.MDL:
-            placed = _with_lost_observers(placed, self.issued)
+        if problem.order is Consistency.MDL:
+            placed = _with_crashed_observers(placed, self.issued)
         return Accepted(placed)
 
-    def _explained(self, problem: Problem, answer: Answer, meter: Meter) -> Refuted:
+    def _explained(
+        self, problem: SequentialProblem, answer: SequentialResult, meter: Meter
+    ) -> Refuted:
         # The native evidence may be short already. Then spend less time on the usual explanation.
         is_short = bool(answer.cycle) or answer.without_source >= 0
         seconds = self.explain_s / 4 if is_short else self.explain_s
         plain = self._without_looking_ahead(problem, meter, seconds)
         if plain is None:
             return explain_answer(problem, answer)
-        return with_circle(explain(*plain), problem, answer)
+        return with_cycle(explain(*plain), problem, answer)
 
     def _without_looking_ahead(
-        self, problem: Problem, meter: Meter, seconds: float
-    ) -> tuple[Search, Stuck] | None:
+        self, problem: SequentialProblem, meter: Meter, seconds: float
+    ) -> tuple[SequentialSearch, DeadEnd] | None:
         """Run the reference search without lookahead for at most `seconds`.
 
         It gets stuck at a point that is easier to explain. Return None if it does not finish.
@@ -302,18 +321,18 @@ class _Searcher(Struct, frozen=True):
                 meter.budget, time_limit_s=seconds if left_s is None else min(seconds, left_s)
             )
         )
-        plain = Search(problem, looks_ahead=False)
+        plain = SequentialSearch(problem, looks_ahead=False)
         with limited(short):
             found = plain.run(lambda: short.exhausted() or meter.exhausted())
-        return (plain, found) if isinstance(found, Stuck) else None
+        return (plain, found) if isinstance(found, DeadEnd) else None
 
 
-def _out_of_budget(problem: Problem, why: str, waiting: int) -> OutOfBudget:
+def _out_of_budget(problem: SequentialProblem, why: str, waiting: int) -> OutOfBudget:
     name = name_issued(mention(problem, waiting))
     return OutOfBudget(f"{why}; every operation that completed before {name} could be ordered")
 
 
-def _with_lost_observers(placed: list[int], issued: list[Chain]) -> list[int]:
+def _with_crashed_observers(placed: list[int], issued: list[Chain]) -> list[int]:
     """Reinsert the observers with unknown outcome that the suffix rule requires.
 
     `prepare` omits them. Each is inserted immediately before the next operation of its session, so
@@ -322,11 +341,11 @@ def _with_lost_observers(placed: list[int], issued: list[Chain]) -> list[int]:
     inside = set(placed)
     before: dict[int, list[int]] = {}
     for chain in issued:
-        lost: list[int] = []
+        violation: list[int] = []
         for operation in chain.operations if chain.is_session else ():
             if operation.index not in inside:
-                lost.append(operation.index)
-            elif lost:
-                before[operation.index] = lost
-                lost = []
+                violation.append(operation.index)
+            elif violation:
+                before[operation.index] = violation
+                violation = []
     return [one for index in placed for one in (*before.get(index, ()), index)]

@@ -15,7 +15,7 @@ from gong.checker.models.cas_register import CasRegister
 from gong.checker.models.kv import KeyValue
 from gong.checker.models.names import OVERWRITES
 from gong.checker.models.register import Register
-from gong.checker.sequential.problem import Problem
+from gong.checker.sequential.problem import SequentialProblem
 from gong.checker.values import token
 from gong.history.operation import READS
 
@@ -37,7 +37,7 @@ class _Place(NamedTuple):
 class Lookahead:
     """For each object and value, the operations that need or write it, latest invocation first."""
 
-    def __init__(self, problem: Problem) -> None:
+    def __init__(self, problem: SequentialProblem) -> None:
         self._states = [table.states for table in problem.tables]
         self._needed_by: list[dict[State, list[_Place]] | None] = []
         self._made_by: list[dict[State, list[_Place]]] = [{} for _ in problem.tables]
@@ -58,7 +58,7 @@ class Lookahead:
             if not bit:
                 for state in _needs(action):
                     needed_by.setdefault(state, []).append(place)
-            for state in _makes(action):
+            for state in _writes(action):
                 self._made_by[part].setdefault(state, []).append(place)
 
     def is_lost(
@@ -95,7 +95,7 @@ def _needs(action: Action) -> tuple[State, ...]:
     return ()
 
 
-def _makes(action: Action) -> tuple[State, ...]:
+def _writes(action: Action) -> tuple[State, ...]:
     """Return the new state that the action may produce, or () if it produces none."""
     if action.f in OVERWRITES:
         return (token(action.value),)

@@ -1,8 +1,8 @@
 """Lower an ordering problem to integers for the native search, and decode the result.
 
-This is the counterpart of `gong.checker.linearizability.search.lowering` for several objects. The search calls back
-for each transition that it does not know. The model's declarations about an action are lowered to
-the same integers.
+This is the counterpart of `gong.checker.linearizability.search.lowering` for several objects. The
+search calls back for each transition that it does not know. The model's declarations about an action
+are lowered to the same integers.
 """
 
 from functools import cache
@@ -15,7 +15,7 @@ from gong.checker.limits import LimitReached, Watch, limited, watched
 from gong.checker.linearizability.search.lowering import lower, missed_by
 from gong.checker.linearizability.search.table import IMPOSSIBLE
 from gong.checker.model import UNKNOWN
-from gong.checker.sequential.problem import NEVER, Order, Problem
+from gong.checker.sequential.problem import NEVER, Consistency, SequentialProblem
 from gong.checker.support.native_part import native_part, unexpected_status
 
 NOWHERE: Final = (1 << 32) - 1
@@ -27,7 +27,7 @@ _BOUNDS_MAX: Final = 1 << 26
 _BOUND_BYTES: Final = 4
 
 
-class Lowered(Struct, frozen=True, kw_only=True):
+class LoweredChains(Struct, frozen=True, kw_only=True):
     """The input of the native search; see `Input` in native/sequential/problem.hpp."""
 
     keeps_time: bool
@@ -54,7 +54,7 @@ class Lowered(Struct, frozen=True, kw_only=True):
     is_needed: list[int]
 
 
-class Step(Protocol):
+class StepCallback(Protocol):
     """The callback for a transition that the search does not know yet."""
 
     def __call__(self, part: int, state: int, kind: int, /) -> int:
@@ -62,10 +62,10 @@ class Step(Protocol):
 
 
 class NativeSearch(Protocol):
-    """`gong.checker._native.search_orders`; see `Answer` for what it returns."""
+    """`gong.checker._native.search_orders`; see `SequentialResult` for what it returns."""
 
     def __call__(
-        self, lowered: Lowered, looks_ahead: bool, step: Step, watch: Watch, /
+        self, lowered: LoweredChains, looks_ahead: bool, step: StepCallback, watch: Watch, /
     ) -> tuple[
         str,
         list[int],
@@ -79,18 +79,18 @@ class NativeSearch(Protocol):
         """Search for an order."""
 
 
-class Edge(Struct, frozen=True):
+class PrecedenceEdge(Struct, frozen=True):
     """A constraint that one operation must precede another, with its reason."""
 
     before: int
     after: int
     why: int
-    """A value of `Why` in native/sequential/precedence.hpp."""
+    """A value of `EdgeKind` in native/sequential/precedence.hpp."""
     about: int
     """The third operation that some reasons involve, or -1."""
 
 
-class Answer(Struct, frozen=True):
+class SequentialResult(Struct, frozen=True):
     """The result of a native search that ran to its end."""
 
     status: Literal["found", "stuck"]
@@ -100,7 +100,7 @@ class Answer(Struct, frozen=True):
     """If stuck: the position in each chain that the longest partial order reached."""
     states: list[int]
     """If stuck: the state of each object at that point."""
-    cycle: list[Edge]
+    cycle: list[PrecedenceEdge]
     """If stuck: a cycle of precedence constraints, or an empty list."""
     without_source: int
     """If stuck: an operation that observed a state which no operation can have produced, or -1."""
@@ -108,7 +108,7 @@ class Answer(Struct, frozen=True):
     configurations: int
 
 
-class Stopped(Struct, frozen=True):
+class SequentialStopped(Struct, frozen=True):
     """The search reached a limit, which proves nothing about the history."""
 
     why: str
@@ -124,9 +124,14 @@ def native_orders() -> NativeSearch | None:
 
 
 def run(
-    native: NativeSearch, problem: Problem, lowered: Lowered, meter: Meter, *, ahead: bool = True
-) -> Answer | Stopped:
-    """Search for an order. `ahead` corresponds to `looks_ahead` of `Search`."""
+    native: NativeSearch,
+    problem: SequentialProblem,
+    lowered: LoweredChains,
+    meter: Meter,
+    *,
+    ahead: bool = True,
+) -> SequentialResult | SequentialStopped:
+    """Search for an order. `ahead` corresponds to `looks_ahead` of `SequentialSearch`."""
     rows = [table.rows for table in problem.tables]
 
     def step(part: int, state: int, kind: int) -> int:
@@ -139,24 +144,26 @@ def run(
     fronts: list[int] = []
     try:
         with limited(meter), Watch() as watch:
-            status, order, fronts, states, cycle, lost, looked_ahead, configurations = native(
-                lowered, ahead, step, watch
+            status, order, fronts, states, cycle, without_source, looked_ahead, configurations = (
+                native(lowered, ahead, step, watch)
             )
     except LimitReached as why:
-        return Stopped(str(why), fronts)
+        return SequentialStopped(str(why), fronts)
     match status:
         case "found" | "stuck":
-            edges = [Edge(*edge) for edge in cycle]
-            return Answer(status, order, fronts, states, edges, lost, looked_ahead, configurations)
+            edges = [PrecedenceEdge(*edge) for edge in cycle]
+            return SequentialResult(
+                status, order, fronts, states, edges, without_source, looked_ahead, configurations
+            )
         case _:
             raise unexpected_status(status)
 
 
-def lower_problem(problem: Problem, meter: Meter) -> Lowered | None:
+def lower_problem(problem: SequentialProblem, meter: Meter) -> LoweredChains | None:
     """Lower the problem, or return None if the native search would need too much memory."""
     bounds_max = _bounds_max(meter)
     bounds = len(problem.operations) * len(problem.chains)
-    if problem.order is Order.MDL and bounds > bounds_max:
+    if problem.order is Consistency.MDL and bounds > bounds_max:
         return None  # the native search cannot enforce real-time order without the bounds
     first_class = [0]
     kinds: list[int] = []
@@ -173,8 +180,8 @@ def lower_problem(problem: Problem, meter: Meter) -> Lowered | None:
         sure += [int(action.output is not UNKNOWN) for action in table.actions]
         first_class.append(len(kinds))
     optional = problem.optional
-    return Lowered(
-        keeps_time=problem.order is Order.MDL,
+    return LoweredChains(
+        keeps_time=problem.order is Consistency.MDL,
         bounds_max=bounds_max,
         part_count=len(problem.tables),
         parts=problem.parts,
@@ -214,7 +221,7 @@ def _bounds_max(meter: Meter) -> int:
     return int(min(_BOUNDS_MAX, left / 4 / _BOUND_BYTES))
 
 
-def _calls(problem: Problem) -> list[int]:
+def _calls(problem: SequentialProblem) -> list[int]:
     """Return each operation's invocation rank, raised to that of its predecessors in its chain."""
     calls = [operation.call for operation in problem.operations]
     for chain in problem.chains:
@@ -224,7 +231,7 @@ def _calls(problem: Problem) -> list[int]:
     return [max(call, known) for call, known in zip(calls, problem.calls, strict=True)]
 
 
-def _goals(problem: Problem) -> list[int]:
+def _goals(problem: SequentialProblem) -> list[int]:
     """Return, for each chain, the position just after its last completed operation."""
     goals = [0] * len(problem.chains)
     for number in problem.returns:

@@ -20,7 +20,7 @@ class _Moment:
     __slots__ = ()
 
 
-class Precedence(Generic[Name]):
+class PrecedenceGraph(Generic[Name]):
     """A set of precedence constraints.
 
     Sorting takes linear time. The result depends only on the order in which constraints are added.
@@ -85,8 +85,8 @@ class Precedence(Generic[Name]):
             path[node] = None
             node = predecessor[node]
         places = list(path)
-        circle = reversed(places[places.index(node) :])
-        return [node for node in circle if not isinstance(node, _Moment)]
+        cycle = reversed(places[places.index(node) :])
+        return [node for node in cycle if not isinstance(node, _Moment)]
 
     def _sorted(self) -> tuple[list[Name | _Moment], dict[Name | _Moment, int]]:
         """Return the nodes that can be sorted and the remaining nodes (Kahn 1962)."""

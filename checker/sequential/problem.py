@@ -16,7 +16,7 @@ into a sequence of *required* operations, and *optional* operations in the gaps 
 - mdl, for a session: by the suffix rule, everything up to the last completed operation is required,
   including operations with unknown outcome. Each later operation is optional and can be taken only
   after its predecessor. Nothing after a failed operation can be included, so a completed operation
-  there is a violation (`LostPredecessor`).
+  there is a violation (`FailedPredecessor`).
 - mdl, for a process without session numbers: as for sequential, because a failure or an unknown
   outcome ends an implicit session. If processes wait for their responses, mdl is therefore the same
   as linearizability.
@@ -31,8 +31,11 @@ from typing import Final
 from msgspec import Struct
 
 from gong.checker.limits import watched
-from gong.checker.linearizability.search.prepare import Problem as Part, prepare as prepare_part
-from gong.checker.linearizability.search.table import Table
+from gong.checker.linearizability.search.prepare import (
+    Problem as Part,
+    prepare as prepare_part,
+)
+from gong.checker.linearizability.search.table import TransitionTable
 from gong.checker.model import Model
 from gong.checker.sequential.chains import Chain
 from gong.history import Operation, Outcome
@@ -41,14 +44,14 @@ NEVER: Final = 1 << 62
 """A rank that comes after all others."""
 
 
-class Order(Enum):
+class Consistency(Enum):
     """The consistency model. The values are those of `--consistency`."""
 
     SEQUENTIAL = "sequential"
     MDL = "mdl"
 
 
-class Optional(Struct, frozen=True):
+class OptionalOperation(Struct, frozen=True):
     """An operation with unknown outcome that may be taken or omitted."""
 
     number: int
@@ -65,10 +68,10 @@ class Optional(Struct, frozen=True):
     """Bits of the optional operations that must not have been taken before it."""
 
 
-class Problem(Struct, frozen=True, kw_only=True):
+class SequentialProblem(Struct, frozen=True, kw_only=True):
     """The operations of one or more objects, prepared for the search and identified by number."""
 
-    order: Order
+    order: Consistency
     operations: list[Operation]
     parts: list[int]
     """Which object each operation works on."""
@@ -91,13 +94,13 @@ class Problem(Struct, frozen=True, kw_only=True):
     """The completed operations, in the order of their responses."""
     deadlines: list[int]
     """`deadlines[i]` is the rank of response i, or `NEVER` if real time is ignored."""
-    optional: list[Optional]
-    tables: list[Table]
+    optional: list[OptionalOperation]
+    tables: list[TransitionTable]
     prepared: list[Part]
     """The prepared objects, from which the native search takes the model's declarations."""
 
 
-class LostPredecessor(Struct, frozen=True):
+class FailedPredecessor(Struct, frozen=True):
     """A session completed an operation after an earlier one had failed."""
 
     session: str
@@ -105,22 +108,22 @@ class LostPredecessor(Struct, frozen=True):
     completed: Operation
 
 
-def lost_predecessor(chains: list[Chain]) -> LostPredecessor | None:
+def failed_predecessor(chains: list[Chain]) -> FailedPredecessor | None:
     """Return the violation of the suffix rule with the earliest response, if there is one."""
-    found: list[LostPredecessor] = []
+    found: list[FailedPredecessor] = []
     for chain in chains:
         failed: Operation | None = None
         for operation in watched(chain.operations) if chain.is_session else ():
             if operation.outcome is Outcome.FAILED:
                 failed = failed or operation
             elif failed is not None and operation.outcome is Outcome.OK:
-                found.append(LostPredecessor(chain.name, failed, operation))
-    return min(found, key=lambda lost: _end(lost.completed), default=None)
+                found.append(FailedPredecessor(chain.name, failed, operation))
+    return min(found, key=lambda violation: _end(violation.completed), default=None)
 
 
 def prepare(
-    parts: list[list[Operation]], chains: list[Chain], model: Model, order: Order
-) -> Problem:
+    parts: list[list[Operation]], chains: list[Chain], model: Model, order: Consistency
+) -> SequentialProblem:
     """Number the operations in `parts`, which holds one list per object.
 
     Operations that are in `chains` but in no part are ignored.
@@ -142,13 +145,13 @@ def _end(operation: Operation) -> int:
 
 
 class _Builder:
-    """Builds a `Problem` incrementally."""
+    """Builds a `SequentialProblem` incrementally."""
 
-    def __init__(self, order: Order) -> None:
+    def __init__(self, order: Consistency) -> None:
         self._order = order
         self._places: dict[int, tuple[int, int, bool]] = {}
         """Maps an operation's index to its object, its action and whether it is an observer."""
-        self._problem = Problem(
+        self._problem = SequentialProblem(
             order=order,
             operations=[],
             parts=[],
@@ -179,7 +182,7 @@ class _Builder:
 
     def add_chain(self, chain: Chain) -> None:
         problem = self._problem
-        by_suffix_rule = chain.is_session and self._order is Order.MDL
+        by_suffix_rule = chain.is_session and self._order is Consistency.MDL
         members, prefix = _members(chain.operations, by_suffix_rule=by_suffix_rule)
         required: list[int] = []
         gap: list[int] = []
@@ -192,7 +195,7 @@ class _Builder:
             number = self._number(operation, latest_call if chain.is_session else operation.call)
             if operation.outcome is Outcome.OK or (by_suffix_rule and place < prefix):
                 if chain.is_session:
-                    self._hang(gap, len(required), closes=len(required) + 1)
+                    self._add_optional(gap, len(required), closes=len(required) + 1)
                     gap = []
                 problem.chain_of[number] = len(problem.chains)
                 problem.place_of[number] = len(required)
@@ -200,13 +203,13 @@ class _Builder:
             elif chain.is_session:
                 gap.append(number)
             else:
-                self._hang([number], len(required))
-        self._hang(gap, len(required), in_turn=by_suffix_rule)
+                self._add_optional([number], len(required))
+        self._add_optional(gap, len(required), in_turn=by_suffix_rule)
         problem.chains.append(required)
         problem.names.append(chain.name)
 
-    def finish(self) -> Problem:
-        problem, keeps_time = self._problem, self._order is Order.MDL
+    def finish(self) -> SequentialProblem:
+        problem, keeps_time = self._problem, self._order is Consistency.MDL
         completed = [
             (operation.return_, number)
             for number, operation in enumerate(watched(problem.operations))
@@ -224,12 +227,12 @@ class _Builder:
         problem.parts.append(part)
         problem.kinds.append(kind)
         problem.observers.append(observer)
-        problem.calls.append(call if self._order is Order.MDL else -1)
+        problem.calls.append(call if self._order is Consistency.MDL else -1)
         problem.chain_of.append(-1)
         problem.place_of.append(-1)
         return len(problem.operations) - 1
 
-    def _hang(
+    def _add_optional(
         self, gap: list[int], opens: int, *, closes: int = NEVER, in_turn: bool = False
     ) -> None:
         """Make the operations in `gap` optional, in order, after `opens` required operations.
@@ -242,7 +245,7 @@ class _Builder:
         for place, number in enumerate(gap):
             later = sum(bits[place + 1 :])
             optional.append(
-                Optional(
+                OptionalOperation(
                     number=number,
                     chain=len(self._problem.chains),
                     opens=opens,

@@ -16,8 +16,8 @@ from gong.checker.linearizability.search.prepare import validate_against_model
 from gong.checker.linearizability.witness import validate_order
 from gong.checker.model import Model
 from gong.checker.sequential import witness
-from gong.checker.sequential.problem import Order
-from gong.checker.sequential.stamps import claimed
+from gong.checker.sequential.problem import Consistency
+from gong.checker.sequential.stamps import order_from_stamps
 from gong.checker.verdict import Linearizable, Statistics, Witness
 from gong.history import Operation, Outcome
 
@@ -36,7 +36,7 @@ def verified_stamps(
     if all(operation.stamp is None for operation in watched(operations)):
         return None
     try:
-        order = claimed(operations, model, Order(consistency))
+        order = order_from_stamps(operations, model, Consistency(consistency))
         return None if order is None else verified(operations, model, order, consistency)
     except (OperationError, ModelError):
         return None
@@ -57,7 +57,7 @@ def verified(
     wrong = (
         validate_order(operations, model, order)
         if consistency == "linearizable"
-        else witness.validate_order(operations, model, order, Order(consistency))
+        else witness.validate_order(operations, model, order, Consistency(consistency))
     )
     if wrong is not None:
         return None

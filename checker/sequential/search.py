@@ -33,10 +33,10 @@ from typing import Final
 from msgspec import Struct
 
 from gong.checker.limits import LimitReached
-from gong.checker.linearizability.search.wing_gong import Found, Stopped
+from gong.checker.linearizability.search.wing_gong import SearchAccepted, SearchStopped
 from gong.checker.sequential.lookahead import Lookahead
-from gong.checker.sequential.problem import NEVER, Optional, Order, Problem
-from gong.checker.sequential.store import Store
+from gong.checker.sequential.problem import NEVER, Consistency, OptionalOperation, SequentialProblem
+from gong.checker.sequential.store import CombinedStates
 
 _POLL_EVERY: Final = 256
 """The number of moves between two checks of the budget: about 5 ms with many issuers."""
@@ -45,7 +45,7 @@ Failures = dict[tuple[tuple[int, ...], int], list[int]]
 """Maps positions and store to the sets of used optional operations with which they failed."""
 
 
-class Stuck(Struct):
+class DeadEnd(Struct):
     """The result when no valid order exists. It describes the furthest configuration."""
 
     event: int
@@ -81,13 +81,13 @@ class _Frame(Struct):
     moves: Iterator[tuple[int, int, int]]
 
 
-class Search:
+class SequentialSearch:
     """One search of a problem, with the states that it has reached."""
 
-    def __init__(self, problem: Problem, *, looks_ahead: bool = True) -> None:
+    def __init__(self, problem: SequentialProblem, *, looks_ahead: bool = True) -> None:
         """Prepare a search. Without lookahead it is slower, but never gets stuck early."""
         self.problem: Final = problem
-        self.store: Final = Store(len(problem.tables))
+        self.store: Final = CombinedStates(len(problem.tables))
         self._rows = [table.rows for table in problem.tables]
         self._first_calls = [
             problem.calls[chain[0]] if chain else NEVER for chain in problem.chains
@@ -103,7 +103,7 @@ class Search:
             for operation in problem.operations
         ]
 
-    def run(self, exhausted: Callable[[], str | None]) -> Found | Stuck | Stopped:
+    def run(self, exhausted: Callable[[], str | None]) -> SearchAccepted | DeadEnd | SearchStopped:
         """Search until an order is found, all orders have failed, or `exhausted` names a limit.
 
         The search also stops if the active meter leaves no time to call the model.
@@ -111,14 +111,14 @@ class Search:
         try:
             return self._run(exhausted)
         except LimitReached as why:
-            return Stopped(str(why), self._reached)
+            return SearchStopped(str(why), self._reached)
 
-    def _run(self, exhausted: Callable[[], str | None]) -> Found | Stuck | Stopped:
+    def _run(self, exhausted: Callable[[], str | None]) -> SearchAccepted | DeadEnd | SearchStopped:
         order: list[int] = []
         first = Configuration((0,) * len(self.problem.chains), self.store.initial, 0, 0, (), 0)
         at = self._settle(first, order)
         if at.event == len(self.problem.returns):
-            return Found(order)
+            return SearchAccepted(order)
         failures: Failures = {}
         furthest = self._stuck_at(at)
         stack = [_Frame(at, len(order), self._moves(at))]
@@ -126,7 +126,7 @@ class Search:
         while stack:
             polls += 1
             if polls % _POLL_EVERY == 0 and (why := exhausted()) is not None:
-                return Stopped(why, furthest.event)
+                return SearchStopped(why, furthest.event)
             frame = stack[-1]
             move = next(frame.moves, None)
             if move is None:
@@ -137,7 +137,7 @@ class Search:
             del order[frame.order_length :]
             at = self._take(frame.at, *move, order)
             if at.event == len(self.problem.returns):
-                return Found(order)
+                return SearchAccepted(order)
             self._note(furthest, at)
             self._reached = furthest.event
             known = failures.get((at.positions, at.store))
@@ -285,13 +285,13 @@ class Search:
     def _is_needed(self, bit: int) -> bool:
         return self.problem.optional[bit.bit_length() - 1].is_needed
 
-    def _stuck_at(self, at: Configuration) -> Stuck:
+    def _stuck_at(self, at: Configuration) -> DeadEnd:
         states = {self._waiting_state(at)}
-        return Stuck(at.event, states, at.positions, at.store, sum(at.positions))
+        return DeadEnd(at.event, states, at.positions, at.store, sum(at.positions))
 
-    def _note(self, furthest: Stuck, at: Configuration) -> None:
+    def _note(self, furthest: DeadEnd, at: Configuration) -> None:
         """Update `furthest` with the configuration `at`."""
-        if self.problem.order is Order.MDL:
+        if self.problem.order is Consistency.MDL:
             if at.event < furthest.event:
                 return
             if at.event > furthest.event:
@@ -300,20 +300,20 @@ class Search:
         placed = sum(at.positions)
         if placed > furthest.placed:
             furthest.positions, furthest.store, furthest.placed = at.positions, at.store, placed
-            if self.problem.order is Order.SEQUENTIAL:
+            if self.problem.order is Consistency.SEQUENTIAL:
                 furthest.event = at.event
 
     def _waiting_state(self, at: Configuration) -> int:
         return self.store.state(at.store, self.problem.parts[self.problem.returns[at.event]])
 
 
-def _is_free(optional: Optional) -> bool:
+def _is_free(optional: OptionalOperation) -> bool:
     return not (optional.needs or optional.excludes or optional.is_needed) and (
         optional.closes == NEVER
     )
 
 
-def _closing(optional: list[Optional]) -> dict[tuple[int, int], int]:
+def _closing(optional: list[OptionalOperation]) -> dict[tuple[int, int], int]:
     """Map (chain, position) to the bits of the optional operations that expire there.
 
     Clearing these bits merges configurations that differ only in expired operations.

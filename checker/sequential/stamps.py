@@ -21,9 +21,9 @@ from typing import NamedTuple
 from gong.checker.limits import watched
 from gong.checker.model import Model
 from gong.checker.sequential.chains import Chain, chains
-from gong.checker.sequential.precedence import Precedence
-from gong.checker.sequential.problem import Order
-from gong.checker.sequential.unknown_outcomes import Place, seen, unseen
+from gong.checker.sequential.precedence import PrecedenceGraph
+from gong.checker.sequential.problem import Consistency
+from gong.checker.sequential.unknown_outcomes import Placement, place_observed, place_unobserved
 from gong.history import Operation, Outcome
 
 
@@ -32,7 +32,7 @@ class _Tail(NamedTuple):
 
     behind: list[Operation]
     """The last certain operation issued before them, as a list of at most one element."""
-    lost: list[Operation]
+    crashed: list[Operation]
 
 
 class _Issued(NamedTuple):
@@ -42,7 +42,9 @@ class _Issued(NamedTuple):
     tails: list[_Tail]
 
 
-def claimed(operations: Sequence[Operation], model: Model, order: Order) -> list[int] | None:
+def order_from_stamps(
+    operations: Sequence[Operation], model: Model, order: Consistency
+) -> list[int] | None:
     """Return the order that the stamps imply, as a list of operation indices.
 
     Return None if the stamps contradict each other or the model rejects the order. Operations
@@ -52,52 +54,52 @@ def claimed(operations: Sequence[Operation], model: Model, order: Order) -> list
         LimitReached: see `gong.checker.limits`.
         ModelError: the model failed.
     """
-    clients = [_parted(chain, order) for chain in chains(operations)]
+    clients = [_split_chain(chain, order) for chain in chains(operations)]
     tails = [tail for client in clients for tail in client.tails]
-    lost = [tail.lost for tail in tails]
+    crashed = [tail.crashed for tail in tails]
     certain = [one for client in clients for one in client.certain]
     known = [*(client.certain for client in clients), *_shards(certain)]
 
-    def sorted_with(places: Sequence[Place]) -> list[Operation] | None:
+    def sorted_with(places: Sequence[Placement]) -> list[Operation] | None:
         """Sort the certain operations together with those of unknown outcome in `places`."""
-        taken = {place.lost.index for place in places}
+        taken = {place.crashed.index for place in places}
         behind = [
-            [*tail.behind, *(one for one in tail.lost if one.index in taken)] for tail in tails
+            [*tail.behind, *(one for one in tail.crashed if one.index in taken)] for tail in tails
         ]
         between = [[one for one in place if one is not None] for place in places]
-        everybody = [*certain, *(place.lost for place in places)]
+        everybody = [*certain, *(place.crashed for place in places)]
         return _sorted(everybody, [*known, *behind, *between], order)
 
     found = sorted_with(())
-    places = None if found is None else seen(found, lost, model)
+    places = None if found is None else place_observed(found, crashed, model)
     if places:
         found = sorted_with(places)
-        if found is not None and order is Order.MDL:  # the suffix rule
-            hidden = unseen(found, lost, model)
+        if found is not None and order is Consistency.MDL:  # the suffix rule
+            hidden = place_unobserved(found, crashed, model)
             found = None if hidden is None else sorted_with([*places, *hidden])
     return None if found is None or places is None else [one.index for one in found]
 
 
-def _parted(chain: Chain, order: Order) -> _Issued:
+def _split_chain(chain: Chain, order: Consistency) -> _Issued:
     issued = [one for one in chain.operations if one.outcome is not Outcome.FAILED]
     completed = [one for one in issued if one.outcome is Outcome.OK]
     if not chain.is_session:  # an unknown outcome does not constrain the process's later operations
-        lost = [_Tail([], [one]) for one in issued if one.outcome is Outcome.UNKNOWN]
-        return _Issued(completed, lost)
+        crashed = [_Tail([], [one]) for one in issued if one.outcome is Outcome.UNKNOWN]
+        return _Issued(completed, crashed)
     end = max((n for n, one in enumerate(issued, 1) if one.outcome is Outcome.OK), default=0)
     # By the suffix rule, the predecessors of a completed operation took effect too.
-    certain = issued[:end] if order is Order.MDL else completed
+    certain = issued[:end] if order is Consistency.MDL else completed
     return _Issued(certain, [_Tail(certain[-1:], issued[end:])])
 
 
 def _sorted(
-    operations: Sequence[Operation], known: Iterable[Sequence[Operation]], order: Order
+    operations: Sequence[Operation], known: Iterable[Sequence[Operation]], order: Consistency
 ) -> list[Operation] | None:
     """Return an order that is consistent with all `known` sequences, or None if there is none."""
-    precedence: Precedence[int] = Precedence()
+    precedence: PrecedenceGraph[int] = PrecedenceGraph()
     for sequence in known:
         precedence.add_chain([operation.index for operation in watched(sequence)])
-    if order is Order.MDL:
+    if order is Consistency.MDL:
         precedence.add_real_time(watched(_in_time(operations)))
     found = precedence.order()
     by_index = {operation.index: operation for operation in operations}

@@ -1,9 +1,9 @@
 """Encode the states of several objects as one integer, for comparison and memoization.
 
-Objects that are checked together have one combined state. Most steps change one object among many,
-so the states are stored in a tree with shared nodes (hash-consing, which
-`gong.checker.linearizability.search.table` does for one object). Equal stores have the same number, and the cost of
-a step is the height of the tree. For up to 16 objects, the tree is a single tuple.
+Objects that are checked together have one combined state. Most steps change one object among many, so
+the states are stored in a tree with shared nodes (hash-consing, which
+`gong.checker.linearizability.search.table` does for one object). Equal stores have the same number, and
+the cost of a step is the height of the tree. For up to 16 objects, the tree is a single tuple.
 """
 
 from typing import Final
@@ -12,7 +12,7 @@ _ARITY: Final = 16
 """The children per node. A tuple of 16 is cheap to copy, and 4096 objects need three levels."""
 
 
-class Store:
+class CombinedStates:
     """The combined states of `parts` objects, each numbered by the object's own table."""
 
     def __init__(self, parts: int) -> None:

@@ -17,12 +17,12 @@ from collections.abc import Hashable, Iterable, Sequence
 from gong.checker.errors import ModelError
 from gong.checker.limits import LimitReached, watched
 from gong.checker.model import Model, Running
-from gong.checker.sequential.problem import Order
+from gong.checker.sequential.problem import Consistency
 from gong.history import Operation, Outcome
 
 
 def validate_order(
-    operations: Iterable[Operation], model: Model, order: Sequence[int], keeps: Order
+    operations: Iterable[Operation], model: Model, order: Sequence[int], keeps: Consistency
 ) -> str | None:
     """Return why `order`, a list of indices, does not satisfy `keeps`, or None if it does."""
     by_index = {operation.index: operation for operation in watched(operations)}
@@ -37,13 +37,13 @@ def validate_order(
             return f"operation {index} is in the order, but it failed or does not exist"
     placed = [by_index[index] for index in order]
     wrong = _issue_order_flaw(by_index.values(), place, keeps)
-    if wrong is None and keeps is Order.MDL:
+    if wrong is None and keeps is Consistency.MDL:
         wrong = _real_time_flaw(placed)
     return wrong or _model_flaw(placed, model)
 
 
 def _issue_order_flaw(
-    operations: Iterable[Operation], place: dict[int, int], keeps: Order
+    operations: Iterable[Operation], place: dict[int, int], keeps: Consistency
 ) -> str | None:
     sessions: dict[Hashable, list[Operation]] = {}
     processes: dict[Hashable, list[Operation]] = {}
@@ -59,7 +59,7 @@ def _issue_order_flaw(
             return wrong
     for issued in sessions.values():
         issued.sort(key=lambda operation: (operation.seq, operation.call))
-        wrong = _session_flaw(issued, place, is_prefix=keeps is Order.MDL)
+        wrong = _session_flaw(issued, place, is_prefix=keeps is Consistency.MDL)
         if wrong is not None:
             return wrong
     return None

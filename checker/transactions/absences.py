@@ -10,10 +10,10 @@ from itertools import islice
 from typing import Final
 
 from gong.checker.limits import watched
-from gong.checker.models.predicates import Deleted, Table
+from gong.checker.models.predicates import Deleted, RowTable
 from gong.checker.transactions.found import BadRow
 from gong.checker.transactions.graph import RW, WR, Edge
-from gong.checker.transactions.parsing import UNSURE, Micro, Scan, Transactions
+from gong.checker.transactions.parsing import UNSURE, MicroOperation, Scan, Transactions
 from gong.checker.transactions.reads import Observations
 from gong.history import Outcome
 
@@ -34,9 +34,9 @@ def is_version(history: Transactions, key: Hashable, value: Hashable) -> bool:
     return writer.writes[key][-1] == value and writer.operation.outcome is not Outcome.FAILED
 
 
-def table_of(history: Transactions) -> Table:
+def table_of(history: Transactions) -> RowTable:
     """Return an empty table that can hold every version."""
-    return Table(
+    return RowTable(
         (key, values[-1])
         for transaction in watched(history.all)
         if transaction.operation.outcome is not Outcome.FAILED
@@ -85,7 +85,7 @@ class Absences:
                 deleted[key] = values[0]
             elif not values and key in self._deletes:
                 seen = (deleted[key],) if key in deleted else self._version_of_nil(reader, key)
-                transaction.micros[position] = Micro(False, key, seen)
+                transaction.micros[position] = MicroOperation(False, key, seen)
                 self.are_open |= UNSURE in seen
         for number, scan in enumerate(transaction.scans):
             self.are_open = True

@@ -17,7 +17,7 @@ from typing import Final
 
 from gong.checker.limits import watched
 from gong.checker.models.isolation import CycleClass, Ordering
-from gong.checker.transactions.found import EXAMPLES_MAX, Found, Proof
+from gong.checker.transactions.found import EXAMPLES_MAX, Occurrences, Proof
 from gong.checker.transactions.graph import (
     DATA,
     LINK,
@@ -48,7 +48,7 @@ _BATCH: Final = 1024
 _NO_CYCLE: Final = len(CycleClass)
 
 
-def find_cycles(graph: Graph, mildest: CycleClass) -> Iterator[Found]:
+def find_cycles(graph: Graph, mildest: CycleClass) -> Iterator[Occurrences]:
     """Yield each class of cycle, with the number of components in which it is the most serious."""
     tangled, _ = _within_components(graph, graph.edges)
     worst = [_NO_CYCLE] * graph.size
@@ -66,7 +66,7 @@ def find_cycles(graph: Graph, mildest: CycleClass) -> Iterator[Found]:
             edges = [edge for edge in watched(edges) if bound[component[edge.source]] > cycle_class]
             if not edges or cycle_class > mildest:
                 break
-            search = Search(graph, edges, cycle_class)
+            search = CycleSearch(graph, edges, cycle_class)
             starts: dict[int, list[Edge]] = {}
             for edge in watched(search.starts):
                 starts.setdefault(component[edge.source], []).append(edge)
@@ -75,7 +75,7 @@ def find_cycles(graph: Graph, mildest: CycleClass) -> Iterator[Found]:
                 first = sorted(starts)[:EXAMPLES_MAX]
                 examples = [Proof([search.short_cycle(starts[number])]) for number in first]
                 name = cycle_class.anomaly(ordering, is_phantom=is_phantom)
-                yield Found(name, len(starts), examples)
+                yield Occurrences(name, len(starts), examples)
         worst = [bound[number] for number in component]
 
 
@@ -90,7 +90,7 @@ def _within_components(graph: Graph, edges: Sequence[Edge]) -> tuple[list[Edge],
     return [e for e in watched(edges) if component[e.source] == component[e.target]], component
 
 
-class Search:
+class CycleSearch:
     """The search for one class of cycle, among edges that form no cycle of a more serious class."""
 
     def __init__(self, graph: Graph, edges: Sequence[Edge], cycle_class: CycleClass) -> None:

@@ -17,8 +17,8 @@ from msgspec import structs
 
 from gong.checker.budget import Budget, Meter
 from gong.checker.limits import LimitReached, current_meter, limited, watched
-from gong.checker.models.isolation import Claim
-from gong.checker.transactions.found import Analysis, BadRow, Proof, Sighting
+from gong.checker.models.isolation import IsolationClaim
+from gong.checker.transactions.found import Analysis, BadRow, Proof, ReadAnomaly
 from gong.checker.transactions.graph import NOBODY
 from gong.checker.transactions.results import examples_of, members_of
 from gong.checker.transactions.survey import Survey
@@ -32,7 +32,7 @@ _ALLOWANCE_S: Final = 2.0
 def prefer_early_example(
     survey: Survey,
     history: History,
-    claim: Claim,
+    claim: IsolationClaim,
     analyse: Callable[[History], Analysis],
     *,
     spent_s: float,
@@ -62,8 +62,8 @@ def prefer_early_example(
 
 
 def _examples(
-    history: History, claim: Claim, analyse: Callable[[History], Analysis]
-) -> list[tuple[str, Sighting | BadRow | Proof]]:
+    history: History, claim: IsolationClaim, analyse: Callable[[History], Analysis]
+) -> list[tuple[str, ReadAnomaly | BadRow | Proof]]:
     if all(each.outcome is not Outcome.OK for each in history.operations):
         return []
     survey = Survey(analyse(history), claim.levels, has_real_time=history.has_invocations)
@@ -72,7 +72,7 @@ def _examples(
     return examples_of(survey, claim)
 
 
-def _last_cited(example: Sighting | BadRow | Proof) -> int:
+def _last_cited(example: ReadAnomaly | BadRow | Proof) -> int:
     cycles = example.cycles if isinstance(example, Proof) else []
     readers = (edge.reader for cycle in cycles for edge in cycle if edge.reader != NOBODY)
     return max((*members_of(example), *readers))

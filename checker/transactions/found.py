@@ -20,7 +20,7 @@ EXAMPLES_MAX: Final = 8
 """The number of examples of each anomaly. The rest are only counted."""
 
 
-class Sighting(NamedTuple):
+class ReadAnomaly(NamedTuple):
     """An anomaly that one or two reads show."""
 
     reads: tuple[tuple[int, int], ...]
@@ -59,7 +59,7 @@ class Miss(NamedTuple):
     is_scan: bool
 
 
-class Given(NamedTuple):
+class AssumedOrder(NamedTuple):
     """An order of two writes that follows from a `KeyRule`. See the verifier's `Premise`."""
 
     order: Assumption
@@ -74,16 +74,16 @@ class Proof(NamedTuple):
     cycles: list[list[Edge]]
     """The first one is the cycle to show."""
     lemmas: Sequence[Sequence[Assumption]] = ()
-    given: Sequence[Given] = ()
+    given: Sequence[AssumedOrder] = ()
     misses: Sequence[Miss] = ()
 
 
-class Found(NamedTuple):
+class Occurrences(NamedTuple):
     """All occurrences of one anomaly."""
 
     name: str
     total: int
-    examples: Sequence[Sighting | BadRow | Proof]
+    examples: Sequence[ReadAnomaly | BadRow | Proof]
 
 
 class Scheduled(NamedTuple):
@@ -92,24 +92,26 @@ class Scheduled(NamedTuple):
     order: Sequence[int]
 
 
-class Open(NamedTuple):
+class Unresolved(NamedTuple):
     """Neither a schedule nor an anomaly was found."""
 
     unknown: str
     """What is unknown, as a clause."""
 
 
-def contradiction(key: Hashable) -> Open:
+def contradiction(key: Hashable) -> Unresolved:
     """Return the result at read uncommitted for a list with reads that contradict each other."""
-    return Open(
+    return Unresolved(
         f"the reads of the key {show(key)} contradict each other, which this level allows, so the "
         "order of its appends is unknown"
     )
 
 
-def unordered(writes: int, keys: int) -> Open:
+def unordered(writes: int, keys: int) -> Unresolved:
     """Return the result of a search that used up its steps."""
-    return Open(f"the order of {count_of(writes, 'write')} to {count_of(keys, 'key')} is unknown")
+    return Unresolved(
+        f"the order of {count_of(writes, 'write')} to {count_of(keys, 'key')} is unknown"
+    )
 
 
 class Effort(IntEnum):
@@ -144,11 +146,11 @@ class Analysis(Protocol):
     def transaction(self, number: int) -> Transaction:
         """Return a transaction, in which a read of nil names the delete that it saw."""
 
-    def anomalies(self, mildest: CycleClass) -> Iterator[Found]:
+    def anomalies(self, mildest: CycleClass) -> Iterator[Occurrences]:
         """Yield the anomalies that need no guess about the order of writes, up to a class of cycle."""
 
-    def write_cycles(self) -> Iterator[Found]:
+    def write_cycles(self) -> Iterator[Occurrences]:
         """Yield the cycles among the writes of ok transactions, which refute even read uncommitted."""
 
-    def attempt(self, level: Level, effort: Effort) -> Scheduled | Found | Open:
+    def attempt(self, level: Level, effort: Effort) -> Scheduled | Occurrences | Unresolved:
         """Look for a schedule, given that the level allows all that the other methods yield."""

@@ -14,7 +14,7 @@ from itertools import pairwise
 from msgspec import Struct, field
 
 from gong.checker.limits import watched
-from gong.checker.transactions.found import Assumption, Given, Sighting
+from gong.checker.transactions.found import AssumedOrder, Assumption, ReadAnomaly
 from gong.checker.transactions.graph import NOBODY, PROCESS, REALTIME, RW, WR, WW, Edge, Graph
 from gong.checker.transactions.parsing import Transactions
 from gong.checker.transactions.reads import Observations, Read, longest_of
@@ -30,9 +30,9 @@ class Inferred(Struct):
     """For each key, the writers that may come in any order, each with the readers of its version."""
     contradictory: list[Hashable]
     """The lists whose reads give no order of the appends."""
-    given: dict[Assumption, Given] = field(default_factory=dict)
+    given: dict[Assumption, AssumedOrder] = field(default_factory=dict)
     """The orders of writes that follow from the rules that the user assumes."""
-    reverted: dict[tuple[int, int], Sighting] = field(default_factory=dict)
+    reverted: dict[tuple[int, int], ReadAnomaly] = field(default_factory=dict)
     """The reads of the initial version that those rules put after a written version."""
 
 

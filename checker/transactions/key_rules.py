@@ -11,7 +11,7 @@ from typing import NamedTuple
 
 from gong.checker.limits import watched
 from gong.checker.models.isolation import KeyRule
-from gong.checker.transactions.found import Given, Sighting
+from gong.checker.transactions.found import AssumedOrder, ReadAnomaly
 from gong.checker.transactions.graph import NOBODY, RW, WW, Edge
 from gong.checker.transactions.inference import Inferred
 from gong.checker.transactions.parsing import Transactions
@@ -37,10 +37,10 @@ def with_rules(inferred: Inferred, history: Transactions, rules: Sequence[KeyRul
             if earlier in (NOBODY, later) or order in inferred.given:
                 continue
             if later == NOBODY:
-                sighting = Sighting((first[:2], second[:2]), writers=(earlier,))
+                sighting = ReadAnomaly((first[:2], second[:2]), writers=(earlier,))
                 inferred.reverted.setdefault(second[:2], sighting)
                 continue
-            inferred.given[order] = Given(order, rule, first.transaction, second.transaction)
+            inferred.given[order] = AssumedOrder(order, rule, first.transaction, second.transaction)
             inferred.graph.add(Edge(earlier, later, WW, key, assumes=earlier))
             for reader in readers.get(earlier, ()):
                 inferred.graph.add(Edge(reader, later, RW, key, assumes=earlier))

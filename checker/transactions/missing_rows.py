@@ -8,7 +8,7 @@ from collections.abc import Hashable, Iterator, Sequence
 from math import inf
 
 from gong.checker.limits import check_limits
-from gong.checker.models.isolation import Base, Level
+from gong.checker.models.isolation import BaseLevel, Level
 from gong.checker.models.predicates import Deleted, Row
 from gong.checker.transactions.absences import is_version, table_of
 from gong.checker.transactions.found import Assumption, Miss
@@ -23,7 +23,7 @@ class MissingRows:
 
     def __init__(self, history: Transactions, level: Level) -> None:
         self._history, self._table = history, table_of(history)
-        self._is_split = level.base is Base.SNAPSHOT_ISOLATION
+        self._is_split = level.base is BaseLevel.SNAPSHOT_ISOLATION
         self._has_predicates = level.forbids("G-single")
         self._replaced: list[Sequence[tuple[Hashable, Hashable]]] = []
         """For each vertex that was executed, the versions that it replaced."""

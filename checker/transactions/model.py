@@ -9,7 +9,7 @@ from gong.checker.guarantee import GuaranteeModel
 from gong.checker.models.isolation import (
     DEFAULT_LEVEL,
     LEVEL_NAMES,
-    Claim,
+    IsolationClaim,
     KeyRule,
     Ordering,
     claim_named,
@@ -19,7 +19,7 @@ from gong.checker.transactions.earliest import prefer_early_example
 from gong.checker.transactions.found import Analysis
 from gong.checker.transactions.native import native_analysis
 from gong.checker.transactions.parsing import LIST_APPEND
-from gong.checker.transactions.reference import Reference
+from gong.checker.transactions.reference import ReferenceAnalysis
 from gong.checker.transactions.results import isolation_of
 from gong.checker.transactions.survey import Survey
 from gong.checker.verdict import Counterexample, Invalid, Statistics, Undecided, Valid
@@ -46,19 +46,19 @@ class TransactionModel(GuaranteeModel):
         """Return the fastest analysis that handles the history and the assumptions."""
         is_native = engine != "reference" and not rules
         native = native_analysis(history, self.name) if is_native else None
-        return native or Reference(history.operations, self.name, rules)
+        return native or ReferenceAnalysis(history.operations, self.name, rules)
 
     @without_gc()  # the reference keeps most objects that it creates, and each pass would scan them
     def decide(self, history: History, guarantee: str, engine: str) -> Valid | Invalid | Undecided:
         """Check the history at the levels in `guarantee`. A violation names the first that fails."""
         claim, started = claim_named(guarantee), monotonic()
         if not history.has_invocations:
-            _refuse_real_time(claim)
+            _reject_real_time(claim)
         analysis = self.analyse(history, engine, claim.needed_rules)
         ok, _, keys = analysis.counts
         statistics = Statistics(
             partitions=keys,
-            engines={"reference" if isinstance(analysis, Reference) else "native": keys},
+            engines={"reference" if isinstance(analysis, ReferenceAnalysis) else "native": keys},
         )
         if not ok:
             return Undecided("no transaction committed, so there is nothing to check", statistics)
@@ -74,7 +74,7 @@ class TransactionModel(GuaranteeModel):
             counterexample = Counterexample.of(members[-1], indices, worst.explanation)
             violated = next(level for level in claim.levels if level in findings.ruled_out)
             return Invalid(
-                str(Claim((violated,), claim.rules)), counterexample, findings, statistics
+                str(IsolationClaim((violated,), claim.rules)), counterexample, findings, statistics
             )
         if all(map(survey.holds, claim.levels)):
             return Valid(guarantee, findings, statistics)
@@ -86,7 +86,7 @@ class TransactionModel(GuaranteeModel):
         return Undecided(reason, statistics, findings)
 
 
-def _refuse_real_time(claim: Claim) -> None:
+def _reject_real_time(claim: IsolationClaim) -> None:
     problem = "the history has completions but no invocations, so it has no real time, which"
     for level in claim.levels:
         if level.ordering is Ordering.REALTIME:

@@ -15,24 +15,24 @@ import msgspec
 from msgspec.structs import replace
 
 from gong.checker.limits import Watch, is_over, watched
-from gong.checker.models.isolation import Base, CycleClass, Level, Ordering
+from gong.checker.models.isolation import BaseLevel, CycleClass, Level, Ordering
 from gong.checker.support.native_part import native_part
 from gong.checker.transactions.cycles import simplified
 from gong.checker.transactions.found import (
     UNLIMITED,
     Effort,
-    Found,
-    Open,
+    Occurrences,
     Proof,
+    ReadAnomaly,
     Scheduled,
-    Sighting,
+    Unresolved,
     contradiction,
     unordered,
 )
 from gong.checker.transactions.graph import Edge
 from gong.checker.transactions.parsing import LIST_APPEND, Transaction, parse
 from gong.checker.transactions.proofs import completed, refutation
-from gong.checker.transactions.reference import Reference
+from gong.checker.transactions.reference import ReferenceAnalysis
 from gong.checker.values import token
 from gong.history import History, Operation, Outcome
 from gong.history.columns import OUTCOMES, Columns
@@ -41,17 +41,21 @@ from gong.history.files.columnar import columns_of
 if TYPE_CHECKING:
     from gong.checker._native import TransactionAnalysis, _EdgeLists
 
-_VISIBLE: Final = {Base.MONOTONIC_ATOMIC_VIEW: 0, Base.READ_ATOMIC: 1, Base.CAUSAL: 2}
+_VISIBLE: Final = {
+    BaseLevel.MONOTONIC_ATOMIC_VIEW: 0,
+    BaseLevel.READ_ATOMIC: 1,
+    BaseLevel.CAUSAL: 2,
+}
 """The values of `Visible` in `native/transactions/inference.hpp`."""
 
 _READS: Final = {
-    Base.READ_UNCOMMITTED: 0,
-    Base.READ_COMMITTED: 1,
+    BaseLevel.READ_UNCOMMITTED: 0,
+    BaseLevel.READ_COMMITTED: 1,
     **dict.fromkeys(_VISIBLE, 1),
-    Base.CURSOR_STABILITY: 1,  # its only further condition, lost-update, does not involve the order
-    Base.SNAPSHOT_ISOLATION: 2,
-    Base.REPEATABLE_READ: 3,
-    Base.SERIALIZABLE: 3,
+    BaseLevel.CURSOR_STABILITY: 1,  # its only further condition, lost-update, does not involve the order
+    BaseLevel.SNAPSHOT_ISOLATION: 2,
+    BaseLevel.REPEATABLE_READ: 3,
+    BaseLevel.SERIALIZABLE: 3,
 }
 """The values of `Reads` in `native/transactions/inference.hpp`."""
 
@@ -62,7 +66,7 @@ _UNREQUESTED_MAX: Final = 5_000
 """A longer history goes to the reference only for the requested level, because that takes seconds."""
 
 
-def native_analysis(history: History, model: str) -> "Native | Serial | None":
+def native_analysis(history: History, model: str) -> "NativeAnalysis | SerialAnalysis | None":
     """Return the analysis of a history, or None if only the reference can make it.
 
     Raises:
@@ -87,17 +91,17 @@ def native_analysis(history: History, model: str) -> "Native | Serial | None":
         )
     if native.declined is not None:
         # If the input is wrong, these few transactions show it, and the reference words the error.
-        Reference([operations[at] for at in sorted(set(native.declined))], model)
+        ReferenceAnalysis([operations[at] for at in sorted(set(native.declined))], model)
         return None
     if not native.has_absences():
-        return Native(operations, columns, native, model)
+        return NativeAnalysis(operations, columns, native, model)
     ordering = Ordering.REALTIME if history.has_invocations else Ordering.PROCESS
     steps = _SPEEDUP * Effort.EXTRA.steps(len(operations))
     with Watch() as watch:
         order = native.serial_schedule(ordering, steps, watch)
     if order is None:
         return None
-    return Serial(operations, _counts(columns, native), memoryview(order).cast("i"), model)
+    return SerialAnalysis(operations, _counts(columns, native), memoryview(order).cast("i"), model)
 
 
 def _counts(columns: Columns, native: "TransactionAnalysis") -> tuple[int, int, int]:
@@ -106,7 +110,7 @@ def _counts(columns: Columns, native: "TransactionAnalysis") -> tuple[int, int, 
 
 
 @dataclass(frozen=True, slots=True)
-class Serial:
+class SerialAnalysis:
     """The `Analysis` of a history with a replayed schedule for the strongest level, and so for all."""
 
     operations: Sequence[Operation]
@@ -118,24 +122,24 @@ class Serial:
         """See `Analysis`."""
         return parse(self.operations[number], self.model)
 
-    def anomalies(self, mildest: CycleClass) -> Iterator[Found]:
+    def anomalies(self, mildest: CycleClass) -> Iterator[Occurrences]:
         """There are none."""
         del mildest
         return iter(())
 
-    def write_cycles(self) -> Iterator[Found]:
+    def write_cycles(self) -> Iterator[Occurrences]:
         """There are none."""
         return iter(())
 
     def attempt(self, level: Level, effort: Effort) -> Scheduled:
         """At snapshot isolation, a schedule has each transaction where it begins and where it commits."""
         del effort
-        if level.base is Base.SNAPSHOT_ISOLATION:
+        if level.base is BaseLevel.SNAPSHOT_ISOLATION:
             return Scheduled([number for number in self.order for _ in range(2)])
         return Scheduled(self.order)
 
 
-class Native:
+class NativeAnalysis:
     """An `Analysis`."""
 
     def __init__(
@@ -151,27 +155,27 @@ class Native:
         self.counts: Final = _counts(columns, native)
 
     @cached_property
-    def _reference(self) -> Reference:
-        return Reference(self.operations, self._model)
+    def _reference(self) -> ReferenceAnalysis:
+        return ReferenceAnalysis(self.operations, self._model)
 
     def transaction(self, number: int) -> Transaction:
         """See `Analysis`."""
         return parse(self.operations[number], self._model)
 
-    def anomalies(self, mildest: CycleClass) -> Iterator[Found]:
+    def anomalies(self, mildest: CycleClass) -> Iterator[Occurrences]:
         """See `Analysis`."""
         for name, total, examples in self._native.anomalies():
             sightings = [
-                Sighting(tuple(reads), at, tuple(others)) for reads, at, others in examples
+                ReadAnomaly(tuple(reads), at, tuple(others)) for reads, at, others in examples
             ]
-            yield Found(name, total, sightings)
+            yield Occurrences(name, total, sightings)
         yield from self._cycles(mildest, is_dirty=False)
 
-    def write_cycles(self) -> Iterator[Found]:
+    def write_cycles(self) -> Iterator[Occurrences]:
         """See `Analysis`."""
         return self._cycles(CycleClass.G0, is_dirty=True)
 
-    def _cycles(self, mildest: CycleClass, *, is_dirty: bool) -> Iterator[Found]:
+    def _cycles(self, mildest: CycleClass, *, is_dirty: bool) -> Iterator[Occurrences]:
         with Watch() as watch:
             found = self._native.cycles(is_dirty, mildest, watch)
         for cycle_class, ordering, total, examples in found:
@@ -179,15 +183,15 @@ class Native:
                 completed(Proof([cycle]), self.transaction, has_lists=self._model == LIST_APPEND)
                 for cycle in self._simplified(examples)
             ]
-            yield Found(CycleClass(cycle_class).anomaly(Ordering(ordering)), total, proofs)
+            yield Occurrences(CycleClass(cycle_class).anomaly(Ordering(ordering)), total, proofs)
 
     def _simplified(self, cycles: "_EdgeLists") -> list[list[Edge]]:
         decoded = ([Edge(*e[:3], _key(e[3]), *e[4:]) for e in edges] for edges in watched(cycles))
         return [simplified(cycle, len(self.operations)) for cycle in decoded]
 
-    def attempt(self, level: Level, effort: Effort) -> Scheduled | Found | Open:
+    def attempt(self, level: Level, effort: Effort) -> Scheduled | Occurrences | Unresolved:
         """See `Analysis`."""
-        if level.base is Base.READ_UNCOMMITTED:
+        if level.base is BaseLevel.READ_UNCOMMITTED:
             key = _key(self._native.contradictory())
             if key is not None:
                 return contradiction(key)

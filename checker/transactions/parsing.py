@@ -39,7 +39,7 @@ UNSURE: Final = Deleted(-1, -1)
 """What a read of nil returned, if it is not known which delete it saw, or whether it saw one."""
 
 
-class Micro(NamedTuple):
+class MicroOperation(NamedTuple):
     """A micro-operation. Keys and values are tokens, so that they can be hashed."""
 
     is_write: bool
@@ -63,7 +63,7 @@ class Transaction(Struct, frozen=True):
     """An operation and its micro-operations. Reads have results only if the outcome is ok."""
 
     operation: Operation
-    micros: list[Micro]
+    micros: list[MicroOperation]
     writes: dict[Hashable, list[Hashable]]
     """The values that it wrote to each key, in order."""
     scans: Sequence[Scan] = ()
@@ -76,7 +76,7 @@ class Transaction(Struct, frozen=True):
         """Whether the client saw the transaction commit."""
         return self.operation.outcome is Outcome.OK
 
-    def reads(self) -> list[tuple[int, Micro]]:
+    def reads(self) -> list[tuple[int, MicroOperation]]:
         """Return the reads that count, with their positions."""
         micros = enumerate(self.micros if self.is_ok else ())
         return [(at, m) for at, m in micros if not m.is_write and UNSURE not in m.values]
@@ -120,7 +120,7 @@ def parse_all(operations: Iterable[Operation], model: str) -> Transactions:
     for number, operation in enumerate(watched(operations)):
         found.append(parse(operation, model, reader, read_of))
         if operation.seq is not None:  # only numbered requests can overlap within a process
-            _refuse_overlap(latest.get(operation.process), operation)
+            _reject_overlap(latest.get(operation.process), operation)
             latest[operation.process] = operation
         for is_write, key, values in found[-1].micros:
             of_key = writers.setdefault(key, {})
@@ -136,7 +136,7 @@ def parse_all(operations: Iterable[Operation], model: str) -> Transactions:
     has_init = _starts_with_init(operations)
     has_absences = has_absences or has_init or any(transaction.scans for transaction in found)
     history = Transactions(found, writers, model == LIST_APPEND, has_init, has_absences)
-    _refuse_other_types(history)
+    _reject_other_types(history)
     return history
 
 
@@ -147,7 +147,7 @@ def _starts_with_init(operations: Sequence[Operation]) -> bool:
     return first.outcome is Outcome.OK and is_alone
 
 
-def _refuse_other_types(history: Transactions) -> None:
+def _reject_other_types(history: Transactions) -> None:
     """Refuse a condition that cannot compare a row, because the database's rule for that is unknown."""
     kinds = {
         (condition.name, condition.key_type): (condition, transaction.operation)
@@ -169,7 +169,7 @@ def _refuse_other_types(history: Transactions) -> None:
                     )
 
 
-def _refuse_overlap(earlier: Operation | None, later: Operation) -> None:
+def _reject_overlap(earlier: Operation | None, later: Operation) -> None:
     if earlier is not None and earlier.return_ is not None and earlier.return_ > later.call:
         raise OperationError(
             f"{place(later)}: the transaction overlaps that of {place(earlier)} in the same "
@@ -177,15 +177,15 @@ def _refuse_overlap(earlier: Operation | None, later: Operation) -> None:
         )
 
 
-def _read_of(key: Hashable, value: Hashable) -> Micro:
-    return Micro(False, key, (value,))
+def _read_of(key: Hashable, value: Hashable) -> MicroOperation:
+    return MicroOperation(False, key, (value,))
 
 
 def parse(
     operation: Operation,
     model: str,
     reader: RowReader | None = None,
-    read_of: Callable[[Hashable, Hashable], Micro] = _read_of,
+    read_of: Callable[[Hashable, Hashable], MicroOperation] = _read_of,
 ) -> Transaction:
     """Parse one operation. `reader` belongs to its history, and `read_of` turns a row into a read.
 
@@ -202,7 +202,7 @@ def parse(
     reader = reader or RowReader([operation])
     is_init = model == RW_REGISTER and initial_rows(operation) is not None
     steps = _initial_writes(operation, reader) if is_init else _steps(operation, model, reader)
-    micros = [step for step in steps if isinstance(step, Micro)]
+    micros = [step for step in steps if isinstance(step, MicroOperation)]
     writes: dict[Hashable, list[Hashable]] = {}
     for is_write, key, values in micros:
         if is_write:
@@ -212,7 +212,7 @@ def parse(
     micros, scans = [], []
     positions: list[int] = []
     for position, step in enumerate(steps):
-        if isinstance(step, Micro):
+        if isinstance(step, MicroOperation):
             micros.append(step)
         elif operation.outcome is Outcome.OK:
             scans.append(step._replace(start=len(micros)))
@@ -221,7 +221,7 @@ def parse(
     return Transaction(operation, micros, writes, scans, positions)
 
 
-def _initial_writes(operation: Operation, reader: RowReader) -> Sequence[Micro | Scan]:
+def _initial_writes(operation: Operation, reader: RowReader) -> Sequence[MicroOperation | Scan]:
     rows = reader.rows(initial_rows(operation))
     if rows is None:
         raise OperationError(
@@ -234,10 +234,10 @@ def _initial_writes(operation: Operation, reader: RowReader) -> Sequence[Micro |
             f"{place(operation)}: init was invoked as {show(operation.value)} but completed with "
             f"other rows, as {show(operation.output)}"
         )
-    return [Micro(True, key, (value,)) for key, value in rows]
+    return [MicroOperation(True, key, (value,)) for key, value in rows]
 
 
-def _steps(operation: Operation, model: str, reader: RowReader) -> Sequence[Micro | Scan]:
+def _steps(operation: Operation, model: str, reader: RowReader) -> Sequence[MicroOperation | Scan]:
     is_ok = operation.outcome is Outcome.OK
     if is_ok and operation.output is not None:
         steps = _micros(operation, operation.output, model, reader)
@@ -251,7 +251,7 @@ def _steps(operation: Operation, model: str, reader: RowReader) -> Sequence[Micr
                 )
         return steps
     steps = _micros(operation, operation.value, model, None)
-    if is_ok and not all(isinstance(step, Micro) and step.is_write for step in steps):
+    if is_ok and not all(isinstance(step, MicroOperation) and step.is_write for step in steps):
         raise OperationError(
             f"{place(operation)}: the transaction is ok, but its completion has no value; "
             "expected its micro-operations with the results of the reads"
@@ -259,15 +259,15 @@ def _steps(operation: Operation, model: str, reader: RowReader) -> Sequence[Micr
     return steps
 
 
-def _without_result(step: Micro | Scan) -> Micro | Scan:
+def _without_result(step: MicroOperation | Scan) -> MicroOperation | Scan:
     if isinstance(step, Scan):
         return Scan(step.step, step.predicate, ())
-    return step if step.is_write else Micro(False, step.key, ())
+    return step if step.is_write else MicroOperation(False, step.key, ())
 
 
 def _micros(
     operation: Operation, listed: Value, model: str, reader: RowReader | None
-) -> list[Micro | Scan]:
+) -> list[MicroOperation | Scan]:
     """Parse micro-operations. Without a `reader`, the results of reads are left out."""
     if not isinstance(listed, list | tuple):
         raise OperationError(
@@ -285,7 +285,7 @@ def _micros(
 
 def _micro(
     given: Value, model: str, reader: RowReader | None, index: int, position: int
-) -> Micro | Scan | str:
+) -> MicroOperation | Scan | str:
     """Return the micro-operation, or what is wrong with it."""
     is_shaped = isinstance(given, list | tuple) and len(given) in (2, 3) and given[1] is not None
     name = given[0].removeprefix(":") if is_shaped and isinstance(given[0], str) else ""
@@ -305,18 +305,20 @@ def _micro(
     if name not in _READS:
         return _write(key, value, Deleted(index, position) if name == "delete" else None)
     if value is None or reader is None:
-        return Micro(False, key, ())
+        return MicroOperation(False, key, ())
     if model == LIST_APPEND and not isinstance(value, list | tuple):
         return f"does not return a list; if the keys are registers, use the model {RW_REGISTER}"
-    return Micro(False, key, tuple(map(token, value)) if model == LIST_APPEND else (token(value),))
+    return MicroOperation(
+        False, key, tuple(map(token, value)) if model == LIST_APPEND else (token(value),)
+    )
 
 
-def _write(key: Hashable, value: Value, deleted: Deleted | None) -> Micro | str:
+def _write(key: Hashable, value: Value, deleted: Deleted | None) -> MicroOperation | str:
     if deleted is None and value is None:
         return "writes null, which stands for the initial state; expected another value"
     if deleted is not None and value is not None:
         return 'has a value; expected ["delete", KEY] or ["delete", KEY, null]'
-    return Micro(True, key, (deleted or token(value),))
+    return MicroOperation(True, key, (deleted or token(value),))
 
 
 def _scan(position: int, given: Value, rows: Sequence[Row] | None) -> Scan | str:

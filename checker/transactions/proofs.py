@@ -4,7 +4,7 @@ from collections.abc import Callable, Iterator, Sequence
 
 from gong.checker.models.isolation import VISIBILITY_LEVELS, CycleClass, Level
 from gong.checker.transactions.cycles import classify
-from gong.checker.transactions.found import Assumption, Found, Proof
+from gong.checker.transactions.found import Assumption, Occurrences, Proof
 from gong.checker.transactions.graph import NOBODY, WR, WW, Edge
 from gong.checker.transactions.parsing import Transaction
 
@@ -32,10 +32,10 @@ def completed(proof: Proof, transaction: Callable[[int], Transaction], *, has_li
 
 def refutation(
     level: Level, proof: Proof, transaction: Callable[[int], Transaction], *, has_lists: bool
-) -> Found:
+) -> Occurrences:
     """Name the proof that a level has no schedule. That of a search is named by its mildest cycle."""
     if level in VISIBILITY_LEVELS:
-        return Found(VISIBILITY_LEVELS[level], 1, [proof])
+        return Occurrences(VISIBILITY_LEVELS[level], 1, [proof])
     proof = completed(proof, transaction, has_lists=has_lists)
     if not proof.cycles:  # the missing rows alone rule out both orders of two writes
         reader, _, key, writer, _, _ = proof.misses[0]
@@ -48,4 +48,4 @@ def refutation(
     is_phantom = any(miss.is_scan for miss in proof.misses) or any(
         edge.is_phantom for cycle in proof.cycles for edge in cycle
     )
-    return Found(mildest.anomaly(max(orderings), is_phantom=is_phantom), 1, [proof])
+    return Occurrences(mildest.anomaly(max(orderings), is_phantom=is_phantom), 1, [proof])

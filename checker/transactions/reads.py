@@ -7,7 +7,7 @@ from typing import NamedTuple
 from gong.checker.errors import OperationError
 from gong.checker.explain.wording.timeline import place
 from gong.checker.limits import watched
-from gong.checker.transactions.found import EXAMPLES_MAX, BadRow, Found, Sighting
+from gong.checker.transactions.found import EXAMPLES_MAX, BadRow, Occurrences, ReadAnomaly
 from gong.checker.transactions.parsing import UNSURE, Transactions
 from gong.checker.values import show
 from gong.history import Outcome
@@ -32,7 +32,7 @@ class Observations:
         """
         self._history = history
         self._totals: dict[str, int] = {}
-        self._examples: dict[str, list[Sighting | BadRow]] = {}
+        self._examples: dict[str, list[ReadAnomaly | BadRow]] = {}
         self._updaters: dict[tuple[Hashable, tuple[Hashable, ...]], Read] = {}
         self.reads: dict[Hashable, list[Read]] = {}
         """The reads of each key."""
@@ -49,16 +49,18 @@ class Observations:
             for read in watched(self._distinct(key, reads)):
                 self._examine_values(key, read)
 
-    def anomalies(self) -> Iterator[Found]:
+    def anomalies(self) -> Iterator[Occurrences]:
         """Yield the anomalies."""
-        return (Found(name, total, self._examples[name]) for name, total in self._totals.items())
+        return (
+            Occurrences(name, total, self._examples[name]) for name, total in self._totals.items()
+        )
 
     def _note(
         self, name: str, *reads: Read, element: int = -1, writers: Sequence[int] = ()
     ) -> None:
-        self.add(name, Sighting(tuple(read[:2] for read in reads), element, tuple(writers)))
+        self.add(name, ReadAnomaly(tuple(read[:2] for read in reads), element, tuple(writers)))
 
-    def add(self, name: str, example: Sighting | BadRow) -> None:
+    def add(self, name: str, example: ReadAnomaly | BadRow) -> None:
         """Count one occurrence of an anomaly."""
         self._totals[name] = self._totals.get(name, 0) + 1
         if self._totals[name] <= EXAMPLES_MAX:
@@ -126,7 +128,7 @@ class Observations:
             writer = history.writers[key].get(value)
             if writer is None or value in seen:
                 if writer is None and not found:
-                    self._refuse_other_type(key, read, value)
+                    self._reject_other_type(key, read, value)
                 name = "garbage-read" if writer is None else "duplicate-elements"
                 found.setdefault(name, (element, ()))
                 self.unreliable.add(key)
@@ -145,7 +147,7 @@ class Observations:
         for name, (element, writers) in found.items():
             self._note(name, read, element=element, writers=writers)
 
-    def _refuse_other_type(self, key: Hashable, read: Read, value: Hashable) -> None:
+    def _reject_other_type(self, key: Hashable, read: Read, value: Hashable) -> None:
         """Refuse "1" where 1 was written, or the reverse, which is a mistake of the client."""
         is_number = isinstance(value, str) and re.fullmatch(r"-?[0-9]{1,19}", value)
         other = int(str(value)) if is_number else str(value)

@@ -5,16 +5,16 @@ from functools import cached_property
 from typing import Final
 
 from gong.checker.errors import UnsupportedError
-from gong.checker.models.isolation import VISIBILITY_LEVELS, Base, CycleClass, KeyRule, Level
+from gong.checker.models.isolation import VISIBILITY_LEVELS, BaseLevel, CycleClass, KeyRule, Level
 from gong.checker.transactions.absences import Absences
 from gong.checker.transactions.cycles import find_cycles
 from gong.checker.transactions.found import (
     EXAMPLES_MAX,
     Effort,
-    Found,
-    Open,
+    Occurrences,
     Proof,
     Scheduled,
+    Unresolved,
     contradiction,
     unordered,
 )
@@ -27,12 +27,12 @@ from gong.checker.transactions.reads import Observations
 from gong.checker.transactions.search import ScheduleSearch
 from gong.checker.transactions.visibility import Visibility
 from gong.checker.verifier.transactions.key_rules import verify_rules
-from gong.checker.verifier.transactions.recorded import Recorded, Unsound
+from gong.checker.verifier.transactions.recorded import RecordedTransactions, Unsound
 from gong.checker.verifier.transactions.schedules import verify_schedule
 from gong.history import Operation
 
 
-class Reference:
+class ReferenceAnalysis:
     """An `Analysis`."""
 
     def __init__(
@@ -77,25 +77,25 @@ class Reference:
         )
 
     @cached_property
-    def _recorded(self) -> Recorded:
-        return Recorded(self.operations, has_lists=self._history.has_lists)
+    def _recorded(self) -> RecordedTransactions:
+        return RecordedTransactions(self.operations, has_lists=self._history.has_lists)
 
     def transaction(self, number: int) -> Transaction:
         """See `Analysis`."""
         return self._history.all[number]
 
-    def anomalies(self, mildest: CycleClass) -> Iterator[Found]:
+    def anomalies(self, mildest: CycleClass) -> Iterator[Occurrences]:
         """See `Analysis`."""
         yield from self._observations.anomalies()
         yield from self._cycles(self._committed, mildest)
 
-    def write_cycles(self) -> Iterator[Found]:
+    def write_cycles(self) -> Iterator[Occurrences]:
         """See `Analysis`."""
         return self._cycles(self._uncommitted, CycleClass.G0)
 
-    def _cycles(self, inferred: Inferred, mildest: CycleClass) -> Iterator[Found]:
+    def _cycles(self, inferred: Inferred, mildest: CycleClass) -> Iterator[Occurrences]:
         if reverted := list(inferred.reverted.values()):
-            yield Found("cyclic-versions", len(reverted), reverted[:EXAMPLES_MAX])
+            yield Occurrences("cyclic-versions", len(reverted), reverted[:EXAMPLES_MAX])
         for found in find_cycles(inferred.graph, mildest):
             proofs = (
                 _with_given(one, inferred) for one in found.examples if isinstance(one, Proof)
@@ -105,14 +105,16 @@ class Reference:
                 examples=[completed(p, self.transaction, has_lists=has_lists) for p in proofs]
             )
 
-    def attempt(self, level: Level, effort: Effort) -> Scheduled | Found | Open:
+    def attempt(self, level: Level, effort: Effort) -> Scheduled | Occurrences | Unresolved:
         """See `Analysis`."""
-        inferred = self._uncommitted if level.base is Base.READ_UNCOMMITTED else self._committed
+        inferred = (
+            self._uncommitted if level.base is BaseLevel.READ_UNCOMMITTED else self._committed
+        )
         if inferred.contradictory:
             return contradiction(inferred.contradictory[0])
         history, absences, missing = self._history, self._absences, None
-        if absences is not None and absences.are_open and level.base is Base.CONSISTENT_VIEW:
-            return Open(
+        if absences is not None and absences.are_open and level.base is BaseLevel.CONSISTENT_VIEW:
+            return Unresolved(
                 "with absent rows, consistent-view is proved only by way of snapshot-isolation"
             )
         if absences is not None and level.forbids("G-nonadjacent-item"):
@@ -137,7 +139,9 @@ class Reference:
             # choice exists, a schedule that does not replay is a bug in gong.
             if absences is None or not absences.are_open or level.forbids("G-single"):
                 raise
-            return Open("it is unknown which versions the reads saw of the rows that they lack")
+            return Unresolved(
+                "it is unknown which versions the reads saw of the rows that they lack"
+            )
         verify_rules(self._recorded, self._rules, order)
         return Scheduled(result)
 

@@ -8,9 +8,9 @@ from msgspec import UNSET
 from msgspec.structs import replace
 
 from gong.checker.explain.wording.phrases import all_of, count_of
-from gong.checker.models.isolation import ANOMALIES, LEVELS, Claim, KeyRule, Level
+from gong.checker.models.isolation import ANOMALIES, LEVELS, IsolationClaim, KeyRule, Level
 from gong.checker.models.predicates import initial_rows
-from gong.checker.transactions.found import Assumption, BadRow, Proof, Sighting
+from gong.checker.transactions.found import Assumption, BadRow, Proof, ReadAnomaly
 from gong.checker.transactions.graph import NOBODY
 from gong.checker.transactions.row_wording import label
 from gong.checker.transactions.survey import Survey
@@ -149,7 +149,7 @@ def _anomaly_json(anomaly: TransactionAnomaly) -> dict[str, Any]:
     }
 
 
-def isolation_of(survey: Survey, claim: Claim, model: str) -> Isolation:
+def isolation_of(survey: Survey, claim: IsolationClaim, model: str) -> Isolation:
     """Explain what a survey found."""
     operations, (_, committed, _) = survey.analysis.operations, survey.analysis.counts
     wording = Wording(operations, model, survey.analysis.transaction)
@@ -182,26 +182,28 @@ def isolation_of(survey: Survey, claim: Claim, model: str) -> Isolation:
     )
 
 
-def examples_of(survey: Survey, claim: Claim) -> list[tuple[str, Sighting | BadRow | Proof]]:
+def examples_of(
+    survey: Survey, claim: IsolationClaim
+) -> list[tuple[str, ReadAnomaly | BadRow | Proof]]:
     """Return the examples that refute each requested level in turn, those of one anomaly together.
 
     The anomaly with the simplest example comes first, and among equally simple ones the most serious.
     """
-    by_name: dict[str, list[Sighting | BadRow | Proof]] = {}
+    by_name: dict[str, list[ReadAnomaly | BadRow | Proof]] = {}
     for level in claim.levels:
         for found in sorted(survey.refutations(level), key=lambda f: min(map(_size, f.examples))):
             by_name.setdefault(found.name, sorted(found.examples, key=_size))
     return [(name, example) for name, examples in by_name.items() for example in examples]
 
 
-def _size(example: Sighting | BadRow | Proof) -> int:
+def _size(example: ReadAnomaly | BadRow | Proof) -> int:
     """Return the number of transactions that a reader must follow. Every anomaly counts at least two."""
     return max(2, len(members_of(example)))
 
 
-def members_of(example: Sighting | BadRow | Proof) -> set[int]:
+def members_of(example: ReadAnomaly | BadRow | Proof) -> set[int]:
     """Return the transactions of an example, without those that only show the order of two appends."""
-    if isinstance(example, Sighting):
+    if isinstance(example, ReadAnomaly):
         return {*example.writers, *(reader for reader, _ in example.reads)}
     if isinstance(example, BadRow):
         return {*example.writers, example.reader}
@@ -209,12 +211,12 @@ def members_of(example: Sighting | BadRow | Proof) -> set[int]:
 
 
 def _refutation(
-    name: str, example: Sighting | BadRow | Proof, operations: Sequence[Operation]
+    name: str, example: ReadAnomaly | BadRow | Proof, operations: Sequence[Operation]
 ) -> Evidence:
     def index(number: int) -> int:
         return operations[number].index
 
-    if isinstance(example, Sighting):
+    if isinstance(example, ReadAnomaly):
         return BadReads(anomaly=name, reads=tuple((index(n), at) for n, at in example.reads))
     if isinstance(example, BadRow):
         reads = tuple((index(example.reader), step) for step in example.steps)

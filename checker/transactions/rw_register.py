@@ -3,7 +3,7 @@
 from typing import Final
 
 from gong.checker.models.isolation import CAUSAL, CycleClass
-from gong.checker.transactions.found import Effort, Found, Open
+from gong.checker.transactions.found import Effort, Occurrences, Unresolved
 from gong.checker.transactions.model import TransactionModel
 from gong.checker.transactions.parsing import RW_REGISTER
 from gong.history import History
@@ -18,7 +18,7 @@ class RwRegister(TransactionModel):
 MODEL: Final = RwRegister()
 
 
-def causal_violation(history: History, engine: str = "auto") -> Found | None:
+def causal_violation(history: History, engine: str = "auto") -> Occurrences | None:
     """Return an anomaly that causal consistency forbids, or None. Some transaction must be ok.
 
     The result numbers the transactions in the order of their invocations.
@@ -28,5 +28,5 @@ def causal_violation(history: History, engine: str = "auto") -> Found | None:
         if CAUSAL.forbids(found.name):
             return found
     result = analysis.attempt(CAUSAL, Effort.FULL)
-    assert not isinstance(result, Open), "causal consistency needs no search"
-    return result if isinstance(result, Found) else None
+    assert not isinstance(result, Unresolved), "causal consistency needs no search"
+    return result if isinstance(result, Occurrences) else None

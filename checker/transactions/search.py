@@ -17,8 +17,8 @@ from collections.abc import Hashable, Iterator, Sequence
 from itertools import pairwise
 
 from gong.checker.limits import check_limits, watched
-from gong.checker.models.isolation import Base, CycleClass, Level
-from gong.checker.transactions.cycles import Search, simplified
+from gong.checker.models.isolation import BaseLevel, CycleClass, Level
+from gong.checker.transactions.cycles import CycleSearch, simplified
 from gong.checker.transactions.found import Assumption, Proof
 from gong.checker.transactions.graph import (
     DATA,
@@ -50,9 +50,9 @@ class ScheduleSearch:
         missing: MissingRows | None = None,
     ) -> None:
         self._inferred, self._missing = inferred, missing
-        self._is_split = level.base is Base.SNAPSHOT_ISOLATION
+        self._is_split = level.base is BaseLevel.SNAPSHOT_ISOLATION
         self._orders_reads = level.forbids("G-nonadjacent-item")
-        self._checks_views = level.base is Base.CONSISTENT_VIEW
+        self._checks_views = level.base is BaseLevel.CONSISTENT_VIEW
         graph = inferred.graph
         kinds = (DATA if self._orders_reads else WW | WR) | ORDERING_KINDS[level.ordering]
         edges = graph.of_kinds(kinds)
@@ -159,7 +159,7 @@ class ScheduleSearch:
             pairs = (pair for key in watched(unordered) for pair in self._neighbours(key))
             edges = known + [edge for pair in pairs for edge in self._edges(pair, with_reads=True)]
             self._assumptions.steps += 4 * len(edges)
-            search = Search(graph, edges, CycleClass.G_SINGLE)
+            search = CycleSearch(graph, edges, CycleClass.G_SINGLE)
             if not search.starts:
                 return
             for start in search.starts:

@@ -9,12 +9,12 @@ from gong.checker.models.isolation import (
     CYCLES,
     LEVELS,
     MISSED_WRITES,
-    Base,
+    BaseLevel,
     CycleClass,
     Level,
     Ordering,
 )
-from gong.checker.transactions.found import Analysis, Effort, Found, Open, Scheduled
+from gong.checker.transactions.found import Analysis, Effort, Occurrences, Scheduled, Unresolved
 
 SURVEYED_MAX: Final = 10_000
 """In a longer history, a check of levels that need no search does not look at stronger levels."""
@@ -33,7 +33,7 @@ class Survey:
         """Run the analysis. If a limit is reached, what was found until then stands."""
         self.analysis = analysis
         self.levels = [one for one in LEVELS if has_real_time or one.ordering < Ordering.REALTIME]
-        self.found: dict[str, Found] = {}
+        self.found: dict[str, Occurrences] = {}
         self.schedules: dict[Level, Scheduled] = {}
         self.unknown: dict[Level, str] = {}
         """What is unknown about each level for which only the search for a schedule did not end."""
@@ -71,7 +71,7 @@ class Survey:
                 self._attempt(level, Effort.EXTRA)
                 has_given_up = has_given_up or self.holds(level) is None
 
-    def _note(self, anomalies: Iterable[Found]) -> set[str]:
+    def _note(self, anomalies: Iterable[Occurrences]) -> set[str]:
         """Keep the anomalies, except those that need real time if there is none. Return their names."""
         names = set()
         for found in anomalies:
@@ -83,19 +83,19 @@ class Survey:
     def _attempt(self, level: Level, effort: Effort) -> None:
         if self.holds(level) is not None:
             return
-        if level.base is Base.READ_UNCOMMITTED and self._write_cycles is None:
+        if level.base is BaseLevel.READ_UNCOMMITTED and self._write_cycles is None:
             self._write_cycles = self._note(self.analysis.write_cycles())
             if self.refutations(level):
                 return
         match result := self.analysis.attempt(level, effort):
             case Scheduled():
                 self.schedules[level] = result
-            case Found():
+            case Occurrences():
                 for name, stronger in MISSED_WRITES.items():
                     if stronger.implies(level):  # report a missed write under one name only
                         self.found.pop(name, None)
                 self.found[result.name] = result
-            case Open():
+            case Unresolved():
                 self.unknown[level] = result.unknown
 
     def holds(self, level: Level) -> bool | None:
@@ -106,10 +106,10 @@ class Survey:
         """Return a level that has a schedule and implies this one."""
         return next((proved for proved in self.schedules if proved.implies(level)), None)
 
-    def refutations(self, level: Level) -> list[Found]:
+    def refutations(self, level: Level) -> list[Occurrences]:
         """Return the anomalies that rule out a level, the most serious first."""
         names = [name for name in ANOMALIES if name in self.found and level.forbids(name)]
-        if level.base is Base.READ_UNCOMMITTED:
+        if level.base is BaseLevel.READ_UNCOMMITTED:
             unconfirmed = {*CYCLES, "cyclic-versions"}.difference(self._write_cycles or ())
             names = [name for name in names if name not in unconfirmed]
         return [self.found[name] for name in names]

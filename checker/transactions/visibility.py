@@ -10,7 +10,7 @@ from collections.abc import Hashable, Iterator, Sequence
 from typing import Final, NamedTuple
 
 from gong.checker.limits import watched
-from gong.checker.models.isolation import Base, Level
+from gong.checker.models.isolation import BaseLevel, Level
 from gong.checker.transactions.cycles import simplified
 from gong.checker.transactions.found import Proof
 from gong.checker.transactions.graph import (
@@ -73,7 +73,7 @@ class Visibility:
 
     def run(self) -> list[int] | Proof:
         """Return a schedule, or a proof that there is none."""
-        position, is_causal = self._position, self._level.base is Base.CAUSAL
+        position, is_causal = self._position, self._level.base is BaseLevel.CAUSAL
         forced: dict[Edge, _Forced] = {}
         for one in watched(self._causal_orders() if is_causal else self._direct_orders()):
             visible, writer, key, _ = one
@@ -108,7 +108,7 @@ class Visibility:
 
     def _direct_orders(self) -> Iterator[_Forced]:
         """Yield the orders that the writers that a transaction observed, and its session, force."""
-        transactions, is_atomic = self._history.all, self._level.base is Base.READ_ATOMIC
+        transactions, is_atomic = self._history.all, self._level.base is BaseLevel.READ_ATOMIC
         latest: dict[tuple[int | str, Hashable], int] = {}
         for reader, reads in enumerate(watched(self._reads)):
             step = transactions[reader].step

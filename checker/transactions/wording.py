@@ -7,11 +7,18 @@ from typing import Final
 
 from gong.checker.explain.explanation import Explanation, TimelineStep
 from gong.checker.explain.wording.timeline import place
-from gong.checker.models.isolation import CYCLES, MISSED_WRITES, PHANTOMS, Base, CycleClass, KeyRule
+from gong.checker.models.isolation import (
+    CYCLES,
+    MISSED_WRITES,
+    PHANTOMS,
+    BaseLevel,
+    CycleClass,
+    KeyRule,
+)
 from gong.checker.models.predicates import Deleted
-from gong.checker.transactions.found import BadRow, Given, Proof, Sighting
+from gong.checker.transactions.found import AssumedOrder, BadRow, Proof, ReadAnomaly
 from gong.checker.transactions.graph import NOBODY, PROCESS, REALTIME, RW, WR, WW, Edge
-from gong.checker.transactions.parsing import LIST_APPEND, Micro, Scan, Transaction, parse
+from gong.checker.transactions.parsing import LIST_APPEND, MicroOperation, Scan, Transaction, parse
 from gong.checker.transactions.row_wording import MEANINGS, RowWording, label, scan_text, shown
 from gong.checker.values import Value, value_of
 from gong.checker.verifier.transactions.evidence import EdgeKind
@@ -26,9 +33,9 @@ _CYCLE_MEANINGS: Final = (
 )  # fmt: skip
 
 _MISS_MEANINGS: Final = {
-    Base.MONOTONIC_ATOMIC_VIEW: "observed transaction vanishes",
-    Base.READ_ATOMIC: "fractured read",
-    Base.CAUSAL: "effect seen without its cause",
+    BaseLevel.MONOTONIC_ATOMIC_VIEW: "observed transaction vanishes",
+    BaseLevel.READ_ATOMIC: "fractured read",
+    BaseLevel.CAUSAL: "effect seen without its cause",
 }
 
 _OUTCOMES: Final = {
@@ -97,11 +104,11 @@ class Wording:
         self._has_lists = model == LIST_APPEND
         self._wrote = "appended" if self._has_lists else "wrote"
 
-    def explain(self, name: str, example: Sighting | BadRow | Proof) -> TransactionAnomaly:
+    def explain(self, name: str, example: ReadAnomaly | BadRow | Proof) -> TransactionAnomaly:
         """Return an example of an anomaly in words."""
         cycle: tuple[CycleStep, ...] = ()
         witnesses: dict[int, Member] = {}
-        if isinstance(example, Sighting):
+        if isinstance(example, ReadAnomaly):
             numbers = [*example.writers, *(reader for reader, _ in example.reads)]
             keys = {self._read(example).key}
             meaning, words = self._words_for(name)
@@ -159,7 +166,7 @@ class Wording:
     def _member(self, number: int, keys: set[Hashable]) -> Member:
         transaction = self._transaction(number)
         parts: list[str] = []
-        steps: dict[int, Micro | Scan] = {
+        steps: dict[int, MicroOperation | Scan] = {
             transaction.step(at): micro for at, micro in enumerate(transaction.micros)
         }
         steps |= {scan.step: scan for scan in transaction.scans}
@@ -288,7 +295,7 @@ class Wording:
                 )
             yield f"  {line}"
 
-    def _why_given(self, given: Given) -> str:
+    def _why_given(self, given: AssumedOrder) -> str:
         (key, earlier, later), rule, first, second = given
         uses = [
             f"{self._name(user)} {'wrote' if user == writer else 'read'} "
@@ -328,7 +335,7 @@ class Wording:
 
     # Anomalies that one or two reads show. Each method returns a summary and a reason.
 
-    def _words_for(self, name: str) -> tuple[str, Callable[[Sighting], tuple[str, str]]]:
+    def _words_for(self, name: str) -> tuple[str, Callable[[ReadAnomaly], tuple[str, str]]]:
         """Return the usual name of an anomaly, and the method that explains it."""
         return {
             "garbage-read": ("read of a value never written", self._garbage),
@@ -344,25 +351,25 @@ class Wording:
             "internal": ("inconsistency within a transaction", self._internal),
         }[name]
 
-    def _read(self, sighting: Sighting, which: int = 0) -> Micro:
+    def _read(self, sighting: ReadAnomaly, which: int = 0) -> MicroOperation:
         reader, position = sighting.reads[which]
         return self._transaction(reader).micros[position]
 
-    def _saw(self, sighting: Sighting) -> str:
+    def _saw(self, sighting: ReadAnomaly) -> str:
         read = self._read(sighting)
         value = shown(read.values[sighting.element])
         return f"{self._name(sighting.reads[0][0])} read {value} from key {shown(read.key)}"
 
-    def _garbage(self, sighting: Sighting) -> tuple[str, str]:
+    def _garbage(self, sighting: ReadAnomaly) -> tuple[str, str]:
         return (
             f"{self._saw(sighting)}, but no transaction wrote that value to it.",
             "Every key must start empty, so record any preloaded data as a transaction.",
         )
 
-    def _duplicate(self, sighting: Sighting) -> tuple[str, str]:
+    def _duplicate(self, sighting: ReadAnomaly) -> tuple[str, str]:
         return f"{self._saw(sighting)} twice in one list.", "The value was appended only once."
 
-    def _misordered(self, sighting: Sighting) -> tuple[str, str]:
+    def _misordered(self, sighting: ReadAnomaly) -> tuple[str, str]:
         (writer,) = sighting.writers
         appends = self._transaction(writer).writes[self._read(sighting).key]
         return (
@@ -370,7 +377,7 @@ class Wording:
             f"{self._name(writer)} appended {self._result(appends)}, in that order.",
         )
 
-    def _reverted(self, sighting: Sighting) -> tuple[str, str]:
+    def _reverted(self, sighting: ReadAnomaly) -> tuple[str, str]:
         first, second = (self._name(number) for number, _ in sighting.reads)
         is_write, key, values = self._read(sighting)
         used = f"{'written' if is_write else 'read'} {self._result(values)}"
@@ -379,7 +386,7 @@ class Wording:
             "The assumed order puts nil after that value, but nil is the first version.",
         )
 
-    def _aborted(self, sighting: Sighting) -> tuple[str, str]:
+    def _aborted(self, sighting: ReadAnomaly) -> tuple[str, str]:
         writer = self._name(sighting.writers[0])
         wrote = self._verb(self._read(sighting).values[sighting.element])
         return (
@@ -387,14 +394,14 @@ class Wording:
             "The writes of a failed transaction must never be visible.",
         )
 
-    def _dirty_update(self, sighting: Sighting) -> tuple[str, str]:
+    def _dirty_update(self, sighting: ReadAnomaly) -> tuple[str, str]:
         failed, committed = map(self._name, sighting.writers)
         return (
             f"{self._saw(sighting)}, which {committed} appended after an element of {failed}.",
             f"{failed} failed, so {committed} committed a list that contains an aborted write.",
         )
 
-    def _intermediate(self, sighting: Sighting) -> tuple[str, str]:
+    def _intermediate(self, sighting: ReadAnomaly) -> tuple[str, str]:
         (writer,) = sighting.writers
         final = shown(self._transaction(writer).writes[self._read(sighting).key][-1])
         return (
@@ -402,10 +409,10 @@ class Wording:
             f"{self._name(writer)} went on to write {final}, and only that state may be visible.",
         )
 
-    def _future(self, sighting: Sighting) -> tuple[str, str]:
+    def _future(self, sighting: ReadAnomaly) -> tuple[str, str]:
         return f"{self._saw(sighting)} before it {self._wrote} that value itself.", ""
 
-    def _incompatible(self, sighting: Sighting) -> tuple[str, str]:
+    def _incompatible(self, sighting: ReadAnomaly) -> tuple[str, str]:
         one, other = (self._name(reader) for reader, _ in sighting.reads)
         first, second = self._read(sighting), self._read(sighting, 1)
         pairs = enumerate(zip(first.values, second.values, strict=False), start=1)
@@ -415,7 +422,7 @@ class Wording:
             f"Element {at} is {shown(mine)} for {one}, but {shown(theirs)} for {other}.",
         )
 
-    def _lost_update(self, sighting: Sighting) -> tuple[str, str]:
+    def _lost_update(self, sighting: ReadAnomaly) -> tuple[str, str]:
         one, other = (self._name(reader) for reader, _ in sighting.reads)
         _, key, values = self._read(sighting)
         return (
@@ -426,7 +433,7 @@ class Wording:
             "Both committed, so the later of the two did not see the write of the earlier.",
         )
 
-    def _internal(self, sighting: Sighting) -> tuple[str, str]:
+    def _internal(self, sighting: ReadAnomaly) -> tuple[str, str]:
         ((reader, position),) = sighting.reads
         _, key, values = self._read(sighting)
         expected: tuple[Hashable, ...] = ()
@@ -444,7 +451,7 @@ class Wording:
         )
 
 
-def _given(edge: Edge, proof: Proof) -> Given | None:
+def _given(edge: Edge, proof: Proof) -> AssumedOrder | None:
     return next((g for g in proof.given if g.order == (edge.key, edge.assumes, edge.target)), None)
 
 

@@ -17,11 +17,13 @@ from gong.checker.limits import check_limits
 from gong.checker.model import ILLEGAL, UNKNOWN, Action, State
 from gong.checker.models.source.projection import Projection
 from gong.checker.values import token
-from gong.checker.verifier.conditions import Rest
+from gong.checker.verifier.conditions import RemainingHistory
 from gong.checker.verifier.items import Item
 
 
-def has_order(rest: Rest, configurations_max: int, *, trusts_observers: bool = True) -> bool | None:
+def has_order(
+    rest: RemainingHistory, configurations_max: int, *, trusts_observers: bool = True
+) -> bool | None:
     """Return whether the core is linearizable, or None if that needs too many configurations.
 
     Raises:
@@ -53,7 +55,7 @@ def _name_of(places: int) -> bytes:
 class _Orders:
     """The moves of the search. Sets of operations are bit sets, in invocation order."""
 
-    def __init__(self, rest: Rest, *, trusts_observers: bool) -> None:
+    def __init__(self, rest: RemainingHistory, *, trusts_observers: bool) -> None:
         self._rest = rest
         self._trusts_observers = trusts_observers
         self._items = items = sorted(rest.items.values(), key=lambda item: item.call)

@@ -31,7 +31,7 @@ from gong.history import HistoryError, Operation
 from gong.history.files.atomic_file import written_whole
 from gong.history.files.opening import opened
 from gong.history.nesting import TOO_DEEP, is_too_deep
-from gong.history.rich_values import spelled
+from gong.history.rich_values import canonical_text
 from gong.history.values import check_value
 
 VERSION: Final = 1
@@ -50,14 +50,14 @@ class CertificateError(CheckerError):
     """A certificate cannot be read, or cannot be created for a verdict."""
 
 
-class Order(Struct, frozen=True, kw_only=True, tag="order", forbid_unknown_fields=True):
+class OrderEvidence(Struct, frozen=True, kw_only=True, tag="order", forbid_unknown_fields=True):
     """The evidence that a history is linearizable."""
 
     operations: tuple[int, ...]
     """A linearization, as indices of operations."""
 
 
-class Core(Struct, frozen=True, kw_only=True, tag="core", forbid_unknown_fields=True):
+class CoreEvidence(Struct, frozen=True, kw_only=True, tag="core", forbid_unknown_fields=True):
     """The evidence that a history is not linearizable."""
 
     operations: tuple[int, ...]
@@ -91,7 +91,7 @@ class Certificate(Struct, frozen=True, kw_only=True, forbid_unknown_fields=True)
     """The number of operations in the history, including failed operations."""
     digest: str
     """The digest of the operations; see `digest_of`."""
-    evidence: Order | Core | Evidence
+    evidence: OrderEvidence | CoreEvidence | Evidence
     checksum: str = ""
     """The checksum of all other fields; see `checksum_of`."""
 
@@ -131,10 +131,10 @@ def certify(
             f"there are no certificates for the consistency model {consistency}, only for "
             "linearizable"
         )
-    evidence: Order | Core | Evidence
+    evidence: OrderEvidence | CoreEvidence | Evidence
     match verdict:
         case Linearizable(witness):
-            evidence = Order(operations=tuple(witness.order))
+            evidence = OrderEvidence(operations=tuple(witness.order))
         case NotLinearizable(found):
             if not found.core:
                 raise CertificateError(
@@ -142,8 +142,8 @@ def certify(
                     "that can be verified"
                 )
             for step in found.steps:
-                _refuse_strange((step.key, *(step.elements or ())))
-            evidence = Core(
+                _reject_non_json((step.key, *(step.elements or ())))
+            evidence = CoreEvidence(
                 operations=found.core,
                 steps=found.steps,
                 is_minimal=found.is_minimal,
@@ -158,7 +158,7 @@ def certify(
                 raise CertificateError(f"there are no certificates for the model {model}")
             evidence = findings.evidence()
             if isinstance(evidence, Cycles):
-                _refuse_strange(edge.key for cycle in evidence.cycles for edge in cycle)
+                _reject_non_json(edge.key for cycle in evidence.cycles for edge in cycle)
     certificate = Certificate(
         verdict=verdict.kind,
         model=model,
@@ -173,7 +173,7 @@ def certify(
     return sealed(certificate)
 
 
-def _refuse_strange(values: Iterable[object]) -> None:
+def _reject_non_json(values: Iterable[object]) -> None:
     for value in values:
         try:
             check_value(value)
@@ -222,7 +222,7 @@ def digest_of(operations: Iterable[Operation]) -> str:
         try:
             data = msgspec.json.encode(batch, order="deterministic", enc_hook=float)
         except TypeError:  # some values cannot be encoded as JSON
-            data = spelled(batch).encode(errors="surrogatepass")
+            data = canonical_text(batch).encode(errors="surrogatepass")
         digest.update(data)
     return digest.hexdigest()
 
@@ -234,7 +234,7 @@ def write(path: Path, certificate: Certificate) -> None:
         OSError: the file cannot be written.
     """
     data = msgspec.json.encode(certificate, enc_hook=float)  # the hook encodes EDN's `Double`
-    if not isinstance(certificate.evidence, Order | Schedule):
+    if not isinstance(certificate.evidence, OrderEvidence | Schedule):
         # A refutation is short enough to read; an order is not.
         data = msgspec.json.format(data, indent=1)
     with written_whole(path) as file:

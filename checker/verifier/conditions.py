@@ -26,7 +26,7 @@ _BLIND: Final = ("write", "put", "delete")
 _PUTS_IN: Final = ("enqueue", "push", "insert")
 
 
-class Rest:
+class RemainingHistory:
     """What remains of a history while the steps are applied one by one."""
 
     def __init__(self, operations: list[Operation], model: Model) -> None:

@@ -10,8 +10,8 @@ from gong.checker.model import Model
 
 ELEMENTARY: Final = frozenset({
     "append_list:AppendList", "cas_register:CasRegister", "counter:Counter", "counter:SumAfter",
-    "counter:SumBefore", "counter:Unanswered", "fifo_queue:FifoQueue", "kv:KeyValue", "mutex:Mutex",
-    "priority_queue:PriorityQueue", "register:Register", "set:Changing", "set:Set", "set:Unsaid",
+    "counter:SumBefore", "counter:SilentCounter", "fifo_queue:FifoQueue", "kv:KeyValue", "mutex:Mutex",
+    "priority_queue:PriorityQueue", "register:Register", "set:AlwaysChangingSet", "set:Set", "set:SilentSet",
     "stack:Stack", "swap_register:SwapRegister",
 })  # fmt: skip
 

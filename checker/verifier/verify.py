@@ -26,7 +26,7 @@ from msgspec import Struct
 
 from gong.checker.budget import Meter, with_memory_limit
 from gong.checker.errors import StepError
-from gong.checker.input.scope import without_remarks
+from gong.checker.input.scope import without_annotations
 from gong.checker.limits import LimitReached, limited, watched
 from gong.checker.model import ILLEGAL, Model, Running
 from gong.checker.models.source.projection import Projection, Traces
@@ -34,8 +34,14 @@ from gong.checker.models.source.tracing import UntraceableError
 from gong.checker.support.shrink_steps import Part, Rule
 from gong.checker.verdict import VerdictKind
 from gong.checker.verifier.brute_force import has_order
-from gong.checker.verifier.certificate import Certificate, Core, Order, checksum_of, digest_of
-from gong.checker.verifier.conditions import Rest
+from gong.checker.verifier.certificate import (
+    Certificate,
+    CoreEvidence,
+    OrderEvidence,
+    checksum_of,
+    digest_of,
+)
+from gong.checker.verifier.conditions import RemainingHistory
 from gong.checker.verifier.transactions.verdicts import flaw_of
 from gong.checker.verifier.versions import has_versions, is_contradiction
 from gong.history import Operation, Outcome
@@ -69,7 +75,7 @@ def verify(
         return Flaw("the certificate was modified after it was created: its checksum is wrong")
     if certificate.operations != len(operations) or certificate.digest != digest_of(operations):
         return Flaw("the certificate belongs to another history: the digests differ")
-    if not isinstance(certificate.evidence, Order | Core):
+    if not isinstance(certificate.evidence, OrderEvidence | CoreEvidence):
         is_valid = {VerdictKind.VALID: True, VerdictKind.INVALID: False}.get(certificate.verdict)
         reason = flaw_of(
             with_distinct_ranks(operations), certificate.evidence, model=model.name,
@@ -80,13 +86,13 @@ def verify(
         return Flaw(
             f"certificates for the consistency model {certificate.consistency} are not supported"
         )
-    operations = list(without_remarks(with_distinct_ranks(operations), model))
+    operations = list(without_annotations(with_distinct_ranks(operations), model))
     model = model.reading(operations)
     match certificate.verdict, certificate.evidence:
-        case VerdictKind.LINEARIZABLE, Order(operations=order):
+        case VerdictKind.LINEARIZABLE, OrderEvidence(operations=order):
             reason = _flaw_of_order(operations, model, order)
             return None if reason is None else Flaw(reason)
-        case VerdictKind.NOT_LINEARIZABLE, Core() as core:
+        case VerdictKind.NOT_LINEARIZABLE, CoreEvidence() as core:
             try:
                 with limited(Meter(with_memory_limit(None))):
                     return flaw_of_core(operations, model, core, configurations_max)
@@ -98,7 +104,7 @@ def verify(
             )
 
 
-def _misfit(operations: Iterable[Operation], model: Model) -> str | None:
+def _invalid_operation(operations: Iterable[Operation], model: Model) -> str | None:
     """Return why an operation is invalid for the model, or None if all are valid."""
     for operation in operations:
         action = model.action(operation)
@@ -117,7 +123,7 @@ def _flaw_of_order(
     operations: Sequence[Operation], model: Model, order: Sequence[int]
 ) -> str | None:
     left = {o.index: o for o in operations if o.outcome is not Outcome.FAILED}
-    misfit = _misfit(left.values(), model)
+    misfit = _invalid_operation(left.values(), model)
     if misfit is not None:
         return misfit
     objects: dict[Hashable, Running] = {}
@@ -144,7 +150,7 @@ def _flaw_of_order(
 
 
 def flaw_of_core(
-    operations: Sequence[Operation], model: Model, core: Core, configurations_max: int
+    operations: Sequence[Operation], model: Model, core: CoreEvidence, configurations_max: int
 ) -> Flaw | None:
     """Return None if the core proves that the clients' `operations` are not linearizable."""
     by_index = {operation.index: operation for operation in operations}
@@ -155,10 +161,10 @@ def flaw_of_core(
         return Flaw("the first step names an operation that is not in the history")
     part = model.partition(named)
     on_it = [o for o in operations if model.partition(o) == part]
-    misfit = _misfit([o for o in on_it if o.outcome is not Outcome.FAILED], model)
+    misfit = _invalid_operation([o for o in on_it if o.outcome is not Outcome.FAILED], model)
     if misfit is not None:
         return Flaw(misfit)
-    rest = Rest(on_it, model)
+    rest = RemainingHistory(on_it, model)
     if has_versions(model) and [step.rule for step in core.steps[1:]] == [Rule.VERSIONS]:
         return _flaw_of_versions(rest, core)
     steps = list(enumerate(core.steps, start=1))[1:]
@@ -167,14 +173,14 @@ def flaw_of_core(
         projection = _projected(happened, model, steps.pop(0)[1].parts or ())
         if isinstance(projection, Flaw):
             return projection
-        rest = Rest(happened, projection)
+        rest = RemainingHistory(happened, projection)
     for number, step in steps:
         reason = rest.take(step)
         if reason is not None:
             return Flaw(f"step {number} is not sound: {reason}")
     if set(rest.items) != set(core.operations):
         return Flaw("the steps do not lead to the operations of the core")
-    return _flaw_of_trying(rest, configurations_max)
+    return _flaw_by_brute_force(rest, configurations_max)
 
 
 def _projected(
@@ -198,7 +204,7 @@ def _projected(
     return projection
 
 
-def _flaw_of_versions(rest: Rest, core: Core) -> Flaw | None:
+def _flaw_of_versions(rest: RemainingHistory, core: CoreEvidence) -> Flaw | None:
     kept = set(core.operations)
     if kept != set(core.steps[1].keep or ()) or not kept <= rest.items.keys():
         return Flaw("the steps do not lead to the operations of the core")
@@ -208,7 +214,7 @@ def _flaw_of_versions(rest: Rest, core: Core) -> Flaw | None:
     return Flaw("the versions in the core do not contradict each other")
 
 
-def _flaw_of_trying(rest: Rest, configurations_max: int) -> Flaw | None:
+def _flaw_by_brute_force(rest: RemainingHistory, configurations_max: int) -> Flaw | None:
     found = has_order(rest, configurations_max)
     if found is None:
         return Flaw(

@@ -18,7 +18,7 @@ from importlib.util import find_spec
 from types import NoneType
 from typing import Any, ClassVar, Final
 
-from gong.checker.models.predicates import Condition, predicate_of
+from gong.checker.models.predicates import RowCondition, predicate_of
 from gong.harness.adapters import DEFECTS, Node, StartError
 from gong.harness.adapters.settings import Configurable
 
@@ -212,7 +212,7 @@ class SqlClient:
         template = self._database.locking_scan if is_locking else self._database.scan
         return template.format(condition=" AND ".join(parts) or "1 = 1")
 
-    def _sql(self, condition: Condition) -> list[str]:
+    def _sql(self, condition: RowCondition) -> list[str]:
         (name, first, second), number = condition, self._database.number
         if name == "range":
             bounds = ((">=", first), ("<", second))

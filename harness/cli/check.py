@@ -342,7 +342,7 @@ def _report(
 
 
 def _print_each(files: Sequence[str], reports: Iterable[FileReport], *, is_json: bool) -> ExitCode:
-    from gong.history.formats.merge import are_of_one_time  # noqa: PLC0415 - as above
+    from gong.history.formats.merge import spans_overlap  # noqa: PLC0415 - as above
 
     results, codes, spans = [], set(), []
     for report in map(with_run_result, reports, files):
@@ -352,7 +352,7 @@ def _print_each(files: Sequence[str], reports: Iterable[FileReport], *, is_json:
             spans.append(report.span)
         if report.words and not is_json:
             echo(f"{report.result['file']}: {report.words}")
-    if are_of_one_time(spans):
+    if spans_overlap(spans):
         echo(
             "hint: some of the files were recorded at the same time on one machine; if they come "
             "from the same system, pass --together to check them as one history",
@@ -370,6 +370,6 @@ def _print_trace(line: str) -> None:
 def _print_json(result: dict[str, Any]) -> None:
     import json  # noqa: PLC0415 - if asked
 
-    from gong.history.rich_values import spelled  # noqa: PLC0415
+    from gong.history.rich_values import canonical_text  # noqa: PLC0415
 
-    echo(json.dumps(result, ensure_ascii=False, default=spelled))
+    echo(json.dumps(result, ensure_ascii=False, default=canonical_text))

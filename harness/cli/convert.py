@@ -9,7 +9,7 @@ from typing import BinaryIO, Final
 import click
 from msgspec.structs import replace
 
-from gong.checker.answers import is_number, says_not_done
+from gong.checker.answers import is_number, reports_failure
 from gong.harness.cli import ExitCode, InputError
 from gong.harness.cli.files import (
     KEY_FIELDS,
@@ -26,12 +26,12 @@ from gong.history import History, HistoryError, Operation, Outcome
 from gong.history.files.atomic_file import written_whole
 from gong.history.files.opening import CBOR_SUFFIX
 from gong.history.formats import cbor, jepsen_edn, jsonl as gong, operations as finished
-from gong.history.formats.jepsen import is_nil_unknown, number_twice, says_what_was_written
-from gong.history.formats.saving import in_words, write
+from gong.history.formats.jepsen import is_nil_unknown, number_twice, reports_written_value
+from gong.history.formats.saving import with_json_values, write
 from gong.history.history import Completion
 from gong.history.marks import Marks, marks_of
 from gong.history.operation import is_log_transaction
-from gong.history.schema.fields import in_words as listed, plain
+from gong.history.schema.fields import describe_fields as listed, plain
 from gong.history.values import check_value
 
 _TARGETS: Final = (gong.FORMAT, finished.NAME, jepsen_edn.NAME, cbor.NAME)
@@ -154,7 +154,9 @@ def _write(file: BinaryIO, name: str, history: History, marks: Marks) -> None:
 
 
 def _in_json(history: History) -> Sequence[Operation]:
-    return in_words(history.operations) if history.format == cbor.NAME else history.operations
+    return (
+        with_json_values(history.operations) if history.format == cbor.NAME else history.operations
+    )
 
 
 def _may_lose_completions(history: History) -> bool:
@@ -221,7 +223,7 @@ def _writes_with_results(history: History) -> list[Operation]:
     dropped = [
         o
         for o in operations
-        if o.f.lower() != "cas" and says_what_was_written(o.f, o.value, o.output)
+        if o.f.lower() != "cas" and reports_written_value(o.f, o.value, o.output)
     ]
     if history.header.get("model") == "swap-register":  # here every result is a value
         return dropped
@@ -229,7 +231,7 @@ def _writes_with_results(history: History) -> list[Operation]:
     return [
         o
         for o in dropped
-        if is_number(o.output) or repr(o.output) in values or says_not_done(o.output)
+        if is_number(o.output) or repr(o.output) in values or reports_failure(o.output)
     ]
 
 

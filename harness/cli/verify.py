@@ -10,7 +10,13 @@ from msgspec import UNSET
 from gong.checker import CheckerError, Model, ModelError, find_model
 from gong.checker.models import trusted_files
 from gong.checker.models.by_name import ALIASES
-from gong.checker.verifier.certificate import Certificate, CertificateError, Core, Order, read
+from gong.checker.verifier.certificate import (
+    Certificate,
+    CertificateError,
+    CoreEvidence,
+    OrderEvidence,
+    read,
+)
 from gong.checker.verifier.transactions.evidence import BadReads, Cycles, Schedule
 from gong.checker.verifier.verify import CONFIGURATIONS_MAX, verify
 from gong.harness.cli import ExitCode, InputError
@@ -136,9 +142,9 @@ def _model_of(certificate: Certificate, named: str | None) -> Model:
 def _in_words(certificate: Certificate, model: str) -> str:
     claim = f"{certificate.consistency} as a {model}"
     match certificate.evidence:
-        case Order():
+        case OrderEvidence():
             return f"{claim}; the order of its operations was replayed and respects real time"
-        case Core(operations=operations):
+        case CoreEvidence(operations=operations):
             return (
                 f"NOT {claim}; no order explains the operations {', '.join(map(str, operations))} "
                 "(counted from 0), and every step that reduces the history to them is sound"

@@ -12,7 +12,7 @@ from typing import Final
 from msgspec import UNSET
 
 from gong.harness.formatting.terminal import COLOUR
-from gong.history.rich_values import spelled
+from gong.history.rich_values import canonical_text
 
 LENGTH_MAX: Final = 400
 """The maximum number of characters shown of one value.
@@ -27,7 +27,7 @@ def value_text(value: object) -> str:
     try:
         words = json.dumps(value, ensure_ascii=False, separators=(",", ":"))
     except (TypeError, ValueError):
-        words = spelled(value)
+        words = canonical_text(value)
     return _shown(words)
 
 

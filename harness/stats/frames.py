@@ -12,7 +12,7 @@ from gong.harness.timeline.shards import shards_of
 from gong.history import History, Outcome, load
 from gong.history.analysis import NS_PER_MS, NS_PER_S
 from gong.history.files.opening import Source
-from gong.history.rich_values import spelled
+from gong.history.rich_values import canonical_text
 
 _INTEGERS: Final = range(-(2**63), 2**63)
 
@@ -89,4 +89,4 @@ def _json(value: object) -> str | None:
     try:
         return json.dumps(value, ensure_ascii=False, separators=(",", ":"))
     except (TypeError, ValueError):  # a history in CBOR may hold any Python value
-        return spelled(value)
+        return canonical_text(value)

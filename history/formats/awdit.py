@@ -8,8 +8,8 @@ import re
 from typing import BinaryIO, Final
 
 from gong.history.errors import HistoryError
-from gong.history.formats.sessions import Listed, history_of_sessions
-from gong.history.formats.text import decoded, whole
+from gong.history.formats.sessions import SessionTransaction, history_of_sessions
+from gong.history.formats.text import decoded, read_rest
 from gong.history.history import History
 
 NAME: Final = "awdit"
@@ -24,13 +24,13 @@ def recognises(head: str) -> bool:
 
 def read(file: BinaryIO, *, source: str | None = None) -> History:
     """Read a whole file."""
-    transactions: list[Listed] = []
+    transactions: list[SessionTransaction] = []
     session, is_open = 0, False
-    lines = decoded(whole(file, source), source).split("\n")
+    lines = decoded(read_rest(file, source), source).split("\n")
     for line, text in enumerate(map(str.strip, lines), start=1):
         if micro := _MICRO_OPERATION.fullmatch(text):
             if not is_open:
-                transactions.append(Listed(line, session, []))
+                transactions.append(SessionTransaction(line, session, []))
             part = f'["{micro[1]}",{int(micro[2])},{int(micro[3])}]'
             transactions[-1].parts.append(part.encode())
             is_open = True

@@ -10,7 +10,7 @@ from gong.history.formats import cbor_codec as cbor
 from gong.history.formats.jepsen import number_twice, two_numbers
 from gong.history.formats.jsonl import without_gaps
 from gong.history.history import History
-from gong.history.rich_values import kept
+from gong.history.rich_values import snapshot_of
 from gong.history.schema.header import Records
 from gong.history.schema.records import read_records
 
@@ -46,7 +46,7 @@ def read(
         source=source,
         warnings=warnings,
         format=NAME,
-        understand=partial(_understood, tell_apart=not are_equal),
+        understand=partial(_normalized, tell_apart=not are_equal),
     )
     number = number_twice(history.operations)
     if number is not None:
@@ -54,6 +54,6 @@ def read(
     return replace(history, warnings=warnings)
 
 
-def _understood(part: str, value: Any, *, tell_apart: bool) -> Any:  # noqa: ANN401 - any value
-    value = kept(value, tell_apart=tell_apart)
+def _normalized(part: str, value: Any, *, tell_apart: bool) -> Any:  # noqa: ANN401 - any value
+    value = snapshot_of(value, tell_apart=tell_apart)
     return cbor.frozen(value) if part == "key" else value

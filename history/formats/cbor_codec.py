@@ -56,7 +56,7 @@ def encode(value: Event | Mapping[str, Any]) -> bytes:
     """Encode one item: an event, or the header that begins a file.
 
     Raises:
-        ValueError, TypeError: a value was not converted by `gong.history.rich_values.kept`.
+        ValueError, TypeError: a value was not converted by `gong.history.rich_values.snapshot_of`.
     """
     fields = fields_of(value) if isinstance(value, Event) else value
     try:
@@ -163,10 +163,10 @@ def frozen(value: Any) -> Any:  # noqa: ANN401 - any value
 
 
 def _refusal(tag: int) -> Callable[[Any, bool], Any]:
-    def refuse(_: object, __: bool) -> None:  # the decoder's hook signature
+    def reject(_: object, __: bool) -> None:  # the decoder's hook signature
         raise ValueError(f"{_REFUSED[tag]} (tag {tag}), which a history cannot hold")
 
-    return refuse
+    return reject
 
 
 def _number(value: Any, _: bool) -> int:  # noqa: ANN401  # the decoder's hook signature

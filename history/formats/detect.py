@@ -120,10 +120,10 @@ def load(
     """
     key_fields = tuple(key_fields.split(",") if isinstance(key_fields, str) else key_fields)
     if isinstance(path, Sequence) and not isinstance(path, str | os.PathLike):
-        from gong.history.formats.merge import FILES, together  # noqa: PLC0415 - only needed for several files
+        from gong.history.formats.merge import FILES, merge_histories  # noqa: PLC0415 - only needed for several files
 
         parts = [load(one, format, keyed=keyed, key_fields=key_fields) for one in path]
-        merged = together(parts)
+        merged = merge_histories(parts)
         return replace(
             merged,
             key_fields=key_fields,

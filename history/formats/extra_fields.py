@@ -207,7 +207,7 @@ def records_of(file: BinaryIO, format: str, source: str, warnings: list[str]) ->
     )
 
     if format == EDN:
-        whole = text.decoded(text.whole(file, source), source)
+        whole = text.decoded(text.read_rest(file, source), source)
         return edn.read_all(whole, source=source, unwrap=True, warnings=warnings)
     if format == _CBOR:
         return cbor.items(file, source=source, warnings=warnings)
@@ -320,7 +320,7 @@ class _Keys:
             if history.operations and not is_there:
                 raise HistoryError(
                     f"no operation has the key field {name}; the file has "
-                    f"{fields.in_words(self._seen)}",
+                    f"{fields.describe_fields(self._seen)}",
                     None,
                     self._source,
                 )
@@ -338,6 +338,8 @@ class _Keys:
         values = zip(self._names, self._values[place_of(operation.line)], strict=True)
         parts = [operation.key if name == "key" else value for name, value in values]
         if all(part is None for part in parts) and self._names != ["key"]:
-            message = f"the invocation lacks {fields.in_words(self._names)}, so it has no key"
+            message = (
+                f"the invocation lacks {fields.describe_fields(self._names)}, so it has no key"
+            )
             raise HistoryError(message, operation.line, self._source)
         return joined_key(parts)

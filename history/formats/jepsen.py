@@ -52,7 +52,9 @@ def error(value: Any) -> Any:  # noqa: ANN401
     return name(value) if isinstance(value, str) else value
 
 
-def answered(events: Iterable[tuple[int, Event]], warnings: list[str]) -> list[tuple[int, Event]]:
+def with_written_values(
+    events: Iterable[tuple[int, Event]], warnings: list[str]
+) -> list[tuple[int, Event]]:
     """Return the events, giving each write the value that its response says was written.
 
     A client that does not choose the value itself (a timestamp or a new ID) invokes with nil.
@@ -65,7 +67,7 @@ def answered(events: Iterable[tuple[int, Event]], warnings: list[str]) -> list[t
             waiting[event.process] = len(found)
         elif isinstance(event, Ok) and (at := waiting.pop(event.process, None)) is not None:
             asked_in, asked = found[at]
-            if says_what_was_written(asked.f, asked.value, event.value):
+            if reports_written_value(asked.f, asked.value, event.value):
                 found[at] = asked_in, replace(asked, value=event.value)
                 if not is_nothing(_last(asked.value)):
                     changed.append((asked_in, asked, event.value))
@@ -93,7 +95,7 @@ def with_reason(failure: Fail, asked: object) -> Fail:
     return replace(failure, error=name(value)) if is_reason and failure.error is None else failure
 
 
-def says_what_was_written(f: str | None, asked: object, told: object) -> bool:
+def reports_written_value(f: str | None, asked: object, told: object) -> bool:
     """Return whether the response's value `told` should replace the invocation's value `asked`."""
     if f is None or f.lower() not in _WRITES:
         return False

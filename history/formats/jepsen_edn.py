@@ -23,7 +23,7 @@ from gong.history.errors import HistoryError
 from gong.history.event import Event, Value
 from gong.history.files.columnar import IS_NATIVE, feed_all, start_of
 from gong.history.formats import edn, jepsen
-from gong.history.formats.text import decoded, whole
+from gong.history.formats.text import decoded, read_rest
 from gong.history.history import History, history_of
 from gong.history.marks import FLAGS, Marks
 from gong.history.operation import MISMATCH, Operation, is_transaction
@@ -31,14 +31,14 @@ from gong.history.schema.fields import (
     ANSWER,
     ARGUMENT,
     AROUND_KEYS,
+    IGNORED,
     KEY,
-    PASSED_OVER,
     VALUE,
     plain,
 )
 from gong.history.schema.keyed import has_keys, split
 from gong.history.schema.ordering import rejoined
-from gong.history.schema.unknown_fields import Unread
+from gong.history.schema.unknown_fields import IgnoredFields
 from gong.history.unpairing import events_of
 
 if TYPE_CHECKING or IS_NATIVE:
@@ -51,7 +51,7 @@ _OBJECT: Final = frozenset({*KEY, *AROUND_KEYS}) - {"key", "keyspace"}
 _VALUE: Final = frozenset({*VALUE, *ARGUMENT, *ANSWER}) - {"value"}
 """Other recorders' names for the argument or the result."""
 
-_IGNORED: Final = PASSED_OVER | {"exception", "node", "debug", "clockoffsets", "final"}
+_IGNORED: Final = IGNORED | {"exception", "node", "debug", "clockoffsets", "final"}
 """Fields that are safe to ignore, including those that Jepsen's own tests add."""
 _KNOWN: Final = _IGNORED | _OBJECT | _VALUE | {
     "process", "type", "f", "value", "key", "keyspace", "index", "time", "error", "session"
@@ -84,7 +84,7 @@ def read(
     `through` may change the maps before they are interpreted.
     """
     start = start_of(file) if through is None else None
-    unread = Unread()
+    unread = IgnoredFields()
     history = None if start is None else _read_natively(file, source, unread)
     is_native = history is not None
     if history is None:
@@ -97,7 +97,7 @@ def read(
     return jepsen.as_in_knossos(history, may_have_floats=not is_native)
 
 
-def _read_natively(file: BinaryIO, source: str | None, unread: Unread) -> History | None:
+def _read_natively(file: BinaryIO, source: str | None, unread: IgnoredFields) -> History | None:
     """Read the file with the faster native reader, or return `None` if that reader gives up."""
     start = file.tell()
     reader = EdnReader()
@@ -147,14 +147,14 @@ class _WithIntegerKeys(Columns):
         return super()._decode(text)
 
 
-def _look_at(head: bytes, unread: Unread) -> None:
+def _look_at(head: bytes, unread: IgnoredFields) -> None:
     """Examine the unknown fields in the first maps of a file."""
     with suppress(HistoryError):  # the head ends mid-value; the whole file was already parsed
         for line, found in edn.read_all(head.decode(errors="replace"), unwrap=True):
             _note_unread(line, found, unread)
 
 
-def _note_unread(line: int, fields: dict[Any, Any], unread: Unread) -> None:
+def _note_unread(line: int, fields: dict[Any, Any], unread: IgnoredFields) -> None:
     process = fields.get(":process")
     names = [name for name in fields if isinstance(name, str) and _word(name) not in _KNOWN]
     if isinstance(process, int):
@@ -165,12 +165,12 @@ def _note_unread(line: int, fields: dict[Any, Any], unread: Unread) -> None:
         unread.look_for_key(fields, names, ours)
 
 
-def _read(file: BinaryIO, source: str | None, unread: Unread, through: _Filter) -> History:
-    text = decoded(whole(file, source), source)
+def _read(file: BinaryIO, source: str | None, unread: IgnoredFields, through: _Filter) -> History:
+    text = decoded(read_rest(file, source), source)
     warnings: list[str] = []
     maps = edn.read_all(text, source=source, unwrap=True, doubles=True, warnings=warnings)
     events = rejoined(list(_events(through(maps), source=source, unread=unread)), warnings=warnings)
-    events = jepsen.answered(events, warnings)
+    events = jepsen.with_written_values(events, warnings)
     return history_of(events, source=source, format=NAME, warnings=warnings, ranked_by_time=False)
 
 
@@ -187,7 +187,7 @@ def write(file: BinaryIO, operations: Iterable[Operation], marks: Marks | None =
     as_pairs = not any(o.f in ("send", "echo") for o in operations)
     told = (
         structs.replace(o, output=o.value)
-        if jepsen.says_what_was_written(o.f, o.value, o.output) and o.f.lower() != "cas"
+        if jepsen.reports_written_value(o.f, o.value, o.output) and o.f.lower() != "cas"
         else o
         for o in operations
     )
@@ -218,7 +218,7 @@ def _as_map(event: Event, *, as_pairs: bool) -> dict[str, Any]:
 
 
 def _events(
-    maps: Iterator[tuple[int, Any]], *, source: str | None, unread: Unread | None = None
+    maps: Iterator[tuple[int, Any]], *, source: str | None, unread: IgnoredFields | None = None
 ) -> Iterator[tuple[int, Event]]:
     objects: dict[str, Any] = {}
     for line, found in maps:

@@ -25,7 +25,7 @@ from gong.history.errors import HistoryError
 from gong.history.event import Event, Fail, Info
 from gong.history.files.lines import torn_line
 from gong.history.formats import edn, jepsen
-from gong.history.formats.text import decoded, whole
+from gong.history.formats.text import decoded, read_rest
 from gong.history.history import History, history_of
 from gong.history.schema.keyed import split
 
@@ -61,12 +61,12 @@ def recognises(head: str) -> bool:
 
 def read(file: BinaryIO, *, source: str | None = None, keyed: bool | None = None) -> History:
     """Read and pair a whole file; `keyed` as in `gong.history.schema.keyed.split`."""
-    text = decoded(whole(file, source), source)
+    text = decoded(read_rest(file, source), source)
     warnings: list[str] = []
     is_oldest = re.search(r"^[ \t]*+INFO\s+jepsen\.util\s+-\s", text, re.MULTILINE) is not None
     events = _Lines(text, source, warnings, errors_are_values=is_oldest).events()
     history = history_of(
-        jepsen.answered(events, warnings),
+        jepsen.with_written_values(events, warnings),
         source=source, format=NAME, warnings=warnings, ranked_by_time=False, has_times=False,
     )  # fmt: skip
     if not history.operations:

@@ -14,7 +14,7 @@ import msgspec
 from gong.history.errors import HistoryError
 from gong.history.files.lines import odd_number, torn_line
 from gong.history.formats.relined import Objects, read_objects
-from gong.history.formats.text import decoded, whole
+from gong.history.formats.text import decoded, read_rest
 from gong.history.history import History
 from gong.history.nesting import TOO_DEEP, end_of, is_too_deep
 from gong.history.positions import Cursor, positioned
@@ -91,7 +91,7 @@ def objects_of(file: BinaryIO, *, source: str | None, warnings: list[str]) -> Ob
         HistoryError: the text is not JSON, has something else where objects belong, or is
             truncated.
     """
-    text = whole(file, source)
+    text = read_rest(file, source)
     if not text.isascii():
         decoded(text, source)  # validate it here, because unused members are never decoded
     return positioned(_Reader(text, source, warnings).read())
@@ -103,7 +103,7 @@ def concatenated_objects(file: BinaryIO, *, source: str | None) -> Objects:
     Raises:
         HistoryError: the text has anything else, or is truncated.
     """
-    text = whole(file, source)
+    text = read_rest(file, source)
     decoded(text, source)
     cursor, begin = Cursor(text), _skip(text, 0)
     while begin < len(text):

@@ -4,7 +4,7 @@ from collections.abc import Callable, Iterator
 from typing import BinaryIO
 
 from gong.history.event import Event
-from gong.history.formats.text import decoded, whole
+from gong.history.formats.text import decoded, read_rest
 from gong.history.history import History, history_of
 
 Events = Callable[[str, str | None, list[str]], Iterator[tuple[int, Event]]]
@@ -15,6 +15,6 @@ def read_log(file: BinaryIO, events: Events, *, format: str, source: str | None)
     """Read and pair a whole file that has no times, in the order of its lines."""
     warnings: list[str] = []
     return history_of(
-        events(decoded(whole(file, source), source), source, warnings),
+        events(decoded(read_rest(file, source), source), source, warnings),
         source=source, format=format, warnings=warnings, ranked_by_time=False, has_times=False,
     )  # fmt: skip

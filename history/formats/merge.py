@@ -39,7 +39,7 @@ FILES: Final = "files"
 """The header field of a merged history that lists the names of its files."""
 
 
-def together(histories: Sequence[History]) -> History:
+def merge_histories(histories: Sequence[History]) -> History:
     """Merge histories by the times of their operations.
 
     Raises:
@@ -109,7 +109,7 @@ def span_of(history: History) -> Span | None:
     return Span(clock, min(calls), max(calls))
 
 
-def are_of_one_time(spans: Iterable[Span]) -> bool:
+def spans_overlap(spans: Iterable[Span]) -> bool:
     """Return whether two spans overlap on one clock, which suggests that they are one history."""
     return any(
         one.clock == other.clock and other.begin <= one.end

@@ -51,7 +51,7 @@ def write(file: BinaryIO, operations: Iterable[Operation], marks: Marks | None =
     written as times, because some formats order events by their position in the file.
     """
     operations = list(operations)
-    use_ranks = not _times_tell_order(operations)
+    use_ranks = not _times_determine_order(operations)
     Writer(file).append_all(
         _as_line(operation, use_ranks=use_ranks)
         | ({marks[operation.index]: True} if marks and operation.index in marks else {})
@@ -71,7 +71,7 @@ def is_dropped(operation: Operation) -> bool:
     )
 
 
-def _times_tell_order(operations: list[Operation]) -> bool:
+def _times_determine_order(operations: list[Operation]) -> bool:
     """Return whether ranking the times again would reproduce the order of the ranks."""
     points: list[tuple[int, float, bool]] = []
     for operation in operations:

@@ -15,8 +15,8 @@ from typing import TYPE_CHECKING, BinaryIO, Final
 from gong.history.columns import Columns, OperationsView
 from gong.history.errors import HistoryError
 from gong.history.files.columnar import IS_NATIVE
-from gong.history.formats.sessions import Listed, history_of_sessions, of_sessions
-from gong.history.formats.text import whole
+from gong.history.formats.sessions import SessionTransaction, history_of_sessions, of_sessions
+from gong.history.formats.text import read_rest
 from gong.history.history import History
 
 if TYPE_CHECKING or IS_NATIVE:
@@ -44,7 +44,7 @@ def recognises(head: str) -> bool:
 
 def read(file: BinaryIO, *, source: str | None = None) -> History:
     """Read a whole file."""
-    data = _without_blanks(whole(file, source)) + b"\n"
+    data = _without_blanks(read_rest(file, source)) + b"\n"
     native = read_plume(data) if IS_NATIVE else None
     if native is None:
         return _read_in_python(data, source)
@@ -76,14 +76,14 @@ def _without_blanks(data: bytes) -> bytes:
     return data.translate(None, _BLANKS)
 
 
-def _transactions(data: bytes, source: str | None) -> list[Listed]:
-    transactions: dict[bytes | int, Listed] = {}
+def _transactions(data: bytes, source: str | None) -> list[SessionTransaction]:
+    transactions: dict[bytes | int, SessionTransaction] = {}
     line = 1
     for run in _RUN.finditer(data):
         text, ending, session, number = run.group(0, 1, 2, 3)
         if ending:
             is_committed = number != _ABORTED
-            new = Listed(line, int(session), [], is_committed)
+            new = SessionTransaction(line, int(session), [], is_committed)
             transaction = transactions.setdefault(number if is_committed else line, new)
             if transaction.session != new.session:
                 raise HistoryError(
@@ -102,14 +102,14 @@ def _transactions(data: bytes, source: str | None) -> list[Listed]:
     return [*transactions.values()]
 
 
-def _interpret_zeros(transactions: list[Listed]) -> dict[bytes, int]:
+def _interpret_zeros(transactions: list[SessionTransaction]) -> dict[bytes, int]:
     """Drop the initial writes and turn reads of the initial value into null, in place.
 
     Returns the keys that are set to 0 later, each with the line of the first such transaction.
     """
     started: set[int] = set()
     reset: dict[bytes, int] = {}
-    with_zeros: list[tuple[Listed, bytes]] = []
+    with_zeros: list[tuple[SessionTransaction, bytes]] = []
     for one in transactions:
         if b",0]" in (micros := b",".join(one.parts)):
             with_zeros.append((one, micros))

@@ -19,7 +19,7 @@ from gong.history.formats.jsonl import FORMAT, Writer, header_line
 from gong.history.history import History
 from gong.history.marks import Marks, marks_of
 from gong.history.operation import Operation
-from gong.history.rich_values import kept
+from gong.history.rich_values import snapshot_of
 from gong.history.unpairing import events_of
 from gong.history.values import check_value
 
@@ -61,12 +61,12 @@ def write(
     operations: Iterable[Operation] = history.operations
     header = history.header
     if name == cbor.NAME:
-        operations = [_with_values(operation, kept) for operation in operations]
+        operations = [_with_values(operation, snapshot_of) for operation in operations]
         if history.format not in _TELL_APART:
             header = {**header, cbor.EQUAL_NUMBERS: True}
     elif history.columns is None:  # columns only hold JSON values, so they need no check
         operations = (
-            in_words(operations)
+            with_json_values(operations)
             if is_lossy
             else [_with_values(operation, _checked) for operation in operations]
         )
@@ -78,9 +78,9 @@ def write(
     writer.append_all(events)
 
 
-def in_words(operations: Iterable[Operation]) -> list[Operation]:
+def with_json_values(operations: Iterable[Operation]) -> list[Operation]:
     """Return the operations, replacing each value that JSON cannot represent by its `repr`."""
-    return [_with_values(operation, _in_words) for operation in operations]
+    return [_with_values(operation, _json_or_repr) for operation in operations]
 
 
 def _with_values(operation: Operation, change: Callable[[Value], Value]) -> Operation:
@@ -101,16 +101,16 @@ def _checked(value: Value) -> Value:
     return value
 
 
-def _in_words(value: Any) -> Any:  # noqa: ANN401 - any value
+def _json_or_repr(value: Any) -> Any:  # noqa: ANN401 - any value
     """Convert a value to JSON, using `repr` for the parts that JSON cannot represent."""
     match value:
         case None | bool() | int() | float() | str():
             return value
         case list() | tuple():
-            return [_in_words(item) for item in value]
+            return [_json_or_repr(item) for item in value]
         case dict():
             return {
-                name if isinstance(name, str) else repr(name): _in_words(item)
+                name if isinstance(name, str) else repr(name): _json_or_repr(item)
                 for name, item in value.items()
             }
         case _:

@@ -13,7 +13,7 @@ _COMMITTED: Final = b'{"process":%d,"f":"txn","call":%d,"return":%d,"value":[%b]
 _ABORTED: Final = b'{"process":%d,"f":"txn","call":%d,"return":%d,"value":[%b],"outcome":"fail"}'
 
 
-class Listed(Struct):
+class SessionTransaction(Struct):
     """A transaction, and the line of its first micro-operation."""
 
     line: int
@@ -29,7 +29,9 @@ class Listed(Struct):
         return _COMMITTED % (*fields, micros) if self.is_committed else _ABORTED % fields
 
 
-def history_of_sessions(transactions: Iterable[Listed], name: str, source: str | None) -> History:
+def history_of_sessions(
+    transactions: Iterable[SessionTransaction], name: str, source: str | None
+) -> History:
     """Return the history of transactions that are in order within each session."""
     objects = ((one.line, one.as_json(index)) for index, one in enumerate(transactions))
     return of_sessions(read_objects(objects, source=source, warnings=[], format=name), name)

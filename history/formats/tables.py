@@ -17,7 +17,7 @@ import msgspec
 from gong.history.errors import HistoryError
 from gong.history.formats.cells import flags, meanings
 from gong.history.formats.relined import read_objects
-from gong.history.formats.text import decoded, whole
+from gong.history.formats.text import decoded, read_rest
 from gong.history.history import History
 from gong.history.marks import FLAGS
 from gong.history.schema import fields
@@ -76,7 +76,7 @@ def records_of(
     file: BinaryIO, *, source: str | None, warnings: list[str]
 ) -> Iterator[tuple[int, Record]]:
     """Return the rows below the header, each with its line."""
-    text = decoded(whole(file, source), source)
+    text = decoded(read_rest(file, source), source)
     header = _header(text[:_HEAD_CHARACTERS])
     if header is None:
         raise HistoryError(

@@ -11,7 +11,7 @@ WHOLE_BYTES_MAX: Final = min(1 << 30, int(physical_mb()) * MEGABYTE // 16)
 """A guess: the parsed history takes several times as much memory as the file itself."""
 
 
-def whole(file: BinaryIO, source: str | None) -> bytes:
+def read_rest(file: BinaryIO, source: str | None) -> bytes:
     """Read the rest of a file, and raise `HistoryError` if it exceeds `WHOLE_BYTES_MAX`."""
     if file.seekable():
         start = file.tell()

@@ -235,7 +235,7 @@ bool EdnReader::respond(const Event& event) {
   if (!event.f.empty() && event.f != c.names[c.f[i]]) return false;
   if (event.key != kAbsent && event.key != c.key.get(i)) return false;
   const bool is_cas = asked_f == "cas", is_ok = event.type == Type::ok;
-  if (is_ok && is_write(asked_f) && !says_what_was_asked(event.value, c.value[i])) return false;
+  if (is_ok && is_write(asked_f) && !repeats_argument(event.value, c.value[i])) return false;
   if (is_ok && is_cas && event.value == kFalse) return false;
   if (!is_ok && !has_requested_writes(event.value, c.value[i])) return false;
   const bool is_mismatch = is_cas && event.type == Type::fail && c.values.is_string(event.error) &&
@@ -264,7 +264,7 @@ Word EdnReader::reason_in(Word value, Word asked) {
 }
 
 // Whether a response leaves the argument unchanged. If it does not, the Python reader interprets it.
-bool EdnReader::says_what_was_asked(Word told, Word asked) const {
+bool EdnReader::repeats_argument(Word told, Word asked) const {
   if (told == kAbsent || told == kNull || told == asked) return true;
   const auto& pairs = columns.values.pairs;
   if (tag_of(asked) != Tag::pair) return is_boolean(told) && tag_of(asked) == Tag::number;

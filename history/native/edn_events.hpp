@@ -70,7 +70,7 @@ class EdnReader final : public Reader {
   bool call(const Event& event);
   bool respond(const Event& event);
   Word reason_in(Word value, Word asked);
-  bool says_what_was_asked(Word told, Word asked) const;
+  bool repeats_argument(Word told, Word asked) const;
 
   static constexpr std::int32_t kFree = -1, kRetired = -2;
   Edn edn_;

@@ -89,7 +89,7 @@ bool EventReader::place(const Event& event) {
     }
     time_ = event.time;
   }
-  if (tag_of(event.process) == Tag::text && is_remark(event)) {
+  if (tag_of(event.process) == Tag::text && is_annotation(event)) {
     annotations.emplace_back(std::string(begin_, end_), line_number);
     if (event.has_time) annotation_times.push_back(event.time);
     return true;
@@ -103,7 +103,7 @@ bool EventReader::place(const Event& event) {
 bool EventReader::has_order() const { return !columns.has_times || !is_one_time_ || columns.size() < 2; }
 
 // Whether a named process's event is an annotation: any event of the nemesis, or an info of a name that never invokes.
-bool EventReader::is_remark(const Event& event) {
+bool EventReader::is_annotation(const Event& event) {
   if (columns.values.content(static_cast<std::size_t>(payload_of(event.process))) == "\"nemesis\"") return true;
   if (event.type != Type::info) return false;
   return processes_.at(event.process, kCommentator) == kCommentator;
@@ -147,7 +147,7 @@ bool EventReader::call(const Event& event) {
 }
 
 // The result in a response. Where a recorder separates the argument from the result, the field that
-// holds the argument must repeat it (`_told_apart` in history/schema/dialects.py, `output_of` in pairing.py).
+// holds the argument must repeat it (`_argument_and_result` in history/schema/dialects.py, `output_of` in pairing.py).
 bool EventReader::result(const Event& event, Word argument, Word& answer) const {
   answer = event.output == kAbsent ? event.value : event.output;
   if (event.argument == kAbsent && event.output == kAbsent) return true;

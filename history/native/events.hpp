@@ -58,7 +58,7 @@ class EventReader final : public Reader {
   bool type(Event& event);
   bool optional_number(bool& has, std::int64_t& number);
   bool place(const Event& event);
-  bool is_remark(const Event& event);
+  bool is_annotation(const Event& event);
   bool call(const Event& event);
   bool respond(const Event& event);
   bool result(const Event& event, Word argument, Word& answer) const;

@@ -40,7 +40,7 @@ bool OperationReader::line() {
   if (!members(seen, [&](const Spelling& field) { return member(field, line); })) return false;
   if ((seen & kF) == 0 || (seen & kReturn) == 0) return false;
   if (line.call.form == Time::Form::null || line.process == kNull) return false;
-  if ((seen & kArgument) != 0) {  // as `_told_apart` in history/schema/dialects.py
+  if ((seen & kArgument) != 0) {  // as `_argument_and_result` in history/schema/dialects.py
     if (line.output != kAbsent && line.value != kNull) return false;
     if (line.output == kAbsent) line.output = line.value;
     line.value = line.argument;

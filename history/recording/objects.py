@@ -39,7 +39,7 @@ from gong.history.pairing import NEMESIS
 from gong.history.ranks import ranks_of
 from gong.history.recording import multiprocess
 from gong.history.recording.recorder import Recorder
-from gong.history.rich_values import is_mutable_record, kept
+from gong.history.rich_values import is_mutable_record, snapshot_of
 
 T = TypeVar("T")
 
@@ -360,7 +360,7 @@ class Recording(Generic[T]):
                 self._recorder = multiprocess.open_recorder(self._directory, self._clock)
             return self._recorder
 
-    def go_elsewhere(self, directory: Path | None = None) -> None:
+    def record_in_child(self, directory: Path | None = None) -> None:
         """Switch this copy of the recording, in another process, to writing a file in `directory`.
 
         The lock is replaced, because another thread may have held it at the time of a fork.
@@ -393,7 +393,7 @@ def _received(
 ) -> T:
     """Rebuild a recorded object in the process that unpickles it."""
     recording = Recording(target, methods, clock=clock)
-    recording.go_elsewhere(directory)
+    recording.record_in_child(directory)
     return recording.object
 
 
@@ -421,7 +421,7 @@ def _write_end(recorder: Recorder, entry: _Entry, invocation: Invocation) -> boo
 
 def _after_fork() -> None:
     for recording in list(_RECORDINGS):
-        recording.go_elsewhere()
+        recording.record_in_child()
 
 
 _RECORDINGS: Final[WeakSet["Recording[Any]"]] = WeakSet()
@@ -493,7 +493,7 @@ def _plain(value: Any) -> Any:  # noqa: ANN401 - any value
             return bytes(value)
         case _ if is_mutable_record(value):
             try:
-                return kept(value)
+                return snapshot_of(value)
             except (ValueError, TypeError):  # the checker reports what is wrong with it
                 return value
         case _:

@@ -25,8 +25,8 @@ from msgspec import UNSET, UnsetType
 from gong.history.clocks import described
 from gong.history.event import Event, Fail, Info, Invocation, Ok, Response, Stamp, Value
 from gong.history.formats.jsonl import Writer, header_line
-from gong.history.pairing import NEMESIS, who
-from gong.history.rich_values import kept
+from gong.history.pairing import NEMESIS, describe_process
+from gong.history.rich_values import snapshot_of
 from gong.history.values import PLAIN, check_value
 
 ResponseT = TypeVar("ResponseT", bound=Response)
@@ -112,7 +112,7 @@ class Recorder:
                 and nothing was recorded. A file whose name ends in `.cbor` holds nearly any value.
         """
         key, value = self._snapshot(key), self._snapshot(value)
-        self._refuse_fork()
+        self._reject_fork()
         with self._lock:
             self._check_process(process, f, is_numbered=session is not None and seq is not None)
             invocation = Invocation(
@@ -170,7 +170,7 @@ class Recorder:
         self, name: str, f: str, value: Value | UnsetType = UNSET, *, node: str | None = None
     ) -> Info:
         """Record an event that no client produced, such as a fault, for display in reports."""
-        self._refuse_fork()
+        self._reject_fork()
         with self._lock:
             if name in self._clients:
                 raise ValueError(
@@ -234,7 +234,7 @@ class Recorder:
         stamp: Stamp | None = None,
     ) -> ResponseT:
         value = self._snapshot(value)
-        self._refuse_fork()
+        self._reject_fork()
         assert invocation.index is not None
         with self._lock:
             assert self._open.get(invocation.index) is invocation, (
@@ -272,11 +272,11 @@ class Recorder:
             )
         if not is_numbered and process in self._busy:
             raise ValueError(
-                f"{who(process)} invokes {f} while its {self._busy[process]} is still in flight; "
+                f"{describe_process(process)} invokes {f} while its {self._busy[process]} is still in flight; "
                 "each thread or task needs its own process, which `recorder.client()` provides"
             )
 
-    def _refuse_fork(self) -> None:
+    def _reject_fork(self) -> None:
         """Reject use from a forked process, which cannot see what other processes write."""
         if os.getpid() != self._process_id:
             raise RuntimeError(
@@ -289,7 +289,7 @@ class Recorder:
         if value is UNSET:
             return UNSET
         if self._is_cbor:
-            return kept(value)
+            return snapshot_of(value)
         if type(value) is list and PLAIN.issuperset(map(type, value)):
             return value.copy()
         check_value(value)

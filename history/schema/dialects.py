@@ -32,8 +32,8 @@ from gong.history.schema.fields import (
     Clock,
     Fields,
     Record,
-    in_words,
-    only,
+    agreed_value,
+    describe_fields,
     plain,
 )
 from gong.history.schema.kinds import RETURNED, UNCLEAR, meaning_of
@@ -103,7 +103,7 @@ class Dialect:
         self._unknown_fields_hint = ""
         if self.unread:
             self._unknown_fields_hint = (
-                f"; the line has {in_words(self.unread)}, which gong does not know"
+                f"; the line has {describe_fields(self.unread)}, which gong does not know"
             )
 
     def translate(self, record: Record) -> Record:
@@ -114,7 +114,7 @@ class Dialect:
         """
         raise NotImplementedError
 
-    def spelt(self, word: str) -> str:
+    def field_name(self, word: str) -> str:
         """Return the records' name for the field that gong calls `word`."""
         called = {"process": self._processes, "f": self._names}.get(word)
         return called[0] if called else dict(self._ours).get(word, word)
@@ -134,11 +134,11 @@ class Dialect:
         ours["process"] = process
         names = self._names or spare
         if names:
-            ours["f"] = record["f"] if "f" in names else only(record, names, "f")
+            ours["f"] = record["f"] if "f" in names else agreed_value(record, names, "f")
         # A field such as `lock` may hold the name of a lock, or a flag. A flag is not a key.
         keys = [n for n in self._keys if n == "key" or not isinstance(record[n], bool)]
         if keys:
-            ours["key"] = only(record, keys, "key")
+            ours["key"] = agreed_value(record, keys, "key")
         if self._error is not None:
             ours["error"] = record[self._error]
         return ours
@@ -184,7 +184,7 @@ class EventDialect(Dialect):
         spans = [] if clock else [name for name in names if plain(name) in _SPANS]
         if spans:
             raise HistoryError(
-                f"{in_words(spans)} could be the time, but an event has a single time in the "
+                f"{describe_fields(spans)} could be the time, but an event has a single time in the "
                 "field time; a finished operation has no type, and its times are in the fields "
                 "call and return"
             )
@@ -202,7 +202,7 @@ class EventDialect(Dialect):
                 return record
         kind, spare = self._kind(record)
         if kind is None:
-            _refuse_wrapped(record)
+            _reject_wrapped(record)
             found = (
                 f"type {shown(record[self._types[0]])}"
                 if self._types
@@ -218,15 +218,15 @@ class EventDialect(Dialect):
         if self.clocks:
             ours["time"] = _time(record, self.clocks[0])
         if kind == "invoke":
-            value = only(record, [*self._values, *self._arguments], "value")
+            value = agreed_value(record, [*self._values, *self._arguments], "value")
             if not is_transaction(value):
                 self._expect_name(ours)
         else:
-            value = only(record, self._values, "value")
-            argument = only(record, self._arguments, "value")
-            answer = only(record, self._answers, "output")
+            value = agreed_value(record, self._values, "value")
+            argument = agreed_value(record, self._arguments, "value")
+            answer = agreed_value(record, self._answers, "output")
             if argument is not UNSET or answer is not UNSET:
-                value, ours["answer"] = _told_apart(value, argument, answer)
+                value, ours["answer"] = _argument_and_result(value, argument, answer)
         if value is not UNSET:
             ours["value"] = value
         return ours
@@ -243,7 +243,7 @@ class FinishedDialect(Dialect):
             raise HistoryError(
                 f"the operation has no `{missing}`, expected the time of its {missing}"
                 + (", or null if there was no response" if call else "")
-                + f"; the line has {in_words(names)}"
+                + f"; the line has {describe_fields(names)}"
             )
         super().__init__(names, [call, return_])
 
@@ -256,11 +256,11 @@ class FinishedDialect(Dialect):
         ours["call"] = _time(record, call)
         is_never = str(record[return_.name]) in _NEVER
         ours["return"] = None if is_never else _time(record, return_)
-        value = only(record, self._values, "value")
-        argument = only(record, self._arguments, "value")
-        answer = only(record, self._answers, "output")
+        value = agreed_value(record, self._values, "value")
+        argument = agreed_value(record, self._arguments, "value")
+        answer = agreed_value(record, self._answers, "output")
         if argument is not UNSET:
-            value, answer = _told_apart(value, argument, answer)
+            value, answer = _argument_and_result(value, argument, answer)
         if value is not UNSET:
             ours["value"] = value
         if answer is not UNSET:
@@ -273,7 +273,7 @@ class FinishedDialect(Dialect):
         return ours
 
 
-def _refuse_wrapped(record: Record) -> None:
+def _reject_wrapped(record: Record) -> None:
     """Reject events that a log collector wrapped in a string, or that pandas wrote as one table."""
     is_nested = bool(record) and all(isinstance(value, dict) for value in record.values())
     if is_nested or {"columns", "data"} <= record.keys():
@@ -286,7 +286,7 @@ def _refuse_wrapped(record: Record) -> None:
             )
 
 
-def _told_apart(value: Any, argument: Any, answer: Any) -> tuple[Any, Any]:  # noqa: ANN401
+def _argument_and_result(value: Any, argument: Any, answer: Any) -> tuple[Any, Any]:  # noqa: ANN401
     """Return the argument and the result of a record that may also have a generic value."""
     if argument is UNSET:
         return value, answer

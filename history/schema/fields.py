@@ -77,7 +77,7 @@ AROUND_KEYS: Final = frozenset(
 )
 """Fields that may be part of the key: two tables may each have a row 1."""
 
-PASSED_OVER: Final = frozenset(
+IGNORED: Final = frozenset(
     (
         *_timed("latency duration elapsed took rtt", "time"),
         *_words(
@@ -99,7 +99,7 @@ def plain(name: str) -> str:
     return "".join(filter(str.isalnum, name)).lower()
 
 
-def in_words(names: Iterable[str]) -> str:
+def describe_fields(names: Iterable[str]) -> str:
     """Format names as `the field a` or `the fields a and b`."""
     *others, last = names
     return f"the fields {', '.join(others)} and {last}" if others else f"the field {last}"
@@ -139,7 +139,7 @@ class Fields:
             return Clock(ours, None)
         found = [Clock(name, words[word]) for name, word in self._plain.items() if word in words]
         if len(found) > 1:
-            names = in_words(clock.name for clock in found)
+            names = describe_fields(clock.name for clock in found)
             raise HistoryError(f"{names} could each be the {ours}; rename the right one to {ours}")
         return found[0] if found else None
 
@@ -147,13 +147,11 @@ class Fields:
         """Return the fields that are not in `read` and are not known to be safe to ignore."""
         seen = set(read)
         return [
-            name
-            for name, word in self._plain.items()
-            if name not in seen and word not in PASSED_OVER
+            name for name, word in self._plain.items() if name not in seen and word not in IGNORED
         ]
 
 
-def only(record: Record, names: Iterable[str], part: str) -> Any:  # noqa: ANN401 - any JSON value
+def agreed_value(record: Record, names: Iterable[str], part: str) -> Any:  # noqa: ANN401 - any JSON value
     """Return the value that the fields `names` agree on, disregarding nulls.
 
     The result is UNSET if `names` is empty, and `None` if all of the fields are null.
@@ -173,7 +171,7 @@ def only(record: Record, names: Iterable[str], part: str) -> Any:  # noqa: ANN40
             found, holder = value, name
         elif value != found:
             raise HistoryError(
-                f"{in_words((holder, name))} could each be the {part}; keep only one of them, "
+                f"{describe_fields((holder, name))} could each be the {part}; keep only one of them, "
                 f"named {part}"
             )
     return found

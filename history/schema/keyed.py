@@ -38,7 +38,7 @@ _MAY_BE_KEYED: Final = (
 )
 
 
-class _Asked(NamedTuple):
+class _Parts(NamedTuple):
     """The parts of an operation that the detection examines."""
 
     f: str
@@ -84,12 +84,12 @@ def _are_pairs(history: History) -> bool | str:
     """Return whether values are `[key value]` pairs or, if that is uncertain, the reason why."""
     is_asked_by_key = is_written = False
     against = read = None
-    for count, asked in enumerate(_all_asked(history)):
+    for count, asked in enumerate(_parts_of_all(history)):
         if asked.key is not None:
             return False
-        if _is_asked_by_key(asked):
+        if _is_invoked_with_key(asked):
             is_asked_by_key = True
-        elif asked.f in READS and _is_answered_with_key(asked):
+        elif asked.f in READS and _is_completed_with_key(asked):
             read = read or asked
         elif is_pair(asked.value):
             is_written = True
@@ -104,7 +104,7 @@ def _are_pairs(history: History) -> bool | str:
     return is_asked_by_key
 
 
-def _is_asked_by_key(asked: _Asked) -> bool:
+def _is_invoked_with_key(asked: _Parts) -> bool:
     """Return whether this invocation only makes sense as a keyed operation."""
     if asked.f == "cas" and _is_triple(asked.value):
         return True
@@ -124,7 +124,7 @@ def is_blank(value: object) -> bool:
     return value is None
 
 
-def _is_answered_with_key(read: _Asked) -> bool:
+def _is_completed_with_key(read: _Parts) -> bool:
     """Return whether the result may include the key, and the argument names no other key."""
     return is_pair(read.output) and only_item(read.value) in (None, read.output, read.output[0])
 
@@ -149,13 +149,13 @@ def only_item(value: Any) -> Any:  # noqa: ANN401
     return value[0] if isinstance(value, list) and len(value) == 1 else value
 
 
-def _all_asked(history: History) -> Iterator[_Asked]:
+def _parts_of_all(history: History) -> Iterator[_Parts]:
     """Yield each operation's parts. With columns, this avoids creating and ranking operations."""
     columns = history.columns
     if columns is None:
         for o in history.operations:
             output = o.output if o.outcome is Outcome.OK else None
-            yield _Asked(o.f.lower(), o.key, o.value, output, o.line)
+            yield _Parts(o.f.lower(), o.key, o.value, output, o.line)
         return
     native, value, names = columns.native, columns.value, [f.lower() for f in columns.native.names]
     keys = repeat(ABSENT) if native.key is None else native.key
@@ -164,7 +164,7 @@ def _all_asked(history: History) -> Iterator[_Asked]:
     rows = zip(native.f, keys, native.value, native.output, native.outcome, lines, strict=False)
     for f, key, asked, told, outcome, line in rows:
         is_ok = OUTCOMES[outcome] is Outcome.OK
-        yield _Asked(names[f], value(key), value(asked), value(told) if is_ok else None, line)
+        yield _Parts(names[f], value(key), value(asked), value(told) if is_ok else None, line)
 
 
 def _split(history: History) -> History:

@@ -14,7 +14,7 @@ from msgspec.structs import replace
 
 from gong.history.errors import HistoryError
 from gong.history.event import Event, Invocation
-from gong.history.pairing import NEMESIS, NO_PROCESS, who
+from gong.history.pairing import NEMESIS, NO_PROCESS, describe_process
 
 Lined = tuple[int, Event]
 
@@ -146,9 +146,7 @@ def _sorted(events: list[Lined], source: str | None) -> list[Lined]:
         if time < latest.get(owner, time) and event.process != NEMESIS:
             if event.process is None:
                 raise HistoryError(NO_PROCESS, line, source)
-            message = (
-                f"the time of {who(event.process)} goes backwards from {latest[owner]} to {time}"
-            )
+            message = f"the time of {describe_process(event.process)} goes backwards from {latest[owner]} to {time}"
             raise HistoryError(message, line, source)
         latest[owner] = time
         keyed.append((time, (line, event)))

@@ -18,13 +18,13 @@ from gong.history.event import KINDS, Event, Value
 from gong.history.history import History, history_of
 from gong.history.pairing import NEMESIS
 from gong.history.schema.dialects import Dialect, EventDialect, FinishedDialect
-from gong.history.schema.fields import Record, in_words
+from gong.history.schema.fields import Record, describe_fields
 from gong.history.schema.finished import Finished, ranked
 from gong.history.schema.header import Records, take_header
 from gong.history.schema.kinds import is_finished
 from gong.history.schema.ordering import Lined, in_order
 from gong.history.schema.times import SECOND_NS
-from gong.history.schema.unknown_fields import Unread
+from gong.history.schema.unknown_fields import IgnoredFields
 from gong.history.values import PLAIN, check_value, shown
 
 
@@ -59,7 +59,7 @@ def read_records(
     if first is not None and is_finished(first[1]):
         reader = _Reader(FinishedDialect, source, understand)
         operations = ranked(reader.finished(records), source=source)
-        warnings += reader.unread.judge(operations, has_times=True, source=source)
+        warnings += reader.unread.validate(operations, has_times=True, source=source)
         return History(
             operations=operations,
             header=header,
@@ -70,7 +70,9 @@ def read_records(
     reader = _Reader(EventDialect, source, understand)
     events = in_order(reader.events(records), source=source, warnings=warnings)
     history = history_of(events, source=source, format=format, warnings=warnings, header=header)
-    warnings += reader.unread.judge(history.operations, has_times=history.has_times, source=source)
+    warnings += reader.unread.validate(
+        history.operations, has_times=history.has_times, source=source
+    )
     warnings += [reader.contradiction] if reader.contradiction else []
     return history
 
@@ -93,7 +95,7 @@ class _Reader:
         source: str | None,
         understand: Callable[[str, Value], Value],
     ) -> None:
-        self.unread = Unread()
+        self.unread = IgnoredFields()
         self.contradiction: str | None = None
         """A warning about the first ok event that also has an error."""
         self._dialect_of = dialect_of
@@ -132,8 +134,8 @@ class _Reader:
                 if dialect is None:
                     dialect = self._dialects[names] = self._dialect_of(names)
                 ours = dialect.translate(record)
-                is_remark = ours.get("process") == NEMESIS  # its events are never checked
-                if not is_remark:
+                is_annotation = ours.get("process") == NEMESIS  # its events are never checked
+                if not is_annotation:
                     self._check_clocks(dialect, record)
                     self._read_values(ours)
             except HistoryError as why:
@@ -143,7 +145,7 @@ class _Reader:
                 self.contradiction = (
                     f"line {line} has type ok but also error {error}; it is treated as ok"
                 )
-            if not is_remark and "process" in ours:  # pairing refuses an event without one
+            if not is_annotation and "process" in ours:  # pairing refuses an event without one
                 if dialect.unread:
                     self.unread.take(line, record, dialect.unread, ours)
                 self.unread.look_for_key(record, dialect.unread, ours)
@@ -162,7 +164,7 @@ class _Reader:
                 )
             self._clocks[name] = is_text
             if len(self._clocks) > len(dialect.clocks):
-                names = in_words(self._clocks)
+                names = describe_fields(self._clocks)
                 raise HistoryError(
                     f"times are in {names}, and times from two clocks cannot be compared"
                 )
@@ -181,7 +183,7 @@ class _Reader:
         try:
             return msgspec.convert(ours, kind)
         except msgspec.ValidationError as why:
-            reason = re.sub(r"\$\.(\w+)", lambda word: dialect.spelt(word[1]), str(why))
+            reason = re.sub(r"\$\.(\w+)", lambda word: dialect.field_name(word[1]), str(why))
             raise HistoryError(reason[0].lower() + reason[1:], line, self._source) from why
 
 

@@ -15,7 +15,7 @@ if TYPE_CHECKING or IS_NATIVE:
     from gong.history._native import Spellings
 
 _PARTS: Final = {
-    "ignored": fields.PASSED_OVER,
+    "ignored": fields.IGNORED,
     "type": fields.TYPE,
     "process": fields.PROCESS,
     "f": fields.NAME,

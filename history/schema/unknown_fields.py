@@ -13,7 +13,7 @@ from msgspec import UNSET
 
 from gong.history.errors import HistoryError
 from gong.history.operation import WITH_ARGUMENT, WITHOUT_ARGUMENT, Operation, Outcome
-from gong.history.schema.fields import AROUND_KEYS, Record, in_words, plain
+from gong.history.schema.fields import AROUND_KEYS, Record, describe_fields, plain
 from gong.history.values import shown
 
 _ASKED_WITH_VALUE: Final = WITH_ARGUMENT | {"add", "contains", "insert", "remove"}
@@ -97,7 +97,7 @@ def _name_of(value: Any) -> object:  # noqa: ANN401 - any JSON value
     return value if isinstance(value, str | int) else repr(value)
 
 
-class Unread:
+class IgnoredFields:
     """Collects the ignored fields of a whole history, and decides whether they matter."""
 
     def __init__(self) -> None:
@@ -182,7 +182,7 @@ class Unread:
                     ),
                 )
 
-    def judge(
+    def validate(
         self, operations: Sequence[Operation], *, has_times: bool, source: str | None
     ) -> list[str]:
         """Return warnings about ignored fields that might matter.
@@ -210,7 +210,7 @@ class Unread:
         times = [name for name, column in self._columns.items() if column.may_be_time]
         if times and not has_times:
             raise HistoryError(
-                f"the events have no time, and {in_words(times)} would order the lines "
+                f"the events have no time, and {describe_fields(times)} would order the lines "
                 "differently; rename it to time, or leave it out",
                 None,
                 source,
@@ -241,7 +241,7 @@ class Unread:
                     source,
                 )
         unread = (
-            f"gong ignored {in_words(keys)}; if it identifies the object of an operation, rename "
+            f"gong ignored {describe_fields(keys)}; if it identifies the object of an operation, rename "
             "it to key"
         )
         return [f"{unread}. Without a key, the history is checked as one object"]
@@ -250,7 +250,7 @@ class Unread:
         self, what: str, names: list[str], line: int | None, source: str | None
     ) -> HistoryError:
         return HistoryError(
-            f"{what}; the line has {in_words(names)}, which gong does not know. Put what was "
+            f"{what}; the line has {describe_fields(names)}, which gong does not know. Put what was "
             "written or read in the field value (for a cas, [old, new])",
             line,
             source,

@@ -83,7 +83,7 @@ def diagnose(case: Case, culprit: Operation) -> Finding | None:
             between = [add for add in completed if add.call > end(before)]
             if sums.shortfall(culprit, before.output, between) > 0:
                 bound, listed = sums.total(before.output, between), _listed(case, between)
-                return findings.CountWentBack(
+                return findings.CounterDecreased(
                     read, case.mention(before), len(between), bound, sign < 0, listed
                 )
     return None

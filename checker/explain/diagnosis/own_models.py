@@ -11,7 +11,7 @@ from gong.checker.errors import ModelError
 from gong.checker.explain.findings import Difference, Differs, Mention, mention
 from gong.checker.limits import watched
 from gong.checker.model import State
-from gong.checker.models.source.comparisons import Comparisons, Mismatch
+from gong.checker.models.source.comparisons import Comparisons, FailedComparison
 from gong.checker.models.source.terms import ABSENT, ANY, field
 from gong.checker.support.distance import Distance
 from gong.checker.support.records import field_names, fields_of
@@ -67,7 +67,7 @@ def difference_in_part(
     is_told = not is_entries and ANY not in values
     return structs.replace(
         differs,
-        part=_in_words(parts, culprit.model.initial),
+        part=_describe_part(parts, culprit.model.initial),
         possible=tuple(dict.fromkeys(words)) if is_told else (),
     )
 
@@ -82,7 +82,7 @@ def _in_order(value: State) -> tuple[float, str]:
     return value if isinstance(value, int | float) else 0, repr(value)
 
 
-def _in_words(parts: Sequence[Part], initial: State) -> str:
+def _describe_part(parts: Sequence[Part], initial: State) -> str:
     words = "the state"
     for part in parts:
         owner = "" if words == "the state" else f" of {words}"
@@ -117,7 +117,7 @@ def _differences(culprit: Mention, states: Sequence[State]) -> list[Difference]:
     for state in watched(states):
         with suppress(ModelError):  # the model need not expect this result in every state
             mismatch = comparisons.step(state, culprit.action)
-            if not isinstance(mismatch, Mismatch) or mismatch.left == mismatch.right:
+            if not isinstance(mismatch, FailedComparison) or mismatch.left == mismatch.right:
                 continue
             left, right = mismatch
             sides = [(left, right), (right, left)]

@@ -79,13 +79,13 @@ def _unwritten(register: _Register, culprit: Operation) -> Finding | None:
     if register.is_initial or any(o.call < end(culprit) for o in register.writes):
         return None
     if not register.writes:
-        return findings.NeverMade(case.mention(culprit), register.value, ())
+        return findings.NeverWritten(case.mention(culprit), register.value, ())
     writes = [o for o in register.writes if o.f != "append" or o.value == register.value]
     if not writes:
         first = min(register.writes, key=start)
         return findings.AppendedLater(case.mention(culprit), case.mention(first))
     first = min(writes, key=start)
-    return findings.MadeLater(case.mention(culprit), register.value, case.mention(first))
+    return findings.WrittenLater(case.mention(culprit), register.value, case.mention(first))
 
 
 def _missing_append(register: _Register, culprit: Operation) -> Finding | None:
@@ -111,7 +111,7 @@ def _missing_append(register: _Register, culprit: Operation) -> Finding | None:
         if o.call < end(culprit) and isinstance(o.value, str) and o.value and text.endswith(o.value)
     )
     ending = max(endings, key=lambda o: (len(o.value), o.call), default=None)
-    return findings.NotAddedTo(
+    return findings.MissingAppend(
         case.mention(culprit), case.mention(append), case.optional(later), case.optional(ending)
     )
 

@@ -31,7 +31,7 @@ def _rule(model: Model) -> str:
     )
 
 
-def unexplained_removal(found: findings.NoPlace) -> tuple[Anomaly, str] | None:
+def unexplained_removal(found: findings.NoLinearizationPoint) -> tuple[Anomaly, str] | None:
     """Name the anomaly if the possible contents of a collection prove it."""
     culprit = found.culprit
     if not traits_of(culprit.model).is_collection or not (found.possible and found.are_all):
@@ -67,7 +67,7 @@ def _out_of_order(culprit: Mention) -> tuple[Anomaly, str]:
     )
 
 
-def _inside(one: findings.Inside, timeline: Timeline) -> str:
+def _inside(one: findings.Presence, timeline: Timeline) -> str:
     since = "the start" if one.since is None else f"the end of {timeline.step(one.since)}"
     if one.until is None:
         return (
@@ -79,7 +79,7 @@ def _inside(one: findings.Inside, timeline: Timeline) -> str:
     )
 
 
-def _cover(cover: tuple[findings.Inside, ...], timeline: Timeline) -> str:
+def _cover(cover: tuple[findings.Presence, ...], timeline: Timeline) -> str:
     return "; ".join(_inside(one, timeline) for one in cover)
 
 
@@ -189,7 +189,7 @@ def _(found: findings.Skipped, timeline: Timeline) -> Words:
 
 
 @words_for.register
-def _(found: findings.GreaterInside, timeline: Timeline) -> Words:
+def _(found: findings.GreaterPresent, timeline: Timeline) -> Words:
     return Words(
         *_out_of_order(found.culprit),
         f"A greater item was present whenever {timeline.step(found.culprit)} can have taken "
@@ -198,10 +198,10 @@ def _(found: findings.GreaterInside, timeline: Timeline) -> Words:
 
 
 @words_for.register
-def _(found: findings.NoneBelow, timeline: Timeline) -> Words:
+def _(found: findings.NoBottomItem, timeline: Timeline) -> Words:
     items = all_of(show(one.item) for one in found.items)
     reasons = (
-        f"It cannot be {show(one.item)}, because {_in_the_way(one, timeline)} while "
+        f"It cannot be {show(one.item)}, because {_blocked(one, timeline)} while "
         f"{_cover(one.cover, timeline)}."
         for one in found.items
     )
@@ -212,14 +212,14 @@ def _(found: findings.NoneBelow, timeline: Timeline) -> Words:
     )
 
 
-def _in_the_way(one: findings.InTheWay, timeline: Timeline) -> str:
+def _blocked(one: findings.Blocked, timeline: Timeline) -> str:
     if one.what is not None:
         return f"{timeline.step(one.what)} took effect"
     return "it was pushed before the history began" if one.is_insert else "it stayed on the stack"
 
 
 @words_for.register
-def _(found: findings.QueueCircle, timeline: Timeline) -> Words:
+def _(found: findings.QueueCycle, timeline: Timeline) -> Words:
     items = all_of(show(step.one) for step in found.steps)
     return Words(
         Anomaly.OUT_OF_ORDER_DELIVERY,

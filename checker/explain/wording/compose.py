@@ -38,7 +38,7 @@ def explanation_of(
     )
 
 
-def tell(finding: Finding, key: Value = None, scope: Scope = WHOLE) -> str:
+def explanation_text(finding: Finding, key: Value = None, scope: Scope = WHOLE) -> str:
     """Return the text of `explanation_of`."""
     return str(explanation_of(finding, key, scope))
 

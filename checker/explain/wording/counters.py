@@ -12,7 +12,7 @@ def _is_exact(read: Mention) -> bool:
     return bool(getattr(read.model, "is_exact", True))
 
 
-def _bound(found: findings.TooFewAdds | findings.TooManyAdds | findings.CountWentBack) -> str:
+def _bound(found: findings.TooFewAdds | findings.TooManyAdds | findings.CounterDecreased) -> str:
     rounding = "" if _is_exact(found.read) else ", apart from rounding"
     return f"at {'most' if found.is_most else 'least'} {show(found.bound)}{rounding}"
 
@@ -68,7 +68,7 @@ def _(found: findings.TooManyAdds, timeline: Timeline) -> Words:
 
 
 @words_for.register
-def _(found: findings.CountWentBack, timeline: Timeline) -> Words:
+def _(found: findings.CounterDecreased, timeline: Timeline) -> Words:
     now, before = found.read.action.output, found.before.action.output
     # A rounded counter may seem to go back a little, so there the missing adds are the evidence.
     is_telling = not found.adds or _is_exact(found.read)

@@ -66,7 +66,7 @@ def _(found: findings.ElementLost, timeline: Timeline) -> Words:
 
 
 @words_for.register
-def _(found: findings.NotAddedTo, timeline: Timeline) -> Words:
+def _(found: findings.MissingAppend, timeline: Timeline) -> Words:
     piece = show(found.append.action.value)
     anomaly, summary, closing = missing_write(
         found.culprit, found.append, found.seen_later, f"the append of {piece}", timeline
@@ -104,7 +104,7 @@ def _(found: findings.OrdersDisagree, timeline: Timeline) -> Words:
 
 
 @words_for.register
-def _(found: findings.NotOfPieces, timeline: Timeline) -> Words:
+def _(found: findings.NotAConcatenation, timeline: Timeline) -> Words:
     return Words(
         Anomaly.NEVER_WRITTEN,
         "a read returned a string that the writes cannot have produced",

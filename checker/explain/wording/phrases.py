@@ -81,7 +81,7 @@ def is_observer(one: Mention) -> bool:
     return one.model.is_observer(one.action)
 
 
-def value_in_words(value: Hashable, model: Model) -> str:
+def describe_value(value: Hashable, model: Model) -> str:
     """Return `7`, or `the list that ends in 7`."""
     match value:
         case findings.EndsIn(piece):

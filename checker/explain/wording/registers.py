@@ -7,11 +7,11 @@ from gong.checker.explain.explanation import Anomaly
 from gong.checker.explain.findings import Mention
 from gong.checker.explain.wording.phrases import (
     Words,
+    describe_value,
     is_observer,
     missing_write,
     precedes,
     sentences,
-    value_in_words,
     words_for,
 )
 from gong.checker.explain.wording.timeline import Timeline
@@ -20,14 +20,14 @@ from gong.checker.models.swaps import Swapped
 from gong.checker.values import show, token
 
 
-def _proofs(proofs: tuple[findings.Proof, ...], timeline: Timeline) -> list[str]:
+def _proofs(proofs: tuple[findings.ObservedEffect, ...], timeline: Timeline) -> list[str]:
     """Say why operations with unknown outcome must have taken effect."""
     return [f"{timeline.step(p.by)} shows that {timeline.step(p.of)} took effect." for p in proofs]
 
 
 def _outdated(culprit: Mention, value: Hashable, by: Mention) -> tuple[Anomaly, str]:
     """Name a violation in which `culprit` found `value` after `by` had replaced it or seen it replaced."""
-    words = value_in_words(value, culprit.model)
+    words = describe_value(value, culprit.model)
     if is_observer(culprit):
         how = "extended" if by.operation.f == "append" else "overwritten"
         return Anomaly.STALE_READ, f"{words} was read after it had been {how}"
@@ -47,8 +47,8 @@ def _lost_update(value: str) -> tuple[Anomaly, str]:
 
 
 @words_for.register
-def _(found: findings.NeverMade, timeline: Timeline) -> Words:
-    value = value_in_words(found.value, found.culprit.model)
+def _(found: findings.NeverWritten, timeline: Timeline) -> Words:
+    value = describe_value(found.value, found.culprit.model)
     return Words(
         Anomaly.NEVER_WRITTEN,
         f"{value} was found, but it was never written",
@@ -61,8 +61,8 @@ def _(found: findings.NeverMade, timeline: Timeline) -> Words:
 
 
 @words_for.register
-def _(found: findings.MadeLater, timeline: Timeline) -> Words:
-    value = value_in_words(found.value, found.culprit.model)
+def _(found: findings.WrittenLater, timeline: Timeline) -> Words:
+    value = describe_value(found.value, found.culprit.model)
     return Words(
         Anomaly.FUTURE_READ,
         f"{value} was found before it was written",
@@ -72,7 +72,7 @@ def _(found: findings.MadeLater, timeline: Timeline) -> Words:
 
 @words_for.register
 def _(found: findings.ReplacedTwice, timeline: Timeline) -> Words:
-    value = value_in_words(found.value, found.one.model)
+    value = describe_value(found.value, found.one.model)
     both = timeline.several([found.one, found.other])
     once = "it was written only once" if found.was_made else "that was only the initial value"
     shown = ""
@@ -104,7 +104,7 @@ def _(found: findings.SwappedTwice, timeline: Timeline) -> Words:
 
 
 @words_for.register
-def _(found: findings.MadeInCircle, timeline: Timeline) -> Words:
+def _(found: findings.WriteCycle, timeline: Timeline) -> Words:
     return Words(
         Anomaly.ORDERING_CYCLE,
         "these operations depend on each other's values in a cycle",
@@ -118,7 +118,7 @@ def _(found: findings.MadeInCircle, timeline: Timeline) -> Words:
 
 @words_for.register
 def _(found: findings.Replaced, timeline: Timeline) -> Words:
-    value = value_in_words(found.value, found.culprit.model)
+    value = describe_value(found.value, found.culprit.model)
     reason = f"{timeline.step(found.by)} replaced {value}"
     if found.before is not None:
         reason += f", and {timeline.step(found.before)} shows that this had already happened"
@@ -131,7 +131,7 @@ def _(found: findings.Replaced, timeline: Timeline) -> Words:
 @words_for.register
 def _(found: findings.Overwritten, timeline: Timeline) -> Words:
     model = found.culprit.model
-    value = value_in_words(found.value, model)
+    value = describe_value(found.value, model)
     start = f"The initial {model.state_noun} was {value}." if found.sure is None else ""
     if found.sure is not None and found.source is not None:
         start = (
@@ -142,7 +142,7 @@ def _(found: findings.Overwritten, timeline: Timeline) -> Words:
     if is_observer(found.by):
         to = ""
         if found.overwrite is not None:
-            new = value_in_words(model.only_in(found.by.action), model)
+            new = describe_value(model.only_in(found.by.action), model)
             to = f" to {new}, the value from {timeline.step(found.overwrite)}"
         seen = f"{timeline.step(found.by)} shows that the value had changed{to}."
     until = f" before {timeline.step(found.culprit)} completed" if found.is_written_later else ""
@@ -171,7 +171,7 @@ def _(found: findings.WronglyRefused, timeline: Timeline) -> Words:
 
 
 @words_for.register
-def _(found: findings.Backwards, timeline: Timeline) -> Words:
+def _(found: findings.RealTimeInversion, timeline: Timeline) -> Words:
     earlier, later = timeline.step(found.times.earlier), timeline.step(found.times.later)
     return Words(
         Anomaly.NO_VALID_ORDER,
@@ -182,7 +182,7 @@ def _(found: findings.Backwards, timeline: Timeline) -> Words:
 
 
 @words_for.register
-def _(found: findings.StretchesOverlap, timeline: Timeline) -> Words:
+def _(found: findings.ZonesOverlap, timeline: Timeline) -> Words:
     model = found.times[0].earlier.model
     one, other = (_run(values, found.times[0].earlier) for values in (found.one, found.other))
     facts = [precedes(order, timeline) for order in found.times]
@@ -197,5 +197,5 @@ def _(found: findings.StretchesOverlap, timeline: Timeline) -> Words:
 
 
 def _run(ends: tuple[Hashable, Hashable], one: Mention) -> str:
-    first, last = (value_in_words(value, one.model) for value in ends)
+    first, last = (describe_value(value, one.model) for value in ends)
     return first if first == last else f"the sequence from {first} to {last}"

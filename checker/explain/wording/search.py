@@ -13,7 +13,7 @@ from gong.history.operation import READS
 
 
 @words_for.register
-def _(found: findings.NoPlace, timeline: Timeline) -> Words:
+def _(found: findings.NoLinearizationPoint, timeline: Timeline) -> Words:
     step = timeline.step(found.culprit)
     fallback = (
         Anomaly.NO_VALID_ORDER,
@@ -32,14 +32,14 @@ def _(found: findings.NoPlace, timeline: Timeline) -> Words:
     )
 
 
-def _named(found: findings.NoPlace) -> tuple[Anomaly, str] | None:
+def _named(found: findings.NoLinearizationPoint) -> tuple[Anomaly, str] | None:
     """Name the anomaly if the finding alone proves it."""
     culprit = found.culprit
     traits = traits_of(culprit.model)
     if traits.is_lock:
         return unexplained_lock(culprit)
     match found.origin:
-        case findings.Undone(by=by) | findings.AtFirst(until=Mention() as by):
+        case findings.Undone(by=by) | findings.OnlyInitialState(until=Mention() as by):
             is_register = traits.is_register and by.operation.f != "append"
             if is_register and culprit.operation.f in READS:
                 value = show(culprit.action.output)
@@ -49,7 +49,7 @@ def _named(found: findings.NoPlace) -> tuple[Anomaly, str] | None:
     return unexplained_removal(found)
 
 
-def _possible(found: findings.NoPlace, timeline: Timeline) -> str:
+def _possible(found: findings.NoLinearizationPoint, timeline: Timeline) -> str:
     if not found.possible:
         return ""
     model = found.culprit.model
@@ -61,13 +61,13 @@ def _possible(found: findings.NoPlace, timeline: Timeline) -> str:
     return f"{when} only be {possible}{unless if found.unless_unanswered else ''}."
 
 
-def _origin(found: findings.NoPlace, timeline: Timeline) -> str:
+def _origin(found: findings.NoLinearizationPoint, timeline: Timeline) -> str:
     """Say where the result could have come from, and why it did not."""
     model, step = found.culprit.model, timeline.step(found.culprit)
     match found.origin:
-        case findings.Never():
+        case findings.NoStateAllows():
             return "No earlier state allows this result either."
-        case findings.AtFirst(state, until):
+        case findings.OnlyInitialState(state, until):
             start = f"The result was possible at the start, when the {model.state_noun} was"
             start = f"{start} {model.describe_states(state)}"
             if until is None:
@@ -89,7 +89,7 @@ def _origin(found: findings.NoPlace, timeline: Timeline) -> str:
 
 
 @words_for.register
-def _(found: findings.TooLate, timeline: Timeline) -> Words:
+def _(found: findings.InvalidPrefix, timeline: Timeline) -> Words:
     step = timeline.step(found.culprit)
     why = "There was no time to look for the first operation that went wrong."
     return Words(

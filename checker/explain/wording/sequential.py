@@ -4,7 +4,7 @@ from typing import Final
 
 from gong.checker.explain import findings
 from gong.checker.explain.explanation import Anomaly
-from gong.checker.explain.findings import Why
+from gong.checker.explain.findings import EdgeKind
 from gong.checker.explain.wording.phrases import Words, is_over, sentences, states, words_for
 from gong.checker.explain.wording.timeline import Timeline
 
@@ -15,18 +15,18 @@ _CONSTRAINTS: Final = {
 """What a valid order must respect, by whether that includes real time."""
 
 _REASONS: Final = {
-    Why.ISSUED: "{issuer} issued them in that order",
-    Why.MADE: "only {before} can have written what {after} found",
-    Why.HIDDEN: "it comes before {about}, which found a value that only {after} can have written",
-    Why.FOUND: (
+    EdgeKind.ISSUED: "{issuer} issued them in that order",
+    EdgeKind.MADE: "only {before} can have written what {after} found",
+    EdgeKind.HIDDEN: "it comes before {about}, which found a value that only {after} can have written",
+    EdgeKind.FOUND: (
         "{after} overwrites the value that {before} found, and follows every write of that value"
     ),
-    Why.COMMON: "{after} found a value that was written by {before} or after it",
-    Why.MISSED: "it comes before {about}, which found a value that only {after} can have written",
-    Why.GONE: "{before} found {value}, which was gone by {after}",
-    Why.DESTROYED: "only {before} can have replaced {value} before {after}",
-    Why.ONLY_THEN: "only {after} can have replaced what {before} wrote in time for {about}",
-    Why.CLEARED: (
+    EdgeKind.COMMON: "{after} found a value that was written by {before} or after it",
+    EdgeKind.MISSED: "it comes before {about}, which found a value that only {after} can have written",
+    EdgeKind.GONE: "{before} found {value}, which was gone by {after}",
+    EdgeKind.DESTROYED: "only {before} can have replaced {value} before {after}",
+    EdgeKind.ONLY_THEN: "only {after} can have replaced what {before} wrote in time for {about}",
+    EdgeKind.CLEARED: (
         "{value} was gone by {after}, and only {before} or a later operation can have replaced it"
     ),
 }
@@ -48,7 +48,7 @@ def _impossible(step: str, *, keeps_time: bool) -> str:
 
 
 @words_for.register
-def _(found: findings.WentOn, timeline: Timeline) -> Words:
+def _(found: findings.SuffixRuleBroken, timeline: Timeline) -> Words:
     return Words(
         Anomaly.SESSION_GAP,
         f"an operation of {found.session} took effect although an earlier one failed",
@@ -76,7 +76,7 @@ def _(found: findings.NotInOrder, timeline: Timeline) -> Words:
 
 
 @words_for.register
-def _(found: findings.LaterNeeds, timeline: Timeline) -> Words:
+def _(found: findings.OverwritesNeededValue, timeline: Timeline) -> Words:
     step = timeline.step(found.culprit)
     return Words(
         Anomaly.NO_VALID_ORDER,
@@ -88,7 +88,7 @@ def _(found: findings.LaterNeeds, timeline: Timeline) -> Words:
 
 
 @words_for.register
-def _(found: findings.Furthest, timeline: Timeline) -> Words:
+def _(found: findings.LongestPrefix, timeline: Timeline) -> Words:
     following = ", or ".join(
         f"{timeline.step(one)} while the {one.model.state_noun} is {states([state], one.model)}"
         for one, state in found.following
@@ -120,7 +120,7 @@ def _(found: findings.NoSource, timeline: Timeline) -> Words:
 
 
 @words_for.register
-def _(found: findings.Circle, timeline: Timeline) -> Words:
+def _(found: findings.Cycle, timeline: Timeline) -> Words:
     rest = f"Another {found.more} such constraints close the cycle." if found.more else ""
     return Words(
         Anomaly.ORDERING_CYCLE,
@@ -129,14 +129,14 @@ def _(found: findings.Circle, timeline: Timeline) -> Words:
     )
 
 
-def _constraint(reason: findings.Reason, timeline: Timeline) -> str:
+def _constraint(reason: findings.Constraint, timeline: Timeline) -> str:
     before, after = timeline.step(reason.before), timeline.step(reason.after)
     about = "" if reason.about is None else timeline.step(reason.about)
-    if reason.why is Why.RETURNED and is_over(reason.before.operation, reason.after.operation):
+    if reason.why is EdgeKind.RETURNED and is_over(reason.before.operation, reason.after.operation):
         why = "it completed before {after} started"
-    elif reason.why is Why.RETURNED:
+    elif reason.why is EdgeKind.RETURNED:
         why = "it completed before the start of an operation that {issuer} issued before {after}"
-    elif reason.why is Why.MISSED and not about:
+    elif reason.why is EdgeKind.MISSED and not about:
         why = (
             "it did not find the value that only {after} wrote, and nothing can have replaced "
             "that value in time"

@@ -149,7 +149,7 @@ def _(found: findings.NotUndone, timeline: Timeline) -> Words:
 
 
 @words_for.register
-def _(found: findings.SeenInCircle, timeline: Timeline) -> Words:
+def _(found: findings.SetCycle, timeline: Timeline) -> Words:
     steps = [timeline.step(one) for one in found.operations]
     links = all_of(f"{one} before {other}" for one, other in pairwise(steps))
     last = "completed before {} started" if found.is_by_time else "must also come before {}"

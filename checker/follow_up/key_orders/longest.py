@@ -12,7 +12,7 @@ from math import inf
 from typing import Final, NamedTuple
 
 from gong.checker.explain.diagnosis.case import end
-from gong.checker.follow_up.key_orders.replay import Replay
+from gong.checker.follow_up.key_orders.replay import StateCursor
 from gong.checker.limits import watched
 from gong.checker.model import ILLEGAL, Model, State
 from gong.history import History, Operation
@@ -71,7 +71,7 @@ def _with_results(
     in_flight = (n for n, o in enumerate(beginning) if horizon < end(o) < inf)
     start = max(next(in_flight, len(beginning)) - _DEPTHS[-1], 0)
     indices = [operation.index for operation in beginning]
-    state = Replay(history, model, indices, 0, model.initial).state_before(start)
+    state = StateCursor(history, model, indices, 0, model.initial).state_before(start)
     order, states = list(beginning[:start]), deque([state], maxlen=_DEPTHS[-1] + 1)
     for operation in beginning[start:]:
         if operation.call > horizon:

@@ -15,12 +15,12 @@ from gong.checker.budget import Budget, Meter, with_memory_limit
 from gong.checker.explain.diagnosis.case import end
 from gong.checker.follow_up.key_orders.longest import Longest, longest_order
 from gong.checker.follow_up.key_orders.prefixes import check_until, last_valid
-from gong.checker.follow_up.key_orders.replay import InvalidOrderError, Replay
+from gong.checker.follow_up.key_orders.replay import InvalidOrderError, StateCursor
 from gong.checker.follow_up.other_keys import indices_by_key, order_by_zones
 from gong.checker.input.interpretation import interpreted
 from gong.checker.input.suspect_answers import placeholders_as_values
 from gong.checker.limits import LimitReached, current_meter, limited
-from gong.checker.linearizability.columnar.operations import picked
+from gong.checker.linearizability.columnar.operations import operations_at
 from gong.checker.linearizability.search.prepare import validate_against_model
 from gong.checker.model import Model, State, defines
 from gong.checker.models.built_in import is_built_in
@@ -146,7 +146,7 @@ def _name(key: Hashable) -> str:
 
 
 def _reading(history: History, model: Model, indices: Sequence[int]) -> Model:
-    return model.reading(picked(history, indices)) if defines(model, "reading") else model
+    return model.reading(operations_at(history, indices)) if defines(model, "reading") else model
 
 
 def _search(
@@ -157,7 +157,7 @@ def _search(
     suspects: Sequence[int],
 ) -> None:
     """Fill in the order of a key. If it has `suspects`, it is known to have a violation among them."""
-    part, meter = picked(history, indices), current_meter()
+    part, meter = operations_at(history, indices), current_meter()
     validate_against_model(part, model)
     if not suspects:
         found = check_until(part, model, meter)
@@ -165,7 +165,7 @@ def _search(
             order.is_valid, order.placed = True, found
             return
         suspects = found.operations
-    returns = (end(each) for each in picked(history, suspects))
+    returns = (end(each) for each in operations_at(history, suspects))
     violated = max((each for each in returns if each < inf), default=inf)
     ends = sorted(end(each) for each in part if end(each) < violated)
     beginning, _ = last_valid(part, model, meter, ends)
@@ -177,14 +177,14 @@ def _search(
 
 def _describe_end(order: KeyOrder, history: History, model: Model, longest: Longest) -> None:
     """Describe the last states first, because the time may not suffice for the earlier ones."""
-    replay = Replay(history, model, order.placed, longest.position, longest.state)
+    replay = StateCursor(history, model, order.placed, longest.position, longest.state)
     positions = range(longest.position, len(order.placed) + 1)[-_LAST_STATES:]
     states = {position: replay.state_before(position) for position in positions}
     order.states = {position: model.describe_states(state) for position, state in states.items()}
 
 
 def _describe(order: KeyOrder, history: History, model: Model, wanted: Collection[int]) -> None:
-    replay = Replay(history, model, order.placed, 0, model.initial)
+    replay = StateCursor(history, model, order.placed, 0, model.initial)
     chosen = (position for position, index in enumerate(order.placed) if index in wanted)
     previous: tuple[State, str] | None = None
     for position in (each for before in chosen for each in (before, before + 1)):

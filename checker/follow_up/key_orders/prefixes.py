@@ -28,7 +28,7 @@ def check_until(
     Raises:
         LimitReached: the check did not decide.
     """
-    originals = [o for o in watched(part) if o.call <= end and not _only_looks(o, model, end)]
+    originals = [o for o in watched(part) if o.call <= end and not _had_no_effect(o, model, end)]
     beginning = [
         replace(o, index=number)
         if o.return_ is None or o.return_ <= end
@@ -53,7 +53,7 @@ def check_until(
     return Counterexample(originals[found.operation].index, indices, "", found.key, found.rule)
 
 
-def _only_looks(operation: Operation, model: Model, end: float) -> bool:
+def _had_no_effect(operation: Operation, model: Model, end: float) -> bool:
     """Return whether an operation that was in flight turned out to change nothing."""
     is_in_flight = operation.return_ is not None and operation.return_ > end
     return (

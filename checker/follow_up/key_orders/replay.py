@@ -3,7 +3,7 @@
 from collections.abc import Sequence
 from typing import Final
 
-from gong.checker.linearizability.columnar.operations import picked
+from gong.checker.linearizability.columnar.operations import operations_at
 from gong.checker.model import ILLEGAL, Model, State
 from gong.history import History
 
@@ -15,7 +15,7 @@ class InvalidOrderError(Exception):
     """The model rejects an order that a check has accepted, so it is not the model of that check."""
 
 
-class Replay:
+class StateCursor:
     """A cursor in the order of one key, which only moves forward."""
 
     def __init__(
@@ -37,7 +37,7 @@ class Replay:
                 if model.overwrites(model.action(operations[self._order[earlier]])):
                     self._position = earlier
                     break
-        for operation in picked(self._history, self._order[self._position : position]):
+        for operation in operations_at(self._history, self._order[self._position : position]):
             self._state = model.after(self._state, model.action(operation))
             if self._state is ILLEGAL:
                 raise InvalidOrderError(f"the model rejects operation {operation.index}")

@@ -4,7 +4,7 @@ from collections.abc import Iterator, Sequence
 from importlib.util import find_spec
 from typing import Final, NamedTuple, overload
 
-from gong.checker.answers import says_not_done
+from gong.checker.answers import reports_failure
 from gong.checker.limits import is_over, watched
 from gong.checker.model import Model
 from gong.checker.models.built_in import traits_of
@@ -45,10 +45,10 @@ def _has_failure_messages(columns: Columns, model: Model) -> bool:
         for value, output, outcome in zip(*asked, strict=True)
         if outcome == 0 and output & 3 == TEXT and output != value
     }
-    return any(says_not_done(columns.value(word)) for word in words)
+    return any(reports_failure(columns.value(word)) for word in words)
 
 
-def picked(history: History, indices: Sequence[int]) -> list[Operation]:
+def operations_at(history: History, indices: Sequence[int]) -> list[Operation]:
     """Return the operations at these indices as objects."""
     operations = history.operations
     if not isinstance(operations, list) and len(indices) * _ONE_BY_ONE > len(operations):
@@ -71,7 +71,7 @@ def initial_word(columns: Columns, value: Value) -> int | None:
     return UNMENTIONED if word is None else word
 
 
-class View(NamedTuple):
+class NativeHistory(NamedTuple):
     """What every native function on columns takes; `native/common/bindings.cpp` reads it."""
 
     columns: Columns
@@ -83,7 +83,7 @@ class View(NamedTuple):
     """Replaces the column of outcomes, for example to leave out some keys."""
 
 
-class Order(Sequence[int]):
+class NativeOrder(Sequence[int]):
     """A view of the operation indices that an engine produced. It equals any equal sequence."""
 
     def __init__(self, indices: memoryview) -> None:
@@ -97,7 +97,9 @@ class Order(Sequence[int]):
     @overload
     def __getitem__(self, index: slice) -> Sequence[int]: ...
     def __getitem__(self, index: int | slice) -> int | Sequence[int]:
-        return Order(self._indices[index]) if isinstance(index, slice) else self._indices[index]
+        return (
+            NativeOrder(self._indices[index]) if isinstance(index, slice) else self._indices[index]
+        )
 
     def __iter__(self) -> Iterator[int]:
         return iter(self._indices)

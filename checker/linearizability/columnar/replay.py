@@ -3,7 +3,12 @@
 from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
-from gong.checker.linearizability.columnar.operations import IS_NATIVE, View, initial_word, is_known
+from gong.checker.linearizability.columnar.operations import (
+    IS_NATIVE,
+    NativeHistory,
+    initial_word,
+    is_known,
+)
 from gong.checker.model import Model
 from gong.checker.models.built_in import traits_of
 from gong.checker.values import value_of
@@ -27,4 +32,4 @@ def validate_order(columns: Columns, model: Model, order: Sequence[int]) -> str 
         )
     if initial is None:
         raise ValueError(f"the model {model.name} cannot be replayed on columns")
-    return replay(View(columns, model, initial), list(order)) or None
+    return replay(NativeHistory(columns, model, initial), list(order)) or None

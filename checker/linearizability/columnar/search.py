@@ -12,11 +12,11 @@ from gong.checker.limits import LimitReached, Watch, limited
 from gong.checker.linearizability.columnar.operations import (
     IS_NATIVE,
     UNMENTIONED,
-    Order,
-    View,
+    NativeHistory,
+    NativeOrder,
     initial_word,
 )
-from gong.checker.linearizability.engine import Ordered, Task, Violated
+from gong.checker.linearizability.engine import HistoryAccepted, HistoryRefuted, Task
 from gong.checker.model import Model
 from gong.checker.support.native_part import unexpected_status
 from gong.checker.values import token, value_of
@@ -44,7 +44,7 @@ LABEL: Final = "native"
 """The name in `Statistics.engines`, which it shares with the general search in C++."""
 
 
-def run(task: Task) -> Ordered | Violated | None:
+def run(task: Task) -> HistoryAccepted | HistoryRefuted | None:
     """Decide all keys, or decline if that takes more than this engine's share of steps or time."""
     columns, model, meter = task.columns, task.model, task.meter
     initial = initial_word(columns, value_of(model.initial))
@@ -56,7 +56,9 @@ def run(task: Task) -> Ordered | Violated | None:
     configurations = _CONFIGURATIONS + _CONFIGURATIONS_PER_OPERATION * len(columns)
     try:
         with limited(share), Watch() as watch:
-            found = search_registers(View(columns, model, initial), configurations, _EASY, watch)
+            found = search_registers(
+                NativeHistory(columns, model, initial), configurations, _EASY, watch
+            )
     except LimitReached:
         return None
     if found.answer == "declined":
@@ -64,16 +66,16 @@ def run(task: Task) -> Ordered | Violated | None:
     statistics = Statistics(partitions=found.objects, engines={LABEL: found.objects})
     match found.answer:
         case "accepted":
-            return Ordered(Order(found.order), statistics)
+            return HistoryAccepted(NativeOrder(found.order), statistics)
         case "refuted":
-            return Violated(_in_brief(columns, model, found), statistics)
+            return HistoryRefuted(_in_brief(columns, model, found), statistics)
         case _:
             raise unexpected_status(found.answer)
 
 
 def _in_brief(columns: Columns, model: Model, found: "RegistersSearched") -> Counterexample:
     """Name the operation that no order can place. `cut_down` later finds the cause."""
-    from gong.checker.explain.findings import NoPlace, TooLate, mention  # noqa: PLC0415 - only violations need it
+    from gong.checker.explain.findings import InvalidPrefix, NoLinearizationPoint, mention  # noqa: PLC0415 - only violations need it
     from gong.checker.explain.wording import explanation_of  # noqa: PLC0415
 
     culprit = columns.operation(found.operation)
@@ -82,6 +84,6 @@ def _in_brief(columns: Columns, model: Model, found: "RegistersSearched") -> Cou
         for word in found.values
     )
     named = mention(culprit, model)
-    finding = NoPlace(named, values) if values else TooLate(named)
+    finding = NoLinearizationPoint(named, values) if values else InvalidPrefix(named)
     details = explanation_of(finding, culprit.key)
     return replace(Counterexample.of(culprit, found.beside, details), is_brief=True, states=values)

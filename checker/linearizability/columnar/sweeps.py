@@ -1,8 +1,8 @@
 """The native sweeps on columns, which find an order for each key that has an easy one.
 
-A sweep never proves a violation. Its orders are replayed in C++ by code that shares nothing with it, and
-where it finds no order it leaves a hint for `gong.checker.linearizability.excerpts`. `docs/internals/engines.md` explains
-the algorithms.
+A sweep never proves a violation. Its orders are replayed in C++ by code that shares nothing with it,
+and where it finds no order it leaves a hint for `gong.checker.linearizability.excerpts`.
+`docs/internals/engines.md` explains the algorithms.
 """
 
 from enum import IntEnum
@@ -10,8 +10,13 @@ from typing import TYPE_CHECKING, Final
 
 from gong.checker.budget import Meter
 from gong.checker.limits import LimitReached, Watch, check_limits, limited
-from gong.checker.linearizability.columnar.operations import IS_NATIVE, Order, View, is_known
-from gong.checker.linearizability.engine import Ordered, Progress, Task
+from gong.checker.linearizability.columnar.operations import (
+    IS_NATIVE,
+    NativeHistory,
+    NativeOrder,
+    is_known,
+)
+from gong.checker.linearizability.engine import HistoryAccepted, Progress, Task
 from gong.checker.model import Model
 from gong.checker.verdict import Statistics
 from gong.history.columns import Columns
@@ -23,7 +28,7 @@ NARROW_ABOVE: Final = 64
 """Keys with at most this many operations are checked whole, which gives a better explanation."""
 
 
-class Way(IntEnum):
+class Strategy(IntEnum):
     """How to sweep a key with repeated values: a dive, an exact search and a beam, or just one."""
 
     ANY = 0
@@ -31,40 +36,40 @@ class Way(IntEnum):
     BEAM = 2
 
 
-def run(task: Task) -> Ordered | Progress:
+def run(task: Task) -> HistoryAccepted | Progress:
     """Sweep the keys up to the first long one that gets stuck, and keep the orders that were found."""
     return _result(task, sweep_all(task.columns, task.model, task.meter))
 
 
-def resume(task: Task) -> Ordered | Progress:
+def resume(task: Task) -> HistoryAccepted | Progress:
     """Sweep again without stopping at a stuck key, after no violation was found near that key."""
     columns = task.columns
     return _result(task, sweep_all(columns, task.model, task.meter, narrow_above=len(columns)))
 
 
-def dive(task: Task) -> Ordered | Progress:
+def dive(task: Task) -> HistoryAccepted | Progress:
     """Look for an order of registers by a depth-first dive."""
-    return _all_or_nothing(task, Way.DIVE)
+    return _all_or_nothing(task, Strategy.DIVE)
 
 
-def beam(task: Task) -> Ordered | Progress:
+def beam(task: Task) -> HistoryAccepted | Progress:
     """Look for an order of registers by a beam search."""
-    return _all_or_nothing(task, Way.BEAM)
+    return _all_or_nothing(task, Strategy.BEAM)
 
 
-def dive_and_beam(task: Task) -> Ordered | Progress:
+def dive_and_beam(task: Task) -> HistoryAccepted | Progress:
     """Run both in one call, the beam only on the keys where the dive fails."""
-    return _all_or_nothing(task, Way.ANY)
+    return _all_or_nothing(task, Strategy.ANY)
 
 
-def _result(task: Task, swept: "Swept | None") -> Ordered | Progress:
+def _result(task: Task, swept: "Swept | None") -> HistoryAccepted | Progress:
     if swept is None:
         return Progress()
-    order = Order(memoryview(swept.order).cast("i"))
+    order = NativeOrder(memoryview(swept.order).cast("i"))
     statistics = Statistics(partitions=swept.objects, engines=swept.engines)
     left = swept.left
     if not left:
-        return Ordered(order, statistics)
+        return HistoryAccepted(order, statistics)
     # The sweep of a string names a culprit only if all reads of it consist of appended pieces.
     is_text = is_known(task.model) and "append" in task.columns.native.names
     return Progress(
@@ -73,7 +78,7 @@ def _result(task: Task, swept: "Swept | None") -> Ordered | Progress:
     )  # fmt: skip
 
 
-def _all_or_nothing(task: Task, way: Way) -> Ordered | Progress:
+def _all_or_nothing(task: Task, way: Strategy) -> HistoryAccepted | Progress:
     """Keep only the hint unless all keys have an order: the register search takes the whole history."""
     swept = sweep_all(task.columns, task.model, task.meter, way=way)
     if swept is None or not swept.left:
@@ -87,7 +92,7 @@ def sweep_all(
     meter: Meter,
     *,
     narrow_above: int | None = None,
-    way: Way = Way.ANY,
+    way: Strategy = Strategy.ANY,
 ) -> "Swept | None":
     """Run the sweeps. Return None if they do not support the history or the initial state.
 
@@ -103,7 +108,7 @@ def sweep_all(
     size = NARROW_ABOVE if narrow_above is None else narrow_above
     try:
         with limited(meter), Watch() as watch:
-            return sweep(View(columns, model), size, way, watch)
+            return sweep(NativeHistory(columns, model), size, way, watch)
     except LimitReached:
         check_limits()
         return None  # the sweep has freed its memory, and another engine may need less

@@ -6,8 +6,13 @@ contradiction is confirmed in Python by `gong.checker.linearizability.excerpts.c
 
 from typing import TYPE_CHECKING, Final
 
-from gong.checker.linearizability.columnar.operations import IS_NATIVE, Order, View, initial_word
-from gong.checker.linearizability.engine import Ordered, Progress, Result, Task
+from gong.checker.linearizability.columnar.operations import (
+    IS_NATIVE,
+    NativeHistory,
+    NativeOrder,
+    initial_word,
+)
+from gong.checker.linearizability.engine import HistoryAccepted, Progress, Result, Task
 from gong.checker.values import value_of
 from gong.checker.verdict import Statistics, Undecided
 
@@ -25,12 +30,12 @@ def run(task: Task) -> Result:
         return None
     left_s = task.meter.left_s()
     seconds = -1.0 if left_s is None else left_s
-    found = judge_registers(View(task.columns, task.model, initial), seconds)
+    found = judge_registers(NativeHistory(task.columns, task.model, initial), seconds)
     match found.answer:
         case "accepted":
             engines = {LABEL: found.objects} if found.objects else {}
-            return Ordered(
-                Order(found.order), Statistics(partitions=found.objects, engines=engines)
+            return HistoryAccepted(
+                NativeOrder(found.order), Statistics(partitions=found.objects, engines=engines)
             )
         case "refuted":
             return Progress(statistics=Statistics(partitions=found.objects), contradiction=found)

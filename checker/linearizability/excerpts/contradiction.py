@@ -8,21 +8,21 @@ from dataclasses import replace
 
 from gong.checker.explain.findings import Incompatible, mention
 from gong.checker.explain.wording import explanation_of
-from gong.checker.linearizability.columnar.operations import picked
-from gong.checker.linearizability.engine import Excerpt, Task, Violated
+from gong.checker.linearizability.columnar.operations import operations_at
+from gong.checker.linearizability.engine import Excerpt, HistoryRefuted, Task
 from gong.checker.linearizability.key_engine import Refuted
 from gong.checker.linearizability.specialized.registers.register import RegisterZones
 from gong.checker.support.shrink_steps import Rule, Step
 from gong.checker.verdict import Statistics
 
 
-def run(task: Task) -> Violated:
+def run(task: Task) -> HistoryRefuted:
     """Return the violation, with an excerpt if its core is among the few operations."""
     claimed, model = task.progress.contradiction, task.model
     assert claimed is not None
     indices = tuple(sorted({index for index in claimed.operations if index >= 0}))
-    few = picked(task.history, indices)
-    found = RegisterZones().judge(few, model)
+    few = operations_at(task.history, indices)
+    found = RegisterZones().decide(few, model)
     assert isinstance(found, Refuted), f"{claimed.rule} of {indices} is not a violation: {found}"
     counterexample = replace(found.counterexample, rule=found.rule)
     statistics = Statistics(engines={RegisterZones.name: 1})
@@ -30,9 +30,11 @@ def run(task: Task) -> Violated:
         # These are the writes and some reads of a few values. So all other reads may be deleted, and
         # then all other values.
         steps = (Step(rule=Rule.OBSERVERS, keep=indices), Step(rule=Rule.VALUES, keep=indices))
-        return Violated(counterexample, statistics, excerpt=Excerpt(few, steps, shrink_now=True))
+        return HistoryRefuted(
+            counterexample, statistics, excerpt=Excerpt(few, steps, shrink_now=True)
+        )
     # The values of a cas chain can only be deleted together, and this chain is long. The write of the
     # value that a cas found may be missing from the few operations, so they cannot show its origin.
     finding = Incompatible(tuple(mention(operation, model) for operation in few))
     details = explanation_of(finding, counterexample.key)
-    return Violated(replace(counterexample.explained(details), is_brief=True), statistics)
+    return HistoryRefuted(replace(counterexample.explained(details), is_brief=True), statistics)

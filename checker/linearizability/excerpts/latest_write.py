@@ -9,7 +9,7 @@ from contextlib import suppress
 from dataclasses import replace
 
 from gong.checker.explain.explanation import Anomaly
-from gong.checker.input.scope import without_remarks
+from gong.checker.input.scope import without_annotations
 from gong.checker.limits import LimitReached, limited, watched
 from gong.checker.linearizability.engine import Task
 from gong.checker.linearizability.shrink.cut_down import cut_down_within
@@ -71,4 +71,4 @@ def _on_key_of(task: Task, read: Operation) -> list[Operation]:
         for o in watched(task.history.operations)
         if o.outcome is not Outcome.FAILED and model.partition(o) == key
     ]
-    return list(without_remarks(part, model))
+    return list(without_annotations(part, model))

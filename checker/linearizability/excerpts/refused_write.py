@@ -9,7 +9,7 @@ from itertools import chain
 from gong.checker.counterexamples import counterexample_of
 from gong.checker.input.beginning import row_of
 from gong.checker.input.guards import cited_by, ended_with
-from gong.checker.input.suspect_answers import name_put
+from gong.checker.input.suspect_answers import written_pair
 from gong.checker.input.value_flow import flow_of
 from gong.checker.limits import watched
 from gong.checker.model import Model
@@ -34,10 +34,12 @@ def with_refused_write(
         ended_with(history, Outcome.OK, lambda output: output is False, {"cas"}),
         ended_with(history, Outcome.FAILED, lambda _: True),
     )
-    if not any(name_put(o) == name for o in watched(refused)):  # this avoids reading all operations
+    if not any(
+        written_pair(o) == name for o in watched(refused)
+    ):  # this avoids reading all operations
         return found
     operations = history.operations if isinstance(history, History) else history
-    writes = [o for o in watched(operations) if name_put(o) == name]
+    writes = [o for o in watched(operations) if written_pair(o) == name]
     earlier = [o for o in writes if o.call < read.return_]
     if not earlier or not all(o.is_mismatch or o.outcome is Outcome.FAILED for o in writes):
         return found

@@ -22,8 +22,8 @@ from gong.checker.explain.findings import (
     WrongOrder,
 )
 from gong.checker.explain.wording import explanation_of
-from gong.checker.linearizability.columnar.operations import picked
-from gong.checker.linearizability.engine import Excerpt, Stuck, Task, Violated
+from gong.checker.linearizability.columnar.operations import operations_at
+from gong.checker.linearizability.engine import Excerpt, HistoryRefuted, SweepHint, Task
 from gong.checker.linearizability.key_engine import Refuted
 from gong.checker.linearizability.per_key.one_key import check_key
 from gong.checker.linearizability.shrink.knowledge import element
@@ -56,7 +56,7 @@ _OF_ELEMENTS: Final = (
 """The findings about a list that show single elements."""
 
 
-def run(task: Task) -> Violated | None:
+def run(task: Task) -> HistoryRefuted | None:
     """Return the violation among the suspects, or decline if they have an order."""
     history, model, meter, hint = task.history, task.model, task.meter, task.stuck
     if traits_of(model).is_lock and not _are_sessions_apart(task.columns):
@@ -78,10 +78,12 @@ def run(task: Task) -> Violated | None:
     if traits_of(
         model
     ).is_lock:  # its core is explained with the counts of all acquires and releases
-        return Violated(replace(counterexample, window=steps), statistics, hint.stuck)
+        return HistoryRefuted(replace(counterexample, window=steps), statistics, hint.stuck)
     are_objects = isinstance(history.operations, list)
     shrink_now = not are_objects and len(steps[0].keep or ()) <= _AT_ONCE_MAX
-    return Violated(counterexample, statistics, hint.stuck, excerpt=Excerpt(few, steps, shrink_now))
+    return HistoryRefuted(
+        counterexample, statistics, hint.stuck, excerpt=Excerpt(few, steps, shrink_now)
+    )
 
 
 def _are_sessions_apart(columns: Columns) -> bool:
@@ -95,7 +97,7 @@ def _are_sessions_apart(columns: Columns) -> bool:
 
 
 def _narrowed(
-    history: History, model: Model, hint: Stuck
+    history: History, model: Model, hint: SweepHint
 ) -> tuple[list[Operation], tuple[Step, ...]]:
     """Return the operations on the suspected items and observers, and the steps that leave them."""
     columns = history.columns
@@ -108,7 +110,7 @@ def _narrowed(
     few, keep = [], []
     candidates = _on_key_of(suspects[0], columns, _candidates(columns, model, words))
     failed, unknown, is_lock = Outcome.FAILED, Outcome.UNKNOWN, traits_of(model).is_lock
-    for operation in picked(history, sorted(named.union(candidates))):
+    for operation in operations_at(history, sorted(named.union(candidates))):
         is_apart = operation.key is not one.key and model.partition(operation) != name
         if operation.outcome is failed or is_apart:
             continue
@@ -144,8 +146,8 @@ def _on_key_of(one: int, columns: Columns, indices: list[int]) -> Iterable[int]:
 def _candidates(columns: Columns, model: Model, words: list[int]) -> list[int]:
     """Return the operations on any key that use these words, and removals with unknown outcome."""
     native = columns.native
-    lost = columns.words(native.value, REMOVALS, Outcome.UNKNOWN)
-    found = columns.find(lost, native.value, REMOVALS, Outcome.UNKNOWN) if lost else []
+    crashed = columns.words(native.value, REMOVALS, Outcome.UNKNOWN)
+    found = columns.find(crashed, native.value, REMOVALS, Outcome.UNKNOWN) if crashed else []
     for column in (native.session,) if traits_of(model).is_lock else (native.value, native.output):
         if column is not None:
             found += columns.find(words, column, native.names)

@@ -3,9 +3,9 @@
     ───────────── first ──────────── culprit ── last ─────────────
                     └─ AFTER or COUNTED           └─ UNTIL
 
-The window is cut out by the deletion rules of `gong.checker.linearizability.shrink`, which cannot make a linearizable history
-non-linearizable, so the verdict does not depend on the sweep. If a window has an order, the next one is four
-times as long.
+The window is cut out by the deletion rules of `gong.checker.linearizability.shrink`, which cannot make
+a linearizable history non-linearizable, so the verdict does not depend on the sweep. If a window has an
+order, the next one is four times as long.
 """
 
 from bisect import bisect_left
@@ -16,17 +16,17 @@ from itertools import islice
 from typing import Final
 
 from gong.checker.budget import Budget, Meter
-from gong.checker.explain.findings import Counted, CountWentBack, Lock, Scope, mention
+from gong.checker.explain.findings import Counted, CounterDecreased, Lock, Scope, mention
 from gong.checker.explain.wording import explanation_of
-from gong.checker.linearizability.columnar.operations import picked
-from gong.checker.linearizability.engine import Task, Violated
+from gong.checker.linearizability.columnar.operations import operations_at
+from gong.checker.linearizability.engine import HistoryRefuted, Task
 from gong.checker.linearizability.key_engine import Accepted, Refuted
 from gong.checker.linearizability.per_key.one_key import check_key
 from gong.checker.linearizability.search import general
 from gong.checker.linearizability.shrink.deletions import apply
-from gong.checker.linearizability.shrink.knowledge import UNSURE, told_state
-from gong.checker.linearizability.shrink.recheck import remembering
-from gong.checker.linearizability.shrink.work import Facts, Tally, Work, is_optional
+from gong.checker.linearizability.shrink.knowledge import UNSURE, determined_state
+from gong.checker.linearizability.shrink.recheck import model_for_core
+from gong.checker.linearizability.shrink.work import CountState, Facts, Work, is_optional
 from gong.checker.model import ILLEGAL, Model
 from gong.checker.models.built_in import traits_of
 from gong.checker.support.shrink_steps import Rule, Step
@@ -57,7 +57,7 @@ _SUSPECT_S: Final = 5e-6
 """If there are suspects, the time allowed per suspect: a fraction of what checking them takes."""
 
 
-def run(task: Task) -> Violated | None:
+def run(task: Task) -> HistoryRefuted | None:
     """Return the violation in a window around the culprit, or decline if no window has one."""
     history, meter, hint = task.history, task.meter, task.stuck
     assert hint.culprit is not None
@@ -68,7 +68,7 @@ def run(task: Task) -> Violated | None:
     if suspects := hint.suspects:
         limit_s = min(limit_s, _SECONDS_MIN + _SUSPECT_S * len(suspects))
     share = Meter(Budget(time_limit_s=limit_s, memory_limit_mb=meter.budget.memory_limit_mb))
-    return _Windows(history, task.model, hint.stuck, hint.culprit).judge(share)
+    return _Windows(history, task.model, hint.stuck, hint.culprit).decide(share)
 
 
 def _went_back(first: Operation, read: Operation) -> bool:
@@ -94,9 +94,9 @@ class _Windows:
         """The number of operations that never returned. They sort first, and are in every window.
         """
 
-    def judge(self, meter: Meter) -> Violated | None:
+    def decide(self, meter: Meter) -> HistoryRefuted | None:
         for first, last in self._ends():
-            found = self._judge_between(self._history.operations[first], last, meter)
+            found = self._decide_between(self._history.operations[first], last, meter)
             if not isinstance(found, Accepted):
                 return found
         return None
@@ -151,17 +151,17 @@ class _Windows:
         operation = self._history.operations[index]
         if self._is_text and operation.f in READS and operation.output is not None:
             return False  # no engine could split the string into its pieces again
-        return told_state(self._model, self._model.action(operation)) not in (UNSURE, ILLEGAL)
+        return determined_state(self._model, self._model.action(operation)) not in (UNSURE, ILLEGAL)
 
     def _near(self, first: int, last: int) -> list[Operation]:
         """Return the window's operations, skipping those that the two cuts would delete anyway."""
         order, calls, end = self._by_return, self._calls, self._returns[last]
         late = order[: self._unknown_count] + order[self._returned_before(calls[first]) :]
-        return picked(self._history, sorted(index for index in late if calls[index] < end))
+        return operations_at(self._history, sorted(index for index in late if calls[index] < end))
 
-    def _judge_between(
+    def _decide_between(
         self, first: Operation, last: int, meter: Meter
-    ) -> Violated | Accepted | None:
+    ) -> HistoryRefuted | Accepted | None:
         model, is_lock = self._model, self._traits.is_lock
         near = self._near(first.index, last)
         facts = Facts(model, near)
@@ -174,9 +174,11 @@ class _Windows:
         left = [o for o in work.operations if not (is_optional(o) and facts.is_observer(o))]
         ups, downs = self._changes_until(first) if is_lock else (0, 0)
         if is_lock:
-            engine, found = general.judge(left, remembering(facts, Tally(ups - downs)), meter)
+            engine, found = general.search_key(
+                left, model_for_core(facts, CountState(ups - downs)), meter
+            )
         else:
-            engine, found = check_key(left, remembering(facts, work.initial), "auto", meter)
+            engine, found = check_key(left, model_for_core(facts, work.initial), "auto", meter)
         if not isinstance(found, Refuted):
             return found if isinstance(found, Accepted) else None
         assert found.finding is not None
@@ -186,14 +188,14 @@ class _Windows:
             details = explanation_of(Counted(named, Lock(), before, ups, downs), first.key)
         elif self._traits.is_counter and _went_back(first, culprit):
             details = explanation_of(
-                CountWentBack(named, before, 0, first.output, first.output < 0), first.key
+                CounterDecreased(named, before, 0, first.output, first.output < 0), first.key
             )
         else:
             details = explanation_of(found.finding, first.key, Scope(is_part=True, since=before))
         told = replace(
             found.counterexample.explained(details), is_brief=True, window=(until, since)
         )
-        return Violated(told, Statistics(engines={engine: 1}), self._by_return)
+        return HistoryRefuted(told, Statistics(engines={engine: 1}), self._by_return)
 
     def _changes_until(self, last: Operation) -> tuple[int, int]:
         """Count the acquires and the releases that had returned when `last` returned."""

@@ -6,11 +6,11 @@ from dataclasses import replace
 
 from gong.checker.explain.hard_keys import hard_key
 from gong.checker.limits import LimitReached, watched
-from gong.checker.linearizability.columnar.operations import picked
-from gong.checker.linearizability.engine import Ordered, Task, Violated
+from gong.checker.linearizability.columnar.operations import operations_at
+from gong.checker.linearizability.engine import HistoryAccepted, HistoryRefuted, Task
 from gong.checker.linearizability.key_engine import Accepted, Refuted
 from gong.checker.linearizability.per_key.one_key import Found, check_key
-from gong.checker.linearizability.per_key.parallel import judge_parts
+from gong.checker.linearizability.per_key.parallel import check_in_parallel
 from gong.checker.linearizability.search.coupled_keys import CoupledKeys
 from gong.checker.linearizability.search.general import OutOfBudget
 from gong.checker.linearizability.search.partition import effort, partition
@@ -20,7 +20,7 @@ from gong.checker.verdict import Counterexample, Statistics, Undecided
 from gong.history import Operation
 
 
-def run(task: Task) -> Ordered | Violated | Undecided:
+def run(task: Task) -> HistoryAccepted | HistoryRefuted | Undecided:
     """Check every key that earlier engines left, or all keys as one object if not `task.partitioned`."""
     keys = _Keys(task)
     keys.check()
@@ -32,7 +32,7 @@ class _Keys:
 
     def __init__(self, task: Task) -> None:
         history, left = task.history, task.progress.left
-        operations = history.operations if left is None else picked(history, sorted(left))
+        operations = history.operations if left is None else operations_at(history, sorted(left))
         self._operations = operations if isinstance(operations, list) else list(watched(operations))
         self._by_index = {operation.index: operation for operation in watched(self._operations)}
         self._task = task
@@ -56,7 +56,7 @@ class _Keys:
             todo.sort(key=lambda key: effort(self._parts[key]))
         if task.executor is not None and len(todo) > 1:
             parts = [(key, self._parts[key]) for key in todo]
-            for judged in judge_parts(task.executor, parts, self._model, task.search, meter):
+            for judged in check_in_parallel(task.executor, parts, self._model, task.search, meter):
                 self._record(*judged)
             return
         for _ in range(2):
@@ -74,11 +74,11 @@ class _Keys:
             if len(self._parts) == 1 or meter.is_over():
                 return
 
-    def result(self) -> Ordered | Violated | Undecided:
+    def result(self) -> HistoryAccepted | HistoryRefuted | Undecided:
         """A violation outranks an undecided key, which outranks any number of linearizable keys."""
         statistics = Statistics(partitions=len(self._parts), engines=dict(self._engines))
         if self._counterexample is not None:
-            return Violated(self._counterexample, statistics, operations=self._operations)
+            return HistoryRefuted(self._counterexample, statistics, operations=self._operations)
         if self._undecided:
             reason = next(iter(self._undecided.values())).reason
             others = len(self._undecided) - 1
@@ -97,7 +97,7 @@ class _Keys:
             order = tuple(merge(self._orders.values()))
         except LimitReached as why:
             return Undecided(f"{why} while the order that was found was replayed", statistics)
-        return Ordered(order, statistics, unreplayed=self._operations)
+        return HistoryAccepted(order, statistics, unreplayed=self._operations)
 
     def _record(self, key: Hashable, label: str, found: Found) -> None:
         match found:

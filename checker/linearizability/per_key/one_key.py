@@ -18,7 +18,7 @@ def check_key(part: list[Operation], model: Model, search: str, meter: Meter) ->
     `search` is the `engine` argument of `check`: any value but "auto" skips the model's engines.
     """
     found = try_engines(part, model, meter) if search == "auto" else None
-    return found or general.judge(part, model, meter, search)
+    return found or general.search_key(part, model, meter, search)
 
 
 def try_engines(part: list[Operation], model: Model, meter: Meter) -> tuple[str, Found] | None:
@@ -26,7 +26,7 @@ def try_engines(part: list[Operation], model: Model, meter: Meter) -> tuple[str,
     for engine in key_engines(model):
         try:
             with limited(meter):
-                found = engine.judge(part, model)
+                found = engine.decide(part, model)
         except LimitReached as why:
             return engine.name, OutOfBudget(
                 str(why), why.stuck if isinstance(why, StoppedAt) else None

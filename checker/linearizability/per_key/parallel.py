@@ -34,21 +34,21 @@ _BUNDLES_MAX: Final = 32
 """For a million operations, each bundle has about 30,000 and takes 20 ms to encode."""
 
 
-def judge_parts(
+def check_in_parallel(
     executor: Executor, parts: list[Part], model: Model, engine: str, meter: Meter
 ) -> Iterator[tuple[Hashable, str, Found]]:
     """Check all keys, in any order, until one has a violation or the time is up."""
     bundles = [parts[first::_BUNDLES_MAX] for first in range(min(_BUNDLES_MAX, len(parts)))]
     futures: dict[Future[list[tuple[int, str, Found]]], list[Part]] = {}
     pending: set[Future[list[tuple[int, str, Found]]]] = set()
-    at_once = _at_once(executor)
+    at_once = _bundles_in_flight(executor)
     try:
         while pending or bundles:
             while bundles and len(pending) < at_once:
                 bundle = bundles.pop(0)
                 packed = pack([part for _, part in bundle])
                 future = executor.submit(
-                    judge_bundle, packed, model, engine, meter.budget, meter.left_s()
+                    check_bundle, packed, model, engine, meter.budget, meter.left_s()
                 )
                 futures[future] = bundle
                 pending.add(future)
@@ -69,7 +69,7 @@ def judge_parts(
             future.cancel()
 
 
-def _at_once(executor: Executor) -> int:
+def _bundles_in_flight(executor: Executor) -> int:
     """Return how many bundles to submit at once. Few should wait: their time runs from submission."""
     workers = getattr(executor, "_max_workers", None)  # set by the standard library's executors
     return workers + 1 if isinstance(workers, int) else _BUNDLES_MAX
@@ -94,7 +94,7 @@ def _is_plain(value: Value) -> bool:
     return type(value) in _PLAIN
 
 
-def judge_bundle(
+def check_bundle(
     packed: Packed, model: Model, engine: str, budget: Budget, left_s: float | None
 ) -> list[tuple[int, str, Found]]:
     """In a worker, check each key within its share of the time, until one has a violation.

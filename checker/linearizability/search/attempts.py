@@ -15,7 +15,7 @@ from gong.checker.limits import LimitReached, check_limits, limited
 from gong.checker.linearizability.key_engine import Refuted
 from gong.checker.linearizability.search.culprit import find_culprit
 from gong.checker.linearizability.search.few_states import with_proven_effects
-from gong.checker.linearizability.search.greedy.search import Greedy
+from gong.checker.linearizability.search.greedy.search import GreedySearch
 from gong.checker.linearizability.search.guessed_declarations import Guesser
 from gong.checker.linearizability.search.guesses import GuessedSearch
 from gong.checker.linearizability.search.guided import search_if_additive
@@ -26,7 +26,7 @@ from gong.checker.linearizability.search.prepare import Problem
 from gong.checker.linearizability.search.rounds import FirstLook, Round
 from gong.checker.linearizability.search.suspicions import suspicion_of
 from gong.checker.linearizability.search.windows import stuck_near
-from gong.checker.linearizability.search.wing_gong import Found, Stopped, Stuck
+from gong.checker.linearizability.search.wing_gong import SearchAccepted, SearchStopped, SearchStuck
 
 _FIRST_STEPS: Final = 300
 """The calls of the model before any guess is made. They decide a short key, and show some real states."""
@@ -46,7 +46,7 @@ _ROUND_SHARE: Final = 0.1
 _LEAD: Final = 1.5
 """A search goes on out of turn if it has got this many times as far as the others."""
 
-_Result = Found | Stuck | Refuted | None
+_Result = SearchAccepted | SearchStuck | Refuted | None
 
 
 class Attempts:
@@ -72,7 +72,7 @@ class Attempts:
         """The response at which the greedy search is stuck, unless another search has got further."""
         self._is_additive = True
 
-    def search(self) -> Found | Stuck | Refuted | Stopped:
+    def search(self) -> SearchAccepted | SearchStuck | Refuted | SearchStopped:
         """Return the result of the first search that has one."""
         steps = _FIRST_STEPS if self._lowered.reachability is None else _FIRST_STEPS_LOOKING_AHEAD
         try:
@@ -84,7 +84,7 @@ class Attempts:
         except LimitReached as why:
             found, self._why = None, str(why)
         suspected, suspicion = self._suspected or (self._reached, None)
-        return found or Stopped(
+        return found or SearchStopped(
             self._why, suspected, missing_declarations=self._missing, suspicion=suspicion
         )
 
@@ -133,8 +133,8 @@ class Attempts:
         return AsCollection(self._problem, self._guesser.observers())
 
     @cached_property
-    def _greedy(self) -> Greedy:
-        return Greedy(self._problem, self._guesser.observers())
+    def _greedy(self) -> GreedySearch:
+        return GreedySearch(self._problem, self._guesser.observers())
 
     @cached_property
     def _in_parts(self) -> InParts:
@@ -148,11 +148,11 @@ class Attempts:
     def _exhaustively(self, meter: Meter) -> _Result:
         native, problem = self._native, self._problem
         answer = run(native, problem.table, self._lowered, meter)
-        if isinstance(answer, Stopped):
+        if isinstance(answer, SearchStopped):
             self._why, self._reached = answer.why, max(self._reached, answer.event)
             return None
         if answer.status == "found":
-            return Found(answer.order)
+            return SearchAccepted(answer.order)
         return find_culprit(native, problem, self._lowered, answer, self._meter, apart=self._apart)
 
     def _with_proven_effects(self, seconds: float) -> _Result:
@@ -171,10 +171,12 @@ class Attempts:
             return None
         with limited(meter):
             answer = search_if_additive(self._problem, self._lowered)
-        if isinstance(answer, Found):
+        if isinstance(answer, SearchAccepted):
             return answer
-        self._is_additive = isinstance(answer, Stopped)  # otherwise it has given up
-        self._reached = max(self._reached, answer.event if isinstance(answer, Stopped) else answer)
+        self._is_additive = isinstance(answer, SearchStopped)  # otherwise it has given up
+        self._reached = max(
+            self._reached, answer.event if isinstance(answer, SearchStopped) else answer
+        )
         return None
 
     def _greedily(self, seconds: float) -> Iterator[_Result]:
@@ -185,7 +187,7 @@ class Attempts:
                 return  # another search is much faster
             before = greedy.event
             if greedy.run(Round(self._meter, 2 * seconds)):
-                yield Found(greedy.order())
+                yield SearchAccepted(greedy.order())
             self._reached = max(self._reached, greedy.event)
             self._suspected = self._suspected if greedy.event == before else None
             check_limits()

@@ -15,11 +15,19 @@ from typing import Final
 
 from msgspec import Struct, structs
 
-from gong.checker.explain.findings import AtFirst, Mention, Never, NoPlace, Sources, TooLate, Undone
+from gong.checker.explain.findings import (
+    InvalidPrefix,
+    Mention,
+    NoLinearizationPoint,
+    NoStateAllows,
+    OnlyInitialState,
+    Sources,
+    Undone,
+)
 from gong.checker.linearizability.key_engine import Refuted, refuted
 from gong.checker.linearizability.search.prepare import Problem
 from gong.checker.linearizability.search.table import IMPOSSIBLE
-from gong.checker.linearizability.search.wing_gong import Stuck
+from gong.checker.linearizability.search.wing_gong import SearchStuck
 from gong.history import Operation
 
 _NEIGHBOURS_MAX: Final = 12
@@ -42,13 +50,13 @@ class _Evidence(Struct, frozen=True):
     """Whether `burial` can change the state. Otherwise it only observed another change."""
 
 
-def explain(problem: Problem, stuck: Stuck) -> Refuted:
+def explain(problem: Problem, stuck: SearchStuck) -> Refuted:
     """Explain why the operation at which the search got stuck cannot be linearized."""
     event = stuck.event
     evidence = _gather(problem, event)
-    finding: NoPlace | TooLate = TooLate(mention(problem, event))
+    finding: NoLinearizationPoint | InvalidPrefix = InvalidPrefix(mention(problem, event))
     if stuck.is_first:
-        finding = NoPlace(
+        finding = NoLinearizationPoint(
             structs.replace(mention(problem, event), is_rejected=True),
             tuple(problem.table.states[state] for state in stuck.states),
             are_all=stuck.are_all,
@@ -65,10 +73,12 @@ def explain(problem: Problem, stuck: Stuck) -> Refuted:
     return refuted("search", problem.operations[event], operations, finding)
 
 
-def explain_briefly(problem: Problem, stuck: Stuck) -> Refuted:
+def explain_briefly(problem: Problem, stuck: SearchStuck) -> Refuted:
     """Identify the culprit without calling the model, and so without giving a cause."""
     culprit = mention(problem, stuck.event)
-    finding = NoPlace(culprit) if stuck.is_first else TooLate(culprit, is_brief=True)
+    finding = (
+        NoLinearizationPoint(culprit) if stuck.is_first else InvalidPrefix(culprit, is_brief=True)
+    )
     return refuted("search", culprit.operation, [], finding)
 
 
@@ -168,13 +178,13 @@ def _precedes(problem: Problem, number: int, culprit: Operation) -> bool:
 
 def _origin(
     problem: Problem, event: int, evidence: _Evidence
-) -> Never | AtFirst | Sources | Undone:
+) -> NoStateAllows | OnlyInitialState | Sources | Undone:
     """Describe where the culprit's result could have come from, and what undid it."""
     burial = None if evidence.burial is None else mention(problem, evidence.burial)
     if not evidence.sources:
         if not _fits_at_first(problem, event):
-            return Never()
-        return AtFirst(problem.table.states[0], burial)
+            return NoStateAllows()
+        return OnlyInitialState(problem.table.states[0], burial)
     if burial is None:
         return Sources(tuple(mention(problem, number) for number in evidence.alive[-3:]))
     return Undone(mention(problem, evidence.sources[-1]), burial, evidence.is_change)

@@ -17,7 +17,7 @@ from gong.checker.model import ILLEGAL, Action, Model, Several, State, several
 from gong.checker.values import show, token
 from gong.history import Operation
 
-Judge = Callable[[list[Operation], Model], tuple[str, Accepted | Refuted | object]]
+KeyCheck = Callable[[list[Operation], Model], tuple[str, Accepted | Refuted | object]]
 """A function that checks one subhistory and returns the engine's label and its result."""
 
 
@@ -73,8 +73,8 @@ def _with(state: State, key: Hashable, component: State) -> State:
     return frozenset({**dict(state), key: component}.items())
 
 
-def judge_by_keys(
-    part: list[Operation], model: Model, judge: Judge
+def check_by_keys(
+    part: list[Operation], model: Model, decide: KeyCheck
 ) -> tuple[str, Accepted | Refuted] | None:
     """Check each key separately. Return None if that does not decide the whole history."""
     keys: dict[Hashable, list[Operation]] = {}
@@ -88,7 +88,7 @@ def judge_by_keys(
     engine = ""
     for operations in keys.values():
         try:
-            engine, found = judge(operations, alone)
+            engine, found = decide(operations, alone)
         except StepError:
             if isinstance(model, CoupledKeys):
                 raise

@@ -18,14 +18,14 @@ from gong.checker.limits import LimitReached, limited, watched
 from gong.checker.linearizability.search.lowering import (
     NO_STATE,
     OVERWRITE,
-    Answer,
     Lowered,
+    NativeResult,
     NativeSearch,
     contradicted,
     run,
 )
 from gong.checker.linearizability.search.prepare import Problem
-from gong.checker.linearizability.search.wing_gong import Stopped, Stuck
+from gong.checker.linearizability.search.wing_gong import SearchStopped, SearchStuck
 from gong.checker.model import State
 
 _PLAIN_S: Final = 0.1
@@ -42,11 +42,11 @@ def find_culprit(
     native: NativeSearch,
     problem: Problem,
     lowered: Lowered,
-    answer: Answer,
+    answer: NativeResult,
     meter: Meter,
     *,
     apart: Lowered,
-) -> Stuck:
+) -> SearchStuck:
     """Return the facts that `explain` needs about a history that has no linearization.
 
     `answer` is the result of searching `lowered`. `apart` is the same problem without merged
@@ -55,16 +55,16 @@ def find_culprit(
     event, states, is_first, are_all = answer.event, answer.states, True, True
     is_merged = lowered.unseen != NO_STATE
     if answer.looked_ahead or lowered.needs_are_known or is_merged:
-        share = Share(meter, _PLAIN_S)
+        share = SubMeter(meter, _PLAIN_S)
         plain = run(native, problem.table, apart, share, look_ahead=False)
-        if isinstance(plain, Answer) and plain.status == "found":
+        if isinstance(plain, NativeResult) and plain.status == "found":
             if is_merged and not answer.looked_ahead:
                 raise contradicted(problem.table, "`not_in`")
             raise contradicted(problem.table)
-        if isinstance(plain, Answer):
+        if isinstance(plain, NativeResult):
             answer, event, states = plain, plain.event, plain.states
         else:
-            share = Share(meter, _EXTRA_S)
+            share = SubMeter(meter, _EXTRA_S)
             if answer.looked_ahead:
                 event, is_first = first_failure(native, problem, lowered, event, share)
             if answer.looked_ahead or lowered.needs_are_known:
@@ -73,14 +73,14 @@ def find_culprit(
                 # It is not known which of the merged states was reached.
                 states, are_all = [state for state in states if state != lowered.unseen], False
     try:
-        with limited(Share(meter, _EXTRA_S)):
+        with limited(SubMeter(meter, _EXTRA_S)):
             is_explored = _fill_rows(problem, event, [0, *states, *answer.reached])
     except LimitReached:
         is_explored = False
-    return Stuck(event, sorted(states), is_first, are_all, is_explored)
+    return SearchStuck(event, sorted(states), is_first, are_all, is_explored)
 
 
-def known_culprit(problem: Problem, operation: int, states: Iterable[State]) -> Stuck:
+def known_culprit(problem: Problem, operation: int, states: Iterable[State]) -> SearchStuck:
     """Return what `explain` needs, without a search, given the culprit's index and all its states.
 
     The states that a search would have reached are replaced by those that the operations invoked
@@ -93,10 +93,10 @@ def known_culprit(problem: Problem, operation: int, states: Iterable[State]) -> 
         for kind in called:
             table.attempt(state, kind, keeps=True)
     numbers = sorted(table.number(state) for state in states)
-    return Stuck(event, numbers, is_explored=len(table.rows) <= asked_max)
+    return SearchStuck(event, numbers, is_explored=len(table.rows) <= asked_max)
 
 
-class Share(Meter):
+class SubMeter(Meter):
     """A meter that adds a short time limit of its own to the limits of the whole check."""
 
     def __init__(self, meter: Meter, seconds: float) -> None:
@@ -146,7 +146,7 @@ def first_failure(
     while good + 1 < bad:
         middle = min(good + stride, (good + bad) // 2)
         answer = run(native, problem.table, lowered, share, end=middle)
-        if isinstance(answer, Stopped):
+        if isinstance(answer, SearchStopped):
             return bad - 1, False
         if answer.status == "found":
             good, stride = middle, stride * 2
@@ -165,7 +165,9 @@ def _reached(
         probed = lowered.with_probe(event, None)
         answer = run(native, problem.table, probed, share, end=event + 1)
         if answer.event == event:
-            return list(answer.states), isinstance(answer, Answer) and answer.status == "stuck"
+            return list(answer.states), isinstance(
+                answer, NativeResult
+            ) and answer.status == "stuck"
         return [], False
     return _possible(native, problem, lowered, event, share)
 
@@ -178,7 +180,7 @@ def _possible(
     for state in _candidates(lowered, event):
         probed = lowered.with_probe(event, state)
         answer = run(native, problem.table, probed, share, end=event + 1)
-        if isinstance(answer, Stopped):
+        if isinstance(answer, SearchStopped):
             return states, False
         if answer.status == "found":
             states.append(state)

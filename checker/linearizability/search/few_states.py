@@ -10,13 +10,15 @@ from typing import Final
 from gong.checker.budget import Meter
 from gong.checker.errors import ModelError
 from gong.checker.linearizability.search.lowering import OBSERVER, OTHER, OVERWRITE, Effect, Lowered
-from gong.checker.linearizability.search.table import IMPOSSIBLE, Table
+from gong.checker.linearizability.search.table import IMPOSSIBLE, TransitionTable
 
 _STEPS_MAX: Final = 50_000
 """The limit on calls of the model, which take about as long as the search that precedes them."""
 
 
-def with_proven_effects(searched: Table, lowered: Lowered, meter: Meter) -> Lowered | None:
+def with_proven_effects(
+    searched: TransitionTable, lowered: Lowered, meter: Meter
+) -> Lowered | None:
     """Return the problem with all that is true of its actions, or None if it has too many states.
 
     The meter is needed too, because the steps of a list get slower with each state.
@@ -26,7 +28,7 @@ def with_proven_effects(searched: Table, lowered: Lowered, meter: Meter) -> Lowe
     """
     kinds = range(len(searched.actions))
     # The history may not reach all of these states, so they stay out of the search's table.
-    table = Table(searched.model, searched.actions, searched.observers)
+    table = TransitionTable(searched.model, searched.actions, searched.observers)
     rows: list[list[int]] = []
     while len(rows) < len(table.states):
         if max(len(table.states), len(searched.states)) * len(kinds) > _STEPS_MAX:

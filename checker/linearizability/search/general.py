@@ -9,7 +9,7 @@ from msgspec import Struct
 
 from gong.checker.budget import Budget, Meter
 from gong.checker.explain.diagnosis.own_models import difference_among
-from gong.checker.explain.findings import NoPlace
+from gong.checker.explain.findings import NoLinearizationPoint
 from gong.checker.explain.hard_keys import Suspicion
 from gong.checker.explain.wording import explanation_of, name
 from gong.checker.limits import LimitReached, limited
@@ -17,23 +17,31 @@ from gong.checker.linearizability.key_engine import Accepted, Refuted
 from gong.checker.linearizability.search import NATIVE, REFERENCE
 from gong.checker.linearizability.search.attempts import Attempts
 from gong.checker.linearizability.search.causes import explain, explain_briefly, mention
-from gong.checker.linearizability.search.coupled_keys import judge_by_keys
-from gong.checker.linearizability.search.culprit import Share, find_culprit, known_culprit
+from gong.checker.linearizability.search.coupled_keys import check_by_keys
+from gong.checker.linearizability.search.culprit import SubMeter, find_culprit, known_culprit
 from gong.checker.linearizability.search.guided import search_if_additive
 from gong.checker.linearizability.search.in_parts import with_proven_part
 from gong.checker.linearizability.search.lowering import (
-    Answer,
     Lowered,
+    NativeResult,
     NativeSearch,
     lower,
     native_search,
     run,
 )
 from gong.checker.linearizability.search.prepare import Problem, prepare
-from gong.checker.linearizability.search.table import IMPOSSIBLE, Table
+from gong.checker.linearizability.search.table import IMPOSSIBLE, TransitionTable
 from gong.checker.linearizability.search.unobserved_states import merge_unobserved_states
-from gong.checker.linearizability.search.unread_strings import merge_unread_strings, told_apart
-from gong.checker.linearizability.search.wing_gong import Found, Stopped, Stuck, search
+from gong.checker.linearizability.search.unread_strings import (
+    merge_unread_strings,
+    without_merged_state,
+)
+from gong.checker.linearizability.search.wing_gong import (
+    SearchAccepted,
+    SearchStopped,
+    SearchStuck,
+    search,
+)
 from gong.checker.model import Model, as_written, defines
 from gong.checker.models.built_in import is_built_in
 from gong.checker.models.source.projection import Projection
@@ -69,7 +77,7 @@ class OutOfBudget(Struct, frozen=True):
     suspicion: Suspicion | None = None
 
 
-def judge(
+def search_key(
     part: list[Operation], model: Model, meter: Meter, engine: str = "auto"
 ) -> tuple[str, Accepted | Refuted | OutOfBudget]:
     """Search one object's history, and return the engine's label and its result.
@@ -83,30 +91,30 @@ def judge(
     try:
         with limited(meter):
             if native is not None and defines(model, "partition"):
-                by_keys = judge_by_keys(
-                    part, model, lambda few, one: _judge(few, one, meter, native)
+                by_keys = check_by_keys(
+                    part, model, lambda few, one: _search_key(few, one, meter, native)
                 )
                 if by_keys is not None:
                     return by_keys
-            return _judge(part, model, meter, native)
+            return _search_key(part, model, meter, native)
     except LimitReached as why:
         return _name(native), OutOfBudget(f"{why} before the search ended")
 
 
-def _judge(
+def _search_key(
     part: list[Operation], model: Model, meter: Meter, native: NativeSearch | None
 ) -> tuple[str, Accepted | Refuted | OutOfBudget]:
     engine = _name(native)
     problem = prepare(part, model)
     found = search(problem, meter) if native is None else _search(native, problem, meter)
     match found:
-        case Found(order):
+        case SearchAccepted(order):
             return engine, Accepted([problem.operations[number].index for number in order])
-        case Stuck() as stuck:
+        case SearchStuck() as stuck:
             return engine, _explained(problem, stuck)
         case Refuted():
             return engine, found
-        case Stopped(why, event):
+        case SearchStopped(why, event):
             stuck_at = problem.operations[event].index if event < problem.live_count else None
             reason = f"{why}{_place(problem, event)}"
             missing = found.missing_declarations
@@ -115,7 +123,7 @@ def _judge(
             return engine, OutOfBudget(reason, stuck_at, event > 0, missing, found.suspicion)
 
 
-def _undeclared(table: Table) -> dict[str, list[str]]:
+def _undeclared(table: TransitionTable) -> dict[str, list[str]]:
     """Return the declarations that a user's model lacks, for when there was no time to guess which fit.
 
     A model that wrongly declares `overwrites` may get a false violation, so that needs evidence.
@@ -129,7 +137,7 @@ def _undeclared(table: Table) -> dict[str, list[str]]:
     return {name: [] for name in names if not defines(model, name)}
 
 
-def _has_seen_overwrite(table: Table) -> bool:
+def _has_seen_overwrite(table: TransitionTable) -> bool:
     """Return whether an action has changed several states, and has always led to the same one.
 
     The time is up, so this looks only at transitions that the search has already evaluated.
@@ -154,7 +162,7 @@ def explain_known(part: list[Operation], model: Model, found: Counterexample) ->
     return explain(problem, known_culprit(problem, found.operation, found.states))
 
 
-def _explained(problem: Problem, stuck: Stuck) -> Refuted:
+def _explained(problem: Problem, stuck: SearchStuck) -> Refuted:
     """Explain the violation in full if there is time to call the model, and otherwise briefly."""
     try:
         return _with_difference(problem, explain(problem, stuck))
@@ -166,7 +174,11 @@ def _explained(problem: Problem, stuck: Stuck) -> Refuted:
 def _with_difference(problem: Problem, found: Refuted) -> Refuted:
     """Say how the result differs from what a user's model expects, in case there is no time to shrink."""
     finding, model = found.finding, as_written(problem.table.model)
-    if not isinstance(finding, NoPlace) or is_built_in(model) or isinstance(model, Projection):
+    if (
+        not isinstance(finding, NoLinearizationPoint)
+        or is_built_in(model)
+        or isinstance(model, Projection)
+    ):
         return found
     culprit, part = finding.culprit, problem.operations
     differs = difference_among(culprit, finding.possible, part, are_all=finding.are_all)
@@ -184,67 +196,67 @@ def _name(native: NativeSearch | None) -> str:
 
 def _search(
     native: NativeSearch, problem: Problem, meter: Meter
-) -> Found | Stuck | Refuted | Stopped:
+) -> SearchAccepted | SearchStuck | Refuted | SearchStopped:
     """Run the native equivalent of `gong.checker.linearizability.search.wing_gong.search`."""
     apart, model = lower(problem), as_written(problem.table.model)
     if isinstance(model, Projection):
         apart = with_proven_part(problem, apart)
     lowered = merge_unobserved_states(problem.table, apart)
     outgrown = merge_unread_strings(problem)
-    share = meter if outgrown is None else Share(meter, _AS_IT_IS_S)
+    share = meter if outgrown is None else SubMeter(meter, _AS_IT_IS_S)
     if outgrown is None and not lowered.needs_are_known:
         if not is_built_in(model) and not isinstance(model, Projection):
             return Attempts(native, problem, lowered, meter, apart=apart).search()
         answer = _search_with_guide(native, problem, lowered, meter)
     else:
         answer = run(native, problem.table, lowered, share)
-    if outgrown is not None and isinstance(answer, Stopped):
+    if outgrown is not None and isinstance(answer, SearchStopped):
         why = meter.exhausted()
         if why is not None:
-            return Stopped(why, answer.event)
+            return SearchStopped(why, answer.event)
         return _search_texts(native, problem, *outgrown, meter)
-    if not isinstance(answer, Answer):
+    if not isinstance(answer, NativeResult):
         return answer
     if answer.status == "found":
-        return Found(answer.order)
+        return SearchAccepted(answer.order)
     return find_culprit(native, problem, lowered, answer, meter, apart=apart)
 
 
 def _search_with_guide(
     native: NativeSearch, problem: Problem, lowered: Lowered, meter: Meter
-) -> Answer | Found | Stopped:
+) -> NativeResult | SearchAccepted | SearchStopped:
     """Search briefly, then look for an order as if the object were additive, then search to the end."""
     answer = run(
         native,
         problem.table,
         lowered,
-        Share(meter, _UNGUIDED_S if lowered.reachability is None else _LOOKING_AHEAD_S),
+        SubMeter(meter, _UNGUIDED_S if lowered.reachability is None else _LOOKING_AHEAD_S),
     )
-    if isinstance(answer, Answer):
+    if isinstance(answer, NativeResult):
         return answer
     reached = answer.event
     guided = search_if_additive(problem, lowered)
-    if isinstance(guided, Found):
+    if isinstance(guided, SearchAccepted):
         return guided
-    if isinstance(guided, Stopped):
-        return Stopped(guided.why, max(reached, guided.event))
+    if isinstance(guided, SearchStopped):
+        return SearchStopped(guided.why, max(reached, guided.event))
     answer = run(native, problem.table, lowered, meter)
-    if isinstance(answer, Stopped):
-        return Stopped(answer.why, max(reached, guided, answer.event))
+    if isinstance(answer, SearchStopped):
+        return SearchStopped(answer.why, max(reached, guided, answer.event))
     return answer
 
 
 def _search_texts(
     native: NativeSearch, problem: Problem, merged: Problem, lowered: Lowered, meter: Meter
-) -> Found | Stuck | Stopped:
+) -> SearchAccepted | SearchStuck | SearchStopped:
     """Run the native search with all unread strings merged into one state."""
     answer = run(native, merged.table, lowered, meter)
-    if isinstance(answer, Stopped):
+    if isinstance(answer, SearchStopped):
         return answer
     if answer.status == "found":
-        return Found(answer.order)
+        return SearchAccepted(answer.order)
     stuck = find_culprit(native, merged, lowered, answer, meter, apart=lowered)
-    return told_apart(problem, merged, stuck)
+    return without_merged_state(problem, merged, stuck)
 
 
 def _place(problem: Problem, event: int) -> str:

@@ -1,8 +1,8 @@
 """Guess the declarations that a model could have made, by trying its actions in a few states.
 
 A guess may be wrong, so it may only serve to look for an order that is then replayed
-(`gong.checker.linearizability.search.guesses`). A guessed state may not be a state of the model at all. It therefore stays
-out of the search's table, and an action on which the model fails counts as illegal.
+(`gong.checker.linearizability.search.guesses`). A guessed state may not be a state of the model at all.
+It therefore stays out of the search's table, and an action on which the model fails counts as illegal.
 """
 
 from bisect import bisect_left
@@ -27,7 +27,7 @@ from gong.checker.linearizability.search.lowering import (
 )
 from gong.checker.linearizability.search.pasted_declarations import Guess
 from gong.checker.linearizability.search.reachability import Reachability
-from gong.checker.linearizability.search.table import IMPOSSIBLE, Table
+from gong.checker.linearizability.search.table import IMPOSSIBLE, TransitionTable
 from gong.checker.model import ANYWHERE, UNKNOWN, Action, State, defines
 from gong.history.operation import is_transaction
 
@@ -103,7 +103,7 @@ def family_of(action: Action) -> Family:
 class _GuessedReachability(Reachability):
     """This omits the cross-checks, because a wrong guess is not the model's mistake."""
 
-    def __init__(self, table: Table, growing: list[int], relation: Relation) -> None:
+    def __init__(self, table: TransitionTable, growing: list[int], relation: Relation) -> None:
         super().__init__(table, growing)
         self._relation = relation
 
@@ -117,9 +117,11 @@ class _GuessedReachability(Reachability):
 class Guesser:
     """What the actions of one object appear to do."""
 
-    def __init__(self, searched: Table, lowered: Lowered) -> None:
+    def __init__(self, searched: TransitionTable, lowered: Lowered) -> None:
         """Start from the states that a search has reached, and from what the model does declare."""
-        self.table: Final = Table(searched.model, searched.actions, [False] * len(searched.actions))
+        self.table: Final = TransitionTable(
+            searched.model, searched.actions, [False] * len(searched.actions)
+        )
         self._lowered = lowered
         reached = [state for state, row in zip(searched.states, searched.rows, strict=True) if row]
         spread = reached[:: -max(1, len(reached) // _SAMPLES)][:_SAMPLES]
@@ -366,7 +368,7 @@ def _shape(state: State, length: int | None) -> tuple[type, bool]:
 class _Unread:
     """Merges the strings or tuples that cannot grow into any wanted one, at the end or at the front."""
 
-    def __init__(self, table: Table, wanted: Iterable[State], *, direction: int) -> None:
+    def __init__(self, table: TransitionTable, wanted: Iterable[State], *, direction: int) -> None:
         self._states, self._direction = table.states, direction
         self._wanted = sorted(self._key(state) for state in wanted)
         self._one: int | None = None

@@ -10,15 +10,15 @@ from gong.checker.limits import watched
 from gong.checker.linearizability.search.guessed_declarations import Guesser
 from gong.checker.linearizability.search.lowering import (
     OBSERVER,
-    Answer,
     Lowered,
+    NativeResult,
     NativeSearch,
     Step,
     run,
 )
 from gong.checker.linearizability.search.prepare import Problem
 from gong.checker.linearizability.search.table import IMPOSSIBLE
-from gong.checker.linearizability.search.wing_gong import Found
+from gong.checker.linearizability.search.wing_gong import SearchAccepted
 
 
 class _NoObserver(Exception):
@@ -38,7 +38,7 @@ class GuessedSearch:
         self.is_over = False
         """Whether more time would not help."""
 
-    def run(self, meter: Meter) -> Found | None:
+    def run(self, meter: Meter) -> SearchAccepted | None:
         """Search from the start until the meter runs out."""
         while not self.is_over:
             try:
@@ -50,7 +50,7 @@ class GuessedSearch:
                 self.is_over = True  # the exhaustive search reports it if it gets there
         return None
 
-    def _search(self, meter: Meter) -> Found | None:
+    def _search(self, meter: Meter) -> SearchAccepted | None:
         self._declared = lowered, step = self._declared or self._guesser.declared()
 
         def checked_step(state: int, kind: int) -> int:
@@ -61,7 +61,7 @@ class GuessedSearch:
             return after
 
         answer = run(self._native, self._guesser.table, lowered, meter, step=checked_step)
-        if isinstance(answer, Answer):
+        if isinstance(answer, NativeResult):
             self.is_over, self.is_refuted = True, answer.status == "stuck"
             if answer.status == "found":
                 return replayed(self._problem, answer.order)
@@ -69,11 +69,11 @@ class GuessedSearch:
         return None
 
 
-def replayed(problem: Problem, order: list[int]) -> Found | None:
+def replayed(problem: Problem, order: list[int]) -> SearchAccepted | None:
     """Return an order that keeps real time, if the model allows it."""
     state = 0
     for number in watched(order):
         state = problem.table.attempt(state, problem.classes[number], keeps=True)
         if state == IMPOSSIBLE:
             return None
-    return Found(order)
+    return SearchAccepted(order)

@@ -21,8 +21,8 @@ from gong.checker.errors import ModelError
 from gong.checker.limits import LimitReached, Watch, watched
 from gong.checker.linearizability.search.lowering import OBSERVER, Lowered
 from gong.checker.linearizability.search.prepare import Problem
-from gong.checker.linearizability.search.table import IMPOSSIBLE, Table
-from gong.checker.linearizability.search.wing_gong import Found, Stopped
+from gong.checker.linearizability.search.table import IMPOSSIBLE, TransitionTable
+from gong.checker.linearizability.search.wing_gong import SearchAccepted, SearchStopped
 from gong.checker.model import State
 from gong.checker.support.native_part import native_part
 from gong.checker.support.records import field_names, fields_of
@@ -56,16 +56,16 @@ class Guide(Struct, frozen=True):
     """The fingerprint of that state."""
 
 
-def search_if_additive(problem: Problem, lowered: Lowered) -> Found | Stopped | int:
+def search_if_additive(problem: Problem, lowered: Lowered) -> SearchAccepted | SearchStopped | int:
     """Like `search_guided`, but this makes the guide, and returns 0 if the object is not additive."""
     try:
         guide = guide_of(problem.table, lowered)
     except LimitReached as why:
-        return Stopped(str(why), 0)
+        return SearchStopped(str(why), 0)
     return 0 if guide is None else search_guided(problem, lowered, guide)
 
 
-def guide_of(table: Table, lowered: Lowered) -> Guide | None:
+def guide_of(table: TransitionTable, lowered: Lowered) -> Guide | None:
     """Measure the amounts of all actions. Return None if the object is not additive.
 
     Raises:
@@ -74,7 +74,7 @@ def guide_of(table: Table, lowered: Lowered) -> Guide | None:
     if table.model.nondeterministic:
         return None
     # A guess may not be a state of the model at all, so guesses stay out of the search's table.
-    declared, table = table.states, Table(table.model, table.actions, table.observers)
+    declared, table = table.states, TransitionTable(table.model, table.actions, table.observers)
     revealed = []
     for kind, state in enumerate(watched(lowered.only_in)):
         if state < 0:
@@ -96,7 +96,9 @@ def guide_of(table: Table, lowered: Lowered) -> Guide | None:
     return Guide(changes, [int(state >= 0) for state in revealed], wanted)
 
 
-def search_guided(problem: Problem, lowered: Lowered, guide: Guide) -> Found | Stopped | int:
+def search_guided(
+    problem: Problem, lowered: Lowered, guide: Guide
+) -> SearchAccepted | SearchStopped | int:
     """Return an order, or else the number of the first response that the search did not get past."""
 
     def step(state: int, kind: int) -> int:
@@ -118,8 +120,8 @@ def search_guided(problem: Problem, lowered: Lowered, guide: Guide) -> Found | S
                 guide.wanted, times, fingerprint(problem.table.states[0]), patience, step, watch,
             )  # fmt: skip
     except LimitReached as why:
-        return Stopped(str(why), event)
-    return Found(order) if event == live else event
+        return SearchStopped(str(why), event)
+    return SearchAccepted(order) if event == live else event
 
 
 def _times(problem: Problem) -> list[float]:
@@ -174,7 +176,7 @@ def _hashed(name: int | str) -> int:
 _weight: Final = lru_cache(maxsize=4096)(_hashed)
 
 
-def _guessed(table: Table, kind: int) -> int:
+def _guessed(table: TransitionTable, kind: int) -> int:
     """Return the state that a read returned, or -1 for any other action.
 
     If the model has no `only_in`, the result itself may be the state. That guess is tested, and a
@@ -197,7 +199,7 @@ def _guessed(table: Table, kind: int) -> int:
         return -1
 
 
-def _change(table: Table, kind: int, samples: list[int]) -> int | None:
+def _change(table: TransitionTable, kind: int, samples: list[int]) -> int | None:
     """Return what an action adds to the fingerprint, or None if that depends on the state."""
     found: list[int] = []
     for state in samples:

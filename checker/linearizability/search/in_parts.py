@@ -20,8 +20,14 @@ from gong.checker.linearizability.key_engine import Refuted, refuted
 from gong.checker.linearizability.search.causes import mention
 from gong.checker.linearizability.search.culprit import first_failure
 from gong.checker.linearizability.search.few_states import with_proven_effects
-from gong.checker.linearizability.search.greedy.search import Greedy
-from gong.checker.linearizability.search.lowering import Answer, Lowered, NativeSearch, lower, run
+from gong.checker.linearizability.search.greedy.search import GreedySearch
+from gong.checker.linearizability.search.lowering import (
+    Lowered,
+    NativeResult,
+    NativeSearch,
+    lower,
+    run,
+)
 from gong.checker.linearizability.search.prepare import Problem, prepare
 from gong.checker.linearizability.search.rounds import Round
 from gong.checker.linearizability.search.windows import stuck_near
@@ -34,7 +40,7 @@ from gong.checker.models.source.projection import (
     successors,
     view_of,
 )
-from gong.checker.models.source.terms import STATE, Call, Path, Term, field, subterms
+from gong.checker.models.source.terms import STATE, Application, Path, Term, field, subterms
 from gong.checker.models.source.tracing import UntraceableError
 from gong.checker.support.records import fields_of
 from gong.checker.support.shrink_steps import Part, PartKind, Rule, Step
@@ -74,7 +80,7 @@ class InParts:
         self,
         native: NativeSearch,
         problem: Problem,
-        greedy: Greedy,
+        greedy: GreedySearch,
         suspects: list[tuple[int, list[Value]]],
     ) -> None:
         """Trace the model. `suspects` are further responses, each with the elements that may explain it."""
@@ -138,7 +144,7 @@ class InParts:
         ) is not None:
             return whole.operations.index(problem.operations[stuck.event])
         answer = run(native, problem.table, lowered, Round(meter, seconds), end=end)
-        if not isinstance(answer, Answer):
+        if not isinstance(answer, NativeResult):
             self._unfinished.append((projection, suspect))
         elif answer.status == "stuck":
             event, _ = first_failure(native, problem, lowered, answer.event, Round(meter, seconds))
@@ -262,7 +268,7 @@ def _places_in(paths: Iterable[Path]) -> list[Parts]:
 
 def _fields_to(term: Term) -> Parts | None:
     """Return the fields that lead from the state to this term, or None if it is no part of the state."""
-    if isinstance(term, Call) and term.function is field:
+    if isinstance(term, Application) and term.function is field:
         before = _fields_to(term.arguments[0])
         number = term.arguments[1].value  # type: ignore[union-attr]  # always a constant
         return None if before is None else (*before, Part(PartKind.FIELD, (number,)))

@@ -13,7 +13,7 @@ from gong.checker.linearizability.key_engine import Accepted, Declined, KeyEngin
 from gong.checker.linearizability.search.guesses import replayed
 from gong.checker.linearizability.search.prepare import Problem
 from gong.checker.linearizability.search.rounds import Round
-from gong.checker.linearizability.search.wing_gong import Found
+from gong.checker.linearizability.search.wing_gong import SearchAccepted
 from gong.checker.model import UNKNOWN, Model
 from gong.checker.models.built_in import load
 from gong.checker.values import Value
@@ -45,7 +45,7 @@ class AsCollection:
         self.suspects: Final[list[tuple[int, list[Value]]]] = []
         """The violation that each engine has found: its response, and the items that it is about."""
 
-    def order(self) -> Found | None:
+    def order(self) -> SearchAccepted | None:
         """Return the first order of an engine that the user's model allows too."""
         if len(self._inserting) != 1 or len(self._updates - self._inserting) != 1:
             return None
@@ -57,7 +57,7 @@ class AsCollection:
             if sign < 0 and not are_numbers:
                 continue
             signed = items if sign > 0 else [one and -one for one in items]
-            found = _judge(self._renamed(signed, insertion, removal), model, engine)
+            found = _check_as(self._renamed(signed, insertion, removal), model, engine)
             if isinstance(found, Accepted) and (order := replayed(self._problem, [*found.order])):
                 return order
             if isinstance(found, Refuted):
@@ -82,19 +82,19 @@ class AsCollection:
         return sorted(part, key=lambda one: one.call)
 
 
-def _judge(
+def _check_as(
     part: list[Operation], model_place: str, engine_place: str
 ) -> Accepted | Refuted | Declined:
     model: Model = load(f"models.{model_place}")()
     engine: KeyEngine = load(f"linearizability.specialized.collections.{engine_place}")()
-    if not isinstance(found := engine.judge(part, model), Declined):
+    if not isinstance(found := engine.decide(part, model), Declined):
         return found
     exact: KeyEngine = load(
         "linearizability.specialized.collections.exact_search:ExactCollectionSearch"
     )()
     try:
         with limited(Round(current_meter(), _EXACT_S)):
-            return exact.judge(part, model)
+            return exact.decide(part, model)
     except LimitReached:
         check_limits()  # those of the whole check
         return found

@@ -17,8 +17,8 @@ from gong.checker.errors import ModelError
 from gong.checker.limits import LimitReached, Watch, limited, watched
 from gong.checker.linearizability.search.prepare import Problem
 from gong.checker.linearizability.search.reachability import Reachability, reachability_of
-from gong.checker.linearizability.search.table import IMPOSSIBLE, Table
-from gong.checker.linearizability.search.wing_gong import Stopped
+from gong.checker.linearizability.search.table import IMPOSSIBLE, TransitionTable
+from gong.checker.linearizability.search.wing_gong import SearchStopped
 from gong.checker.model import ANYWHERE
 from gong.checker.support.native_part import native_part, unexpected_status
 
@@ -58,7 +58,7 @@ NativeSearch = Callable[
     ],
     tuple[str, list[int], int, list[int], list[int], bool, int],
 ]
-"""The type of `gong.checker._native.search`. `Lowered`, `run` and `Answer` explain the numbers."""
+"""The type of `gong.checker._native.search`. `Lowered`, `run` and `NativeResult` explain the numbers."""
 
 
 @cache
@@ -142,7 +142,7 @@ class Lowered(Struct, frozen=True):
         )
 
 
-class Answer(Struct, frozen=True):
+class NativeResult(Struct, frozen=True):
     """The result of a native search that ran to its end."""
 
     status: Literal["found", "stuck"]
@@ -161,14 +161,14 @@ class Answer(Struct, frozen=True):
 
 def run(
     native: NativeSearch,
-    table: Table,
+    table: TransitionTable,
     lowered: Lowered,
     meter: Meter,
     *,
     end: int | None = None,
     look_ahead: bool = True,
     step: Step | None = None,
-) -> Answer | Stopped:
+) -> NativeResult | SearchStopped:
     """Search for a linearization of the first `end` responses, or by default of all.
 
     `step` replaces the transitions of the table.
@@ -216,17 +216,17 @@ def run(
                 None if reachability is None else may_become,
             )
     except LimitReached as why:
-        return Stopped(str(why), event, states)
+        return SearchStopped(str(why), event, states)
     match status:
         case "found" | "stuck":
-            return Answer(status, order, event, states, reached, looked_ahead, configurations)
+            return NativeResult(status, order, event, states, reached, looked_ahead, configurations)
         case "contradicted":
             raise contradicted(table)
         case _:
             raise unexpected_status(status)
 
 
-def contradicted(table: Table, said: str = "`grows` and `may_become`") -> ModelError:
+def contradicted(table: TransitionTable, said: str = "`grows` and `may_become`") -> ModelError:
     """Return the error for a linearization that the model's declarations had ruled out."""
     return ModelError(
         f"the model {table.model.name} contradicts itself: its `step` allows a linearization "
@@ -264,7 +264,7 @@ def lower(problem: Problem) -> Lowered:
     )
 
 
-def _declared(table: Table, kind: int) -> Effect:
+def _declared(table: TransitionTable, kind: int) -> Effect:
     """Return what the model declares about a class."""
     # Bypass `table.rows`, from which explanations infer the states that the history reaches.
     model, action = table.model, table.actions[kind]
@@ -288,7 +288,7 @@ def _declared(table: Table, kind: int) -> Effect:
     return Effect(what, state, table.step(state, kind))
 
 
-def missed_by(table: Table, kind: int) -> int:
+def missed_by(table: TransitionTable, kind: int) -> int:
     """Return the state in which the model declares a class illegal, or `NO_STATE`.
 
     For a class that is confined to one state, the declaration adds nothing and is ignored.

@@ -18,7 +18,7 @@ from msgspec import Struct
 
 from gong.checker.errors import OperationError
 from gong.checker.limits import watched
-from gong.checker.linearizability.search.table import Table
+from gong.checker.linearizability.search.table import TransitionTable
 from gong.checker.model import UNKNOWN, Action, Model
 from gong.checker.values import token
 from gong.history import Operation, Outcome
@@ -38,7 +38,7 @@ class Problem(Struct, frozen=True):
     """`arrivals[i]` lists the live operations invoked between responses i - 1 and i."""
     crashed_before: list[int]
     """`crashed_before[i]` is the number of crashed operations invoked before response i."""
-    table: Table
+    table: TransitionTable
 
 
 def prepare(part: list[Operation], model: Model) -> Problem:
@@ -70,7 +70,7 @@ def prepare(part: list[Operation], model: Model) -> Problem:
         observers=[classes.observers[kind] for kind in kinds],
         arrivals=arrivals,
         crashed_before=crashed_before,
-        table=Table(model, classes.actions, classes.observers),
+        table=TransitionTable(model, classes.actions, classes.observers),
     )
 
 

@@ -1,17 +1,16 @@
 """Cache and cross-check the model's declarations of which states can grow into which.
 
-A wrong declaration must not make the search prune a valid configuration, so three properties are
-tested on the states that the search reaches. A needed state may become itself. A growing action
-leads from a state to one that it may become. And if a state may not become a target, neither may
-any state that it grows into. `gong.checker.linearizability.search.culprit` may still detect errors that these tests
-miss.
+A wrong declaration must not make the search prune a valid configuration, so three properties are tested
+on the states that the search reaches. A needed state may become itself. A growing action leads from a
+state to one that it may become. And if a state may not become a target, neither may any state that it
+grows into. `gong.checker.linearizability.search.culprit` may still detect errors that these tests miss.
 """
 
 from typing import Final
 
 from gong.checker.errors import ModelError, StepError
 from gong.checker.limits import check_time
-from gong.checker.linearizability.search.table import Table
+from gong.checker.linearizability.search.table import TransitionTable
 from gong.checker.model import ILLEGAL, Model, State, defines
 
 _TRIALS_MAX: Final = 10_000
@@ -21,7 +20,7 @@ _TRIALS_MAX: Final = 10_000
 class Reachability:
     """The results of one model's `may_become` for the states of one table."""
 
-    def __init__(self, table: Table, growing: list[int]) -> None:
+    def __init__(self, table: TransitionTable, growing: list[int]) -> None:
         """Create an empty cache. `growing` lists the classes that the model declares to grow."""
         self._table = table
         self.growing: Final = frozenset(growing)
@@ -61,7 +60,7 @@ class Reachability:
         for wanted in self._never.get(state, ()):
             self._trials += 1
             if self._ask(after, states[wanted]):
-                self._refuse(before, after, states[wanted])
+                self._reject(before, after, states[wanted])
 
     def _try_to_grow(self, before: State, wanted: State) -> None:
         """Cross-check with the next growing action, bypassing the table to leave it unchanged."""
@@ -74,21 +73,23 @@ class Reachability:
         except StepError:
             return  # no order need apply this action in this state
         if after is not ILLEGAL and self._ask(after, wanted):
-            self._refuse(before, after, wanted)
+            self._reject(before, after, wanted)
 
     def _ask(self, before: State, wanted: State) -> bool:
         if before == wanted:
             return True
         return _ask(self._table.model, before, wanted)
 
-    def _refuse(self, before: State, after: State, wanted: State) -> None:
+    def _reject(self, before: State, after: State, wanted: State) -> None:
         raise ModelError(
             f"the model's `may_become` says that {before!r} cannot grow into {wanted!r}, but "
             f"it can grow into {after!r}, which can"
         )
 
 
-def reachability_of(table: Table, classes: set[int], needed: set[int]) -> Reachability | None:
+def reachability_of(
+    table: TransitionTable, classes: set[int], needed: set[int]
+) -> Reachability | None:
     """Return the model's growth declarations, or None if it has none that the search can use.
 
     `classes` are the classes that occur and can change the state. `needed` are the states to which

@@ -3,7 +3,7 @@
 import time
 
 from gong.checker.budget import Meter
-from gong.checker.linearizability.search.table import Table
+from gong.checker.linearizability.search.table import TransitionTable
 
 
 class _Part(Meter):
@@ -37,7 +37,7 @@ class Round(_Part):
 class FirstLook(_Part):
     """A meter for a search that ends after some calls of the model, or once it makes no more calls."""
 
-    def __init__(self, meter: Meter, table: Table, steps: int) -> None:
+    def __init__(self, meter: Meter, table: TransitionTable, steps: int) -> None:
         super().__init__(meter)
         self._table, self._steps, self._last_step = table, -1, table.steps + steps
 

@@ -8,14 +8,14 @@ from gong.checker.explain.hard_keys import Suspicion
 from gong.checker.explain.wording import explanation_of
 from gong.checker.limits import watched
 from gong.checker.linearizability.search.causes import mention
-from gong.checker.linearizability.search.greedy.search import Greedy
+from gong.checker.linearizability.search.greedy.search import GreedySearch
 from gong.checker.linearizability.search.guessed_declarations import Guesser
 from gong.checker.linearizability.search.guesses import GuessedSearch
 from gong.checker.linearizability.search.pasted_declarations import assumption_of, source_of
 
 
 def suspicion_of(
-    greedy: Greedy, guesser: Guesser, guessed: GuessedSearch, obstacle: str | None
+    greedy: GreedySearch, guesser: Guesser, guessed: GuessedSearch, obstacle: str | None
 ) -> Suspicion:
     """Describe the response at which the search is stuck. `obstacle` says why `step` cannot be traced."""
     problem = greedy.prefixes.problem

@@ -16,12 +16,12 @@ IMPOSSIBLE: Final = -1
 """The successor for an action that is illegal in a state. Real state numbers are not negative."""
 
 
-class Row(dict[int, int]):
+class Successors(dict[int, int]):
     """The successors of one state by action number, computed on first access."""
 
     __slots__ = ("_state", "_table")
 
-    def __init__(self, table: "Table", state: int) -> None:
+    def __init__(self, table: "TransitionTable", state: int) -> None:
         super().__init__()
         self._table = table
         self._state = state
@@ -31,7 +31,7 @@ class Row(dict[int, int]):
         return successor
 
 
-class Table:
+class TransitionTable:
     """Transitions of `model` between numbered states, under the numbered `actions`."""
 
     def __init__(self, model: Model, actions: list[Action], observers: list[bool]) -> None:
@@ -39,7 +39,7 @@ class Table:
         self.actions: Final = actions
         self.observers: Final = observers
         self.states: Final[list[State]] = []
-        self.rows: Final[list[Row]] = []
+        self.rows: Final[list[Successors]] = []
         """`rows[state][action]` is the next state, or `IMPOSSIBLE`."""
         self.outgrown: int | None = None
         """The state that represents all unread strings (`gong.checker.linearizability.search.unread_strings`)."""
@@ -47,7 +47,7 @@ class Table:
         """The number of transitions that have been evaluated."""
         self._numbers: Final[dict[Hashable, int]] = {}
         # `gong check` disables the cyclic garbage collector, so rows must not keep their table alive.
-        self._weak: Final[Table] = weakref.proxy(self)
+        self._weak: Final[TransitionTable] = weakref.proxy(self)
         self.number(model.initial)
 
     def number(self, state: State) -> int:
@@ -59,7 +59,7 @@ class Table:
             raise ModelError(f"the state {state!r} cannot be hashed: {why}") from why
         if number == len(states):
             states.append(state)
-            self.rows.append(Row(self._weak, number))
+            self.rows.append(Successors(self._weak, number))
         return number
 
     def attempt(self, state: int, action: int, *, keeps: bool = False) -> int:

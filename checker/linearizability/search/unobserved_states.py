@@ -30,12 +30,12 @@ from gong.checker.linearizability.search.lowering import (
     Lowered,
     missed_by,
 )
-from gong.checker.linearizability.search.table import IMPOSSIBLE, Table
+from gong.checker.linearizability.search.table import IMPOSSIBLE, TransitionTable
 
 _INITIAL: Final = 0
 
 
-def merge_unobserved_states(table: Table, lowered: Lowered) -> Lowered:
+def merge_unobserved_states(table: TransitionTable, lowered: Lowered) -> Lowered:
     """Return the problem with all unseen states merged, or unchanged if that does not apply."""
     if lowered.needs_are_known:
         return lowered
@@ -45,7 +45,7 @@ def merge_unobserved_states(table: Table, lowered: Lowered) -> Lowered:
         return lowered  # the model's `not_in` is wrong, but only this optimization uses it
 
 
-def _merged(table: Table, lowered: Lowered) -> Lowered:
+def _merged(table: TransitionTable, lowered: Lowered) -> Lowered:
     occurring = set(lowered.classes)
     seen: set[int] = set()
     missing: list[int] = []
@@ -74,7 +74,7 @@ def _merged(table: Table, lowered: Lowered) -> Lowered:
     )
 
 
-def _are_alike(table: Table, unseen: list[int], missing: list[int]) -> bool:
+def _are_alike(table: TransitionTable, unseen: list[int], missing: list[int]) -> bool:
     """Spot-check `not_in`, using each unseen state and each class in `missing` at least once."""
     count = max(len(unseen), len(missing))
     pairs = zip(range(count), cycle(unseen), cycle(missing), strict=False)

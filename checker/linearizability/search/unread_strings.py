@@ -22,8 +22,8 @@ from msgspec import structs
 
 from gong.checker.linearizability.search.lowering import GROWTH, Lowered, lower
 from gong.checker.linearizability.search.prepare import Problem
-from gong.checker.linearizability.search.table import Table
-from gong.checker.linearizability.search.wing_gong import Stuck
+from gong.checker.linearizability.search.table import TransitionTable
+from gong.checker.linearizability.search.wing_gong import SearchStuck
 from gong.checker.model import UNKNOWN, Action, State
 from gong.checker.models.built_in import traits_of
 from gong.checker.models.names import OVERWRITES
@@ -31,10 +31,10 @@ from gong.checker.values import token
 from gong.history.operation import READS
 
 
-class _Table(Table):
+class _Table(TransitionTable):
     """A table in which all outgrown strings share one number."""
 
-    def __init__(self, table: Table, asked: Iterable[str]) -> None:
+    def __init__(self, table: TransitionTable, asked: Iterable[str]) -> None:
         self._asked = sorted(asked)
         self._one: str | None = None
         super().__init__(table.model, table.actions, table.observers)
@@ -93,7 +93,7 @@ def _texts(actions: Iterable[Action]) -> tuple[list[State], list[State]]:
     return asked, written
 
 
-def told_apart(problem: Problem, merged: Problem, stuck: Stuck) -> Stuck:
+def without_merged_state(problem: Problem, merged: Problem, stuck: SearchStuck) -> SearchStuck:
     """Translate `stuck` to the states of `problem`, dropping the ambiguous merged state."""
     known = [state for state in stuck.states if state != merged.table.outgrown]
     return structs.replace(

@@ -1,8 +1,9 @@
 """Prove a violation near a suspected place, without searching the whole history before it.
 
 A completed operation for which the model declares `only_in` is an *anchor*: the state after it is
-certain. A window begins in that state, and the operations that overlap the anchor become optional. If the
-history has a linearization, so has the window; this is the rule `AFTER` of `gong.checker.linearizability.shrink.deletions`.
+certain. A window begins in that state, and the operations that overlap the anchor become optional. If
+the history has a linearization, so has the window; this is the rule `AFTER` of
+`gong.checker.linearizability.shrink.deletions`.
 """
 
 from bisect import bisect_left
@@ -15,9 +16,15 @@ from gong.checker.budget import Meter
 from gong.checker.errors import ModelError
 from gong.checker.limits import watched
 from gong.checker.linearizability.search.culprit import first_failure
-from gong.checker.linearizability.search.lowering import Answer, Lowered, NativeSearch, lower, run
+from gong.checker.linearizability.search.lowering import (
+    Lowered,
+    NativeResult,
+    NativeSearch,
+    lower,
+    run,
+)
 from gong.checker.linearizability.search.prepare import Problem, prepare
-from gong.checker.linearizability.search.wing_gong import Stuck
+from gong.checker.linearizability.search.wing_gong import SearchStuck
 from gong.checker.models.starting import starting_in
 from gong.history import Outcome
 
@@ -27,19 +34,19 @@ _MARGINS: Final = (1, 4, 16)
 
 def stuck_near(
     native: NativeSearch, problem: Problem, lowered: Lowered, event: int, meter: Meter
-) -> Stuck | None:
+) -> SearchStuck | None:
     """Return a response near `event` that no order gets past, or None if no window shows one."""
     try:
         for window in _windows(problem, lowered, event):
             declared = lower(window)
             answer = run(native, window.table, declared, meter)
-            if not isinstance(answer, Answer):
+            if not isinstance(answer, NativeResult):
                 return None
             if answer.status == "stuck":
                 failure, _ = first_failure(native, window, declared, answer.event, meter)
                 culprit = problem.operations.index(window.operations[failure])
                 # The history before the window may have a violation of its own.
-                return Stuck(culprit, [], is_first=False, are_all=False, is_explored=False)
+                return SearchStuck(culprit, [], is_first=False, are_all=False, is_explored=False)
     except ModelError:
         return None  # a window allows states that the history may not reach
     return None

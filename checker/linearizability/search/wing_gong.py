@@ -52,13 +52,13 @@ Failures = dict[tuple[int, tuple[int, ...]], list[int]]
 """Maps (state, pending) to the bit sets of used crashed operations with which it failed."""
 
 
-class Found(Struct, frozen=True):
+class SearchAccepted(Struct, frozen=True):
     """A linearization, as a list of operation numbers."""
 
     order: list[int]
 
 
-class Stuck(Struct, frozen=True):
+class SearchStuck(Struct, frozen=True):
     """There is no linearization."""
 
     event: int
@@ -73,7 +73,7 @@ class Stuck(Struct, frozen=True):
     """False if the table lacks some transitions that lead to these states or to alternatives."""
 
 
-class Stopped(Struct, frozen=True):
+class SearchStopped(Struct, frozen=True):
     """The limit `why` was reached after the search got to the response of operation `event`."""
 
     why: str
@@ -101,29 +101,31 @@ class _Furthest(Struct):
     event: int = 0
 
 
-def search(problem: Problem, meter: Meter) -> Found | Stuck | Stopped:
+def search(problem: Problem, meter: Meter) -> SearchAccepted | SearchStuck | SearchStopped:
     """Find an order in which each live operation takes effect between invocation and response."""
     furthest = _Furthest()
     try:
         with limited(meter):
             return _search(problem, meter, furthest)
     except LimitReached as why:
-        return Stopped(str(why), furthest.event)
+        return SearchStopped(str(why), furthest.event)
 
 
-def _search(problem: Problem, meter: Meter, furthest: _Furthest) -> Found | Stuck | Stopped:
+def _search(
+    problem: Problem, meter: Meter, furthest: _Furthest
+) -> SearchAccepted | SearchStuck | SearchStopped:
     order: list[int] = []
     failures: Failures = {}
     pending = _settle(problem, order, 0, 0, [])
     if not pending:
-        return Found(order)
+        return SearchAccepted(order)
     stack = [_Frame(0, pending, 0, len(order), moves(problem, 0, pending, 0))]
     furthest.event = pending[0]
     polls = 0
     while stack:
         polls += 1
         if polls % _POLL_EVERY == 0 and (why := meter.exhausted()) is not None:
-            return Stopped(why, furthest.event)
+            return SearchStopped(why, furthest.event)
         frame = stack[-1]
         move = next(frame.moves, None)
         if move is None:
@@ -135,7 +137,7 @@ def _search(problem: Problem, meter: Meter, furthest: _Furthest) -> Found | Stuc
         order.append(chosen)
         pending = _take(problem, order, frame, chosen, state)
         if not pending:
-            return Found(order)
+            return SearchAccepted(order)
         furthest.event = max(furthest.event, pending[0])
         used = frame.used
         if chosen >= problem.live_count:
@@ -145,7 +147,7 @@ def _search(problem: Problem, meter: Meter, furthest: _Furthest) -> Found | Stuc
             continue
         stack.append(_Frame(state, pending, used, len(order), moves(problem, state, pending, used)))
     event = max(pending[0] for _, pending in failures)
-    return Stuck(event, sorted({state for state, pending in failures if pending[0] == event}))
+    return SearchStuck(event, sorted({state for state, pending in failures if pending[0] == event}))
 
 
 def _take(

@@ -120,7 +120,7 @@ def _fits(value: Hashable, action: Action) -> bool:
         return False
     if action.f == "append":
         return isinstance(value, str) and action.value in value
-    made = (knowledge.use(action) or knowledge.Use()).makes[0]
+    made = (knowledge.use(action) or knowledge.ValueUse()).makes[0]
     return made is None or (isinstance(value, str) and value.startswith(str(made)))
 
 

@@ -9,12 +9,12 @@ from gong.checker.explain.diagnosis.own_models import difference_among, differen
 from gong.checker.explain.explanation import Explanation
 from gong.checker.explain.findings import (
     LISTED_MAX,
-    AtFirst,
     Counted,
     Element,
     Finding,
     Lock,
-    NoPlace,
+    NoLinearizationPoint,
+    OnlyInitialState,
     Scope,
     Undone,
     as_recorded,
@@ -49,7 +49,9 @@ def explain_core(
     """
     if not is_built_in(model) and (own := _of_own_model(found, core, model, part)) is not None:
         return own
-    unexplained = core.counterexample.operation if isinstance(core.finding, NoPlace) else None
+    unexplained = (
+        core.counterexample.operation if isinstance(core.finding, NoLinearizationPoint) else None
+    )
     # Shrinking may have used up the time, and its core must not be lost.
     with suppress(LimitReached):
         diagnosed = diagnose(part, model, (*core.operations, found.operation), unexplained)
@@ -82,8 +84,12 @@ def _of_own_model(
     finding, originals = core.finding, {operation.index: operation for operation in part}
     culprit = mention(originals[core.counterexample.operation], model)
     parts = next((step.parts or () for step in core.steps if step.rule is Rule.PART), None)
-    possible = finding.possible if isinstance(finding, NoPlace) else ()
-    are_all = isinstance(finding, NoPlace) and finding.are_all and not finding.unless_unanswered
+    possible = finding.possible if isinstance(finding, NoLinearizationPoint) else ()
+    are_all = (
+        isinstance(finding, NoLinearizationPoint)
+        and finding.are_all
+        and not finding.unless_unanswered
+    )
     if parts is None:
         differs = difference_among(culprit, possible, part, are_all=are_all)
         if differs is None:
@@ -106,8 +112,10 @@ def _of_own_model(
 
 def _names_its_cause(finding: Finding) -> bool:
     """Return whether the finding names the operation that made the result impossible."""
-    origin = finding.origin if isinstance(finding, NoPlace) else None
-    return isinstance(origin, Undone) or (isinstance(origin, AtFirst) and origin.until is not None)
+    origin = finding.origin if isinstance(finding, NoLinearizationPoint) else None
+    return isinstance(origin, Undone) or (
+        isinstance(origin, OnlyInitialState) and origin.until is not None
+    )
 
 
 def _scope(core: Core, model: Model, part: Sequence[Operation]) -> Scope:

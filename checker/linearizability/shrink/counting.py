@@ -8,7 +8,7 @@ L is a linearization of the larger history, as in `gong.checker.linearizability.
   contains every operation that had returned by r, and some of those in flight at r. The rule
   deletes the former and starts from the count c that they produce, which need not be 0 or 1. The
   in-flight changes in A take c to the state after A, and B is a linearization from that state.
-  These changes overlap each other, so they can be put in any order. `Tallied` allows a decrement at
+  These changes overlap each other, so they can be put in any order. `CountModel` allows a decrement at
   a count of 1 or more, and an increment at a count of 0 or less. Because the changes end at 0 or 1,
   one of those that remain is always allowed, so an order exists. An observer in flight at r may
   have seen a state within A, which is forgotten, so it becomes optional. The argument also holds
@@ -30,7 +30,7 @@ from collections.abc import Hashable
 from typing import Final
 
 from gong.checker.linearizability.shrink import knowledge
-from gong.checker.linearizability.shrink.work import Facts, Tally, Work, cut, is_optional
+from gong.checker.linearizability.shrink.work import CountState, Facts, Work, cut, is_optional
 from gong.checker.model import ILLEGAL, UNKNOWN, Action, Model, State
 from gong.checker.models.built_in import traits_of
 from gong.checker.models.mutex import FREE
@@ -57,10 +57,10 @@ def _seen(action: Action) -> int | None:
     return int(action.f in _UPS)
 
 
-class Tallied(Model):
+class CountModel(Model):
     """A lock or one element of a set, with only its count as the state."""
 
-    def __init__(self, part: Model, initial: Tally, actions: Facts) -> None:
+    def __init__(self, part: Model, initial: CountState, actions: Facts) -> None:
         self.name = part.name  # type: ignore[misc]  # the name of the original model
         self.operations = part.operations  # type: ignore[misc]
         self.state_noun = part.state_noun  # type: ignore[misc]
@@ -79,7 +79,7 @@ class Tallied(Model):
             seen = _seen(action)
             return state if seen is None or seen == count else ILLEGAL
         if (change > 0) is (count <= 0):
-            return Tally(count + change)
+            return CountState(count + change)
         return state if action.output is UNKNOWN else ILLEGAL
 
     def is_observer(self, action: Action) -> bool:
@@ -116,7 +116,7 @@ def counted(work: Work, facts: Facts, step: Step) -> Work:
             count += change
         else:
             left.append(operation if change else cut(operation))
-    return Work(left, Tally(count))
+    return Work(left, CountState(count))
 
 
 def is_countable(work: Work, facts: Facts) -> bool:
@@ -130,13 +130,13 @@ def _number(work: Work, facts: Facts) -> int | None:
         return None
     state = work.initial
     if facts.traits.is_lock:
-        return state.count if isinstance(state, Tally) else int(state != FREE)
+        return state.count if isinstance(state, CountState) else int(state != FREE)
     elements: set[Hashable] = set()
     for operation in work.operations:
         elements.add(next(iter(knowledge.element(facts.action(operation))), None))
     if len(elements) != 1 or any(facts.action(o).f == "read" for o in work.operations):
         return None
-    return state.count if isinstance(state, Tally) else int(not elements.isdisjoint(state))
+    return state.count if isinstance(state, CountState) else int(not elements.isdisjoint(state))
 
 
 def settled_tally(work: Work, facts: Facts) -> set[int]:

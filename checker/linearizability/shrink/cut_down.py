@@ -9,7 +9,7 @@ from msgspec import structs
 from gong.checker.budget import Budget, Meter, with_memory_limit
 from gong.checker.errors import StepError
 from gong.checker.input.interpretation import interpreted
-from gong.checker.input.scope import without_remarks
+from gong.checker.input.scope import without_annotations
 from gong.checker.limits import LimitReached, limited, watched
 from gong.checker.linearizability.key_engine import Refuted
 from gong.checker.linearizability.per_key.one_key import check_key, try_engines
@@ -86,14 +86,14 @@ def _cut_down(
     found = verdict.counterexample
     ranked = with_distinct_ranks(interpreted(list(watched(operations)), model))
     by_index = {operation.index: operation for operation in ranked}
-    model = model.reading(without_remarks(list(by_index.values()), model))
+    model = model.reading(without_annotations(list(by_index.values()), model))
     name = model.partition(by_index[found.operation])
     part = [
         operation
         for operation in watched(by_index.values())
         if operation.outcome is not Outcome.FAILED and model.partition(operation) == name
     ]
-    part = list(without_remarks(part, model))
+    part = list(without_annotations(part, model))
     if found.is_brief and not (found.window and len(part) > _RECHECK_MAX):
         found = _in_full(part, model, found, meter)
         verdict = replace(verdict, counterexample=found)

@@ -64,7 +64,7 @@ from typing import Final
 
 from gong.checker.linearizability.shrink import appended, counting, knowledge
 from gong.checker.linearizability.shrink.knowledge import Unsure
-from gong.checker.linearizability.shrink.work import Facts, Tally, Work, cut, is_optional
+from gong.checker.linearizability.shrink.work import CountState, Facts, Work, cut, is_optional
 from gong.checker.model import ILLEGAL, UNKNOWN, Action, State
 from gong.checker.support.shrink_steps import Rule, Step
 from gong.checker.values import token
@@ -134,10 +134,10 @@ def _after(work: Work, step: Step, facts: Facts) -> Work:
 
 def state_after(work: Work, operation: Operation, facts: Facts) -> State | Unsure:
     """The state right after a completed operation, when it is certain."""
-    if is_optional(operation) or isinstance(work.initial, Tally):
+    if is_optional(operation) or isinstance(work.initial, CountState):
         return knowledge.UNSURE
     action = facts.action(operation)
-    state = knowledge.told_state(facts.model, action)
+    state = knowledge.determined_state(facts.model, action)
     if isinstance(state, Unsure):
         return (
             _set_after(work, action, facts)
@@ -178,9 +178,11 @@ def _values(work: Work, facts: Facts, chosen: list[Operation]) -> AbstractSet[in
         return _register_values(work, facts, chosen, kept)
     if facts.traits.is_collection or facts.traits.is_set or facts.traits.is_list:
         return (
-            set() if isinstance(work.initial, Tally) else _element_values(work, facts, chosen, kept)
+            set()
+            if isinstance(work.initial, CountState)
+            else _element_values(work, facts, chosen, kept)
         )
-    if facts.traits.is_lock and not isinstance(work.initial, Tally):
+    if facts.traits.is_lock and not isinstance(work.initial, CountState):
         return _sessions(work, facts, chosen, kept)
     return set()
 
@@ -235,8 +237,10 @@ def _register_values(
         used = uses[operation.index]
         if used is not None:
             stay.update(used.makes, used.needs)
-    gone = {value for o in chosen for value in (uses[o.index] or knowledge.Use()).makes} - stay
-    gone |= {value for o in chosen for value in (uses[o.index] or knowledge.Use()).needs} - stay
+    gone = {value for o in chosen for value in (uses[o.index] or knowledge.ValueUse()).makes} - stay
+    gone |= {
+        value for o in chosen for value in (uses[o.index] or knowledge.ValueUse()).needs
+    } - stay
     appends, others = False, set()
     moves: list[tuple[Hashable, Hashable]] = []
     for operation in work.operations:
@@ -281,7 +285,7 @@ def _drop_leaks(gone: set[Hashable], moves: list[tuple[Hashable, Hashable]]) -> 
 
 
 def _settled(work: Work, facts: Facts, chosen: set[int]) -> tuple[AbstractSet[int], State]:
-    if isinstance(work.initial, Tally):
+    if isinstance(work.initial, CountState):
         return counting.settled_tally(work, facts) & chosen, work.initial
     if facts.traits.is_counter:
         return counting.settled_sum(work, facts, chosen)
@@ -368,16 +372,16 @@ def _idle(work: Work, facts: Facts, chosen: list[Operation]) -> AbstractSet[int]
     taken: Counter[Hashable] = Counter()
     for operation in work.operations:
         action = facts.action(operation)
-        if knowledge.puts_in(action):
+        if knowledge.is_insertion(action):
             inside.update(knowledge.element(action))
-        elif knowledge.takes_out(action) and not is_optional(operation):
+        elif knowledge.is_removal(action) and not is_optional(operation):
             taken.update(knowledge.element(action))
     unclaimed = {value for value, count in inside.items() if count > taken[value]}
     return {
         operation.index
         for operation in chosen
         if is_optional(operation)
-        and knowledge.takes_out(action := facts.action(operation))
+        and knowledge.is_removal(action := facts.action(operation))
         and not (unclaimed if action.output is UNKNOWN else unclaimed & {token(action.output)})
     }
 

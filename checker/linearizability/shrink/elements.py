@@ -22,7 +22,7 @@ _ONE_BY_ONE_MAX = 8
 """Up to this many suspected elements are tried one at a time before they are tried together."""
 
 
-def only(
+def restrict(
     part: Sequence[Operation], model: Model, elements: Sequence[Value]
 ) -> tuple[list[Operation], Model]:
     """Return the operations and the model, both restricted to `elements`."""

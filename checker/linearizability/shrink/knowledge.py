@@ -29,7 +29,7 @@ UNSURE: Final = Unsure()
 """The state is not certain. Compare with `is`; None cannot serve, because it may be a state."""
 
 
-class Use(NamedTuple):
+class ValueUse(NamedTuple):
     """The values that an action on a register requires and produces."""
 
     is_blind: bool = False
@@ -42,15 +42,17 @@ class Use(NamedTuple):
     """
 
 
-def use(action: Action) -> Use | None:
-    """Return the `Use` of a register action, or None for an append or a cas mismatch."""
+def use(action: Action) -> ValueUse | None:
+    """Return the `ValueUse` of a register action, or None for an append or a cas mismatch."""
     if action.f in _BLIND:
-        return Use(is_blind=True, makes=(token(None if action.f == "delete" else action.value),))
+        return ValueUse(
+            is_blind=True, makes=(token(None if action.f == "delete" else action.value),)
+        )
     if action.f in READS:
-        return Use() if action.output is UNKNOWN else Use(needs=(token(action.output),))
+        return ValueUse() if action.output is UNKNOWN else ValueUse(needs=(token(action.output),))
     if action.f == "cas" and action.output is not False:
         old, new = action.value
-        return Use(makes=(token(new),), needs=(token(old),))
+        return ValueUse(makes=(token(new),), needs=(token(old),))
     return None
 
 
@@ -68,12 +70,12 @@ def element(action: Action) -> tuple[Hashable, ...]:
     return (token(action.output),)
 
 
-def puts_in(action: Action) -> bool:
+def is_insertion(action: Action) -> bool:
     """Whether the action adds a value to a queue, stack or priority queue."""
     return action.f in INSERTS
 
 
-def takes_out(action: Action) -> bool:
+def is_removal(action: Action) -> bool:
     """Whether the action is a removal that did not find the collection empty, or may not have."""
     return action.f in REMOVALS and action.output is not None
 
@@ -97,7 +99,7 @@ def is_observer(model: Model, action: Action) -> bool:
     return model.is_observer(action) or (action.f == "peek" and traits_of(model).is_collection)
 
 
-def told_state(model: Model, action: Action) -> State | Unsure:
+def determined_state(model: Model, action: Action) -> State | Unsure:
     """Return the state right after a completed action, if the action alone determines it."""
     traits, empty = traits_of(model), type(model).initial
     if traits.is_register:
@@ -105,7 +107,7 @@ def told_state(model: Model, action: Action) -> State | Unsure:
         if used is None:
             return UNSURE
         return (used.makes or used.needs)[0]
-    if traits.is_collection and not puts_in(action) and action.output is None:
+    if traits.is_collection and not is_insertion(action) and action.output is None:
         return empty
     if traits.has_elements and action.f == "read":
         return model.parse_initial(action.output)
@@ -116,7 +118,7 @@ def told_state(model: Model, action: Action) -> State | Unsure:
 
 
 def _declared_state(model: Model, action: Action) -> State | Unsure:
-    """Like `told_state`, using the model's own hints `overwrites` and `only_in`."""
+    """Like `determined_state`, using the model's own hints `overwrites` and `only_in`."""
     if model.overwrites(action):
         state = model.after(model.initial, action)
     else:

@@ -12,8 +12,8 @@ from gong.checker.explain.findings import Finding
 from gong.checker.linearizability.key_engine import Refuted
 from gong.checker.linearizability.per_key.one_key import try_engines
 from gong.checker.linearizability.search import REFERENCE, general
-from gong.checker.linearizability.shrink.counting import Tallied
-from gong.checker.linearizability.shrink.work import Facts, Tally, Work
+from gong.checker.linearizability.shrink.counting import CountModel
+from gong.checker.linearizability.shrink.work import CountState, Facts, Work
 from gong.checker.model import Model, State
 from gong.checker.models.built_in import is_built_in
 from gong.checker.models.source.projection import Projection
@@ -40,7 +40,9 @@ class Violation(Struct, frozen=True):
     """
 
 
-def look(work: Work, facts: Facts, meter: Meter) -> Violation | general.OutOfBudget | None:
+def find_violation(
+    work: Work, facts: Facts, meter: Meter
+) -> Violation | general.OutOfBudget | None:
     """Return the violation in `work`, or None if it is linearizable.
 
     Engines ignore the results of cut operations, so an order that they find proves nothing here.
@@ -49,13 +51,13 @@ def look(work: Work, facts: Facts, meter: Meter) -> Violation | general.OutOfBud
     """
     if not work.operations:
         return None
-    model = remembering(facts, work.initial)
+    model = model_for_core(facts, work.initial)
     appends = (_is_append(operation, facts) for operation in work.operations)
     is_small = len(work.operations) <= _REFERENCE_MAX and sum(appends) <= _APPENDS_MAX
     is_small = is_small and not isinstance(facts.model, Projection)  # most of it may be optional
     if not is_small and (violation := _by_engines(work, model, meter)) is not None:
         return violation
-    _, found = general.judge(work.operations, model, meter, REFERENCE if is_small else "auto")
+    _, found = general.search_key(work.operations, model, meter, REFERENCE if is_small else "auto")
     if isinstance(found, Refuted):
         return _violation(found, is_first=True)
     if isinstance(found, general.OutOfBudget):
@@ -81,12 +83,12 @@ def _by_engines(work: Work, model: Model, meter: Meter) -> Violation | None:
     return _violation(found, is_first=False) if isinstance(found, Refuted) else None
 
 
-def remembering(facts: Facts, initial: State) -> Model:
+def model_for_core(facts: Facts, initial: State) -> Model:
     """Return the model for a core, which starts in `initial` and keeps cut operations' results.
 
     A cut makes an operation optional, but its result is still known: if it took effect, it had the
     result that it later returned. Without this, cores would have to be larger.
     """
-    if isinstance(initial, Tally):
-        return Tallied(facts.model, initial, facts)
+    if isinstance(initial, CountState):
+        return CountModel(facts.model, initial, facts)
     return starting_in(facts.model, initial, facts.action)

@@ -1,8 +1,8 @@
 """Shrink one object's violation to a core that a person can read and the verifier can check.
 
-Deletions are sound (`gong.checker.linearizability.shrink.deletions`), so a violation after a deletion implies one
-before it. This makes shrinking fast in two ways. After a sequence of deletions, only the final
-history has to be checked. And an operation that was needed once is always needed: if the history
+Deletions are sound (`gong.checker.linearizability.shrink.deletions`), so a violation after a deletion
+implies one before it. This makes shrinking fast in two ways. After a sequence of deletions, only the
+final history has to be checked. And an operation that was needed once is always needed: if the history
 without it is linearizable, so is every smaller history without it.
 
 The shrinker starts with the largest steps. It keeps only the values that the engine named, or a
@@ -27,10 +27,10 @@ from gong.checker.limits import LimitReached
 from gong.checker.linearizability.search import general
 from gong.checker.linearizability.shrink.counting import is_countable
 from gong.checker.linearizability.shrink.deletions import apply, is_unobserved, state_after
-from gong.checker.linearizability.shrink.elements import only as only_elements, suspects
+from gong.checker.linearizability.shrink.elements import restrict, suspects
 from gong.checker.linearizability.shrink.grouping import value_groups
 from gong.checker.linearizability.shrink.knowledge import Unsure
-from gong.checker.linearizability.shrink.recheck import Violation, look
+from gong.checker.linearizability.shrink.recheck import Violation, find_violation
 from gong.checker.linearizability.shrink.work import Facts, Work, is_optional
 from gong.checker.model import ILLEGAL, Model
 from gong.checker.models.built_in import is_built_in
@@ -91,7 +91,7 @@ def shrink(
         model = Projection(Traces(model, part), first[0].parts or ())
     shrinker = _Shrinker(part, model, meter)
     for chosen in () if found.window else suspects(part, model, found):
-        narrow = _Shrinker(*only_elements(part, model, chosen), meter)
+        narrow = _Shrinker(*restrict(part, model, chosen), meter)
         if narrow.begin(found):
             shrinker, first = narrow, [Step(rule=Rule.ELEMENTS, elements=tuple(chosen))]
             break
@@ -101,7 +101,7 @@ def shrink(
         if shrinker.may_become_readable():
             shrinker.reduce()
         if len(shrinker.work.operations) > READABLE_MAX:
-            shrinker.try_harder()
+            shrinker.reduce_with_all_rules()
     except LimitReached:
         shrinker.is_out_of_budget = True  # the result so far is still a valid core
     assert shrinker.violation is not None
@@ -145,11 +145,15 @@ class _Shrinker:
         until = [Step(rule=Rule.UNTIL, operation=max(ends)[1])] if ends else []
         if len(self.work.operations) > READABLE_MAX:
             strides = (
-                [*until, *only(Rule.OBSERVERS, culprit), *only(Rule.VALUES, culprit)],
-                [*until, *only(Rule.OBSERVERS, hinted), *only(Rule.VALUES, hinted)],
-                [*until, *only(Rule.VALUES, hinted)],
-                [*until, *only(Rule.OBSERVERS, culprit), *self._unobserved()],
-                [*until, *only(Rule.OBSERVERS, hinted), *self._unobserved()],
+                [
+                    *until,
+                    *keeping_only(Rule.OBSERVERS, culprit),
+                    *keeping_only(Rule.VALUES, culprit),
+                ],
+                [*until, *keeping_only(Rule.OBSERVERS, hinted), *keeping_only(Rule.VALUES, hinted)],
+                [*until, *keeping_only(Rule.VALUES, hinted)],
+                [*until, *keeping_only(Rule.OBSERVERS, culprit), *self._unobserved()],
+                [*until, *keeping_only(Rule.OBSERVERS, hinted), *self._unobserved()],
             )
             # Try the steps that give a readable core first, and check a long history only after the
             # steps that usually shorten it a lot have failed.
@@ -159,7 +163,7 @@ class _Shrinker:
                 or any(self._try(steps, most=_SMALL) for steps in strides)
                 or self._try_windows(until)
                 or any(self._try(steps) for steps in strides)
-                or self._try([*until, *only(Rule.OBSERVERS, culprit)])
+                or self._try([*until, *keeping_only(Rule.OBSERVERS, culprit)])
             ):
                 return True
         return self._try(until) or self._try([]) or self.violation is not None
@@ -187,7 +191,7 @@ class _Shrinker:
             if self._is_trying_hard:
                 self._try_beginnings()
 
-    def try_harder(self) -> None:
+    def reduce_with_all_rules(self) -> None:
         """Reduce again, also with the rules that hide where a value came from."""
         self._is_trying_hard = True
         self._try_beginnings()
@@ -204,7 +208,7 @@ class _Shrinker:
                 return False
             after = apply(step, work, self._facts)
             if after != work:
-                taken.append(exactly(step, work, after))
+                taken.append(effective_step(step, work, after))
             work = after
         if self.violation is not None and not taken:
             return False
@@ -256,7 +260,7 @@ class _Shrinker:
             return None
         self._meter.share(_SHARE)
         try:
-            found = look(work, self._facts, self._meter)
+            found = find_violation(work, self._facts, self._meter)
         except StepError:
             return None  # the cuts have allowed a state that no order of the history reaches
         finally:
@@ -293,10 +297,10 @@ class _Shrinker:
         """For a model that accumulates, replace the operations before the culprit by their sum."""
         is_sum = self._facts.traits.is_counter or self._facts.traits.is_list
         for shown in (culprit, hinted):
-            looking = [*until, *only(Rule.OBSERVERS, shown)]
-            if is_sum and self._try([*looking, *only(Rule.SETTLED, ())]):
+            looking = [*until, *keeping_only(Rule.OBSERVERS, shown)]
+            if is_sum and self._try([*looking, *keeping_only(Rule.SETTLED, ())]):
                 return True
-            if not is_sum and self._try_counted([*looking, *only(Rule.VALUES, hinted)]):
+            if not is_sum and self._try_counted([*looking, *keeping_only(Rule.VALUES, hinted)]):
                 return True
         return False
 
@@ -377,7 +381,7 @@ class _Shrinker:
             gone = [index for group in chosen for index in group]
             if rule in (Rule.UNOBSERVED, Rule.IDLE):
                 return self._try([Step(rule=rule, operations=tuple(gone))])
-            return self._try([shorter(rule, gone, self.work)])
+            return self._try([shortest_step(rule, gone, self.work)])
 
         size = len(groups)
         while size >= 1:
@@ -428,12 +432,12 @@ def _without(
     return stay
 
 
-def only(rule: Rule, keep: tuple[int, ...]) -> list[Step]:
+def keeping_only(rule: Rule, keep: tuple[int, ...]) -> list[Step]:
     """Return a step that deletes everything that `rule` allows, except `keep`."""
     return [Step(rule=rule, keep=keep)]
 
 
-def shorter(rule: Rule, gone: list[int], work: Work) -> Step:
+def shortest_step(rule: Rule, gone: list[int], work: Work) -> Step:
     """Return a step that lists the deleted or the kept operations, whichever are fewer."""
     if 2 * len(gone) <= len(work.operations):
         return Step(rule=rule, operations=tuple(gone))
@@ -441,7 +445,7 @@ def shorter(rule: Rule, gone: list[int], work: Work) -> Step:
     return Step(rule=rule, keep=tuple(i for o in work.operations if (i := o.index) not in names))
 
 
-def exactly(step: Step, before: Work, after: Work) -> Step:
+def effective_step(step: Step, before: Work, after: Work) -> Step:
     """Restrict a step's list of operations to those that it actually deleted."""
     if step.operations is None:
         return step

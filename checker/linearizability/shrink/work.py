@@ -16,7 +16,7 @@ from gong.checker.models.built_in import traits_of
 from gong.history import Operation, Outcome
 
 
-class Tally(Struct, frozen=True):
+class CountState(Struct, frozen=True):
     """A state that is only a count; see `gong.checker.linearizability.shrink.counting`."""
 
     count: int

@@ -35,7 +35,7 @@ class Block(Struct, gc=False):
     last_call: int
 
 
-def clash(blocks: list[Block]) -> tuple[int, int] | None:
+def find_conflict(blocks: list[Block]) -> tuple[int, int] | None:
     """Return the positions of two blocks that must each precede the other, or None."""
     forward = sorted(
         (block.first_return, block.last_call, position)

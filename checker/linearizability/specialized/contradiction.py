@@ -3,7 +3,7 @@
 from collections.abc import Callable, Iterable
 from typing import Final
 
-from gong.checker.explain.findings import Finding, Incompatible, TooLate, mention
+from gong.checker.explain.findings import Finding, Incompatible, InvalidPrefix, mention
 from gong.checker.limits import LimitReached
 from gong.checker.linearizability.key_engine import Refuted, refuted
 from gong.checker.linearizability.specialized.ranks import end
@@ -22,7 +22,7 @@ def contradiction(rule: str, operations: Iterable[Operation], model: Model) -> R
     """
     shown = sorted(operations, key=lambda operation: operation.call)
     culprit = max((o for o in shown if o.return_ is not None), key=end)
-    finding: Finding = TooLate(mention(culprit, model))
+    finding: Finding = InvalidPrefix(mention(culprit, model))
     if len(shown) <= _NAMED_MAX:
         finding = Incompatible(tuple(mention(operation, model) for operation in shown))
     return refuted(rule, culprit, shown, finding)

@@ -26,7 +26,7 @@ _CHOICES_MAX: Final = 1_000
 """The number of recent choices that can be revised. Backtracking further would take too long."""
 
 
-class Play(Protocol):
+class Branch(Protocol):
     """One branch of the search: an object's state and its pending operations."""
 
     def call(self, place: int) -> bool:
@@ -42,7 +42,7 @@ class Play(Protocol):
         """Return an approximate identity. A branch with the key of a failed one is skipped."""
 
 
-Some = TypeVar("Some", bound=Play)
+Some = TypeVar("Some", bound=Branch)
 
 
 def dive(part: list[Operation], play: Some) -> Some | None:
@@ -63,7 +63,7 @@ def dive(part: list[Operation], play: Some) -> Some | None:
         elif not play.is_settled(place):
             key = play.key()
             if not failed or (at, key) not in failed:
-                choices.append((at, key, _ways(play, place)))
+                choices.append((at, key, _branches(play, place)))
             is_alive = False
         while not is_alive:
             if not choices or turns_left < 0:
@@ -80,7 +80,7 @@ def dive(part: list[Operation], play: Some) -> Some | None:
     return None
 
 
-def _ways(play: Some, place: int) -> Iterator[Some]:
+def _branches(play: Some, place: int) -> Iterator[Some]:
     """Yield branches in which the operation has taken effect.
 
     This does not recurse, because thousands of other operations may have to go first.

@@ -56,7 +56,7 @@ _SHOWN_MAX: Final = 200
 """
 
 
-class _Stuck(NamedTuple):
+class _Exhausted(NamedTuple):
     """The search ran to its end and found no order. Only this result may become a refutation."""
 
     culprit: int
@@ -65,15 +65,15 @@ class _Stuck(NamedTuple):
     since: int
 
 
-class _OutOfSteps(NamedTuple):
+class _StepLimit(NamedTuple):
     """The search explored as many configurations as it was allowed to, which proves nothing."""
 
     culprit: int
     """The rank of the response that the search did not get past."""
 
 
-class Lowered(ABC):
-    """A history as integer columns. Subclasses fill it with `add` and implement `ask`."""
+class ExactProblem(ABC):
+    """A history as integer columns. Subclasses fill it with `add` and implement `run_native`."""
 
     def __init__(self, part: list[Operation]) -> None:
         self._part = part
@@ -86,7 +86,7 @@ class Lowered(ABC):
         self._returns: list[int] = []
 
     @abstractmethod
-    def ask(self, columns: Columns, most: int, is_part: bool, watch: Watch) -> Answer:
+    def run_native(self, columns: Columns, most: int, is_part: bool, watch: Watch) -> Answer:
         """Run the native search for at most `most` configurations.
 
         With `is_part`, the columns are a window of the history whose initial state is unknown.
@@ -131,35 +131,35 @@ class Lowered(ABC):
         place = -1 if self._stuck < 0 else self._names[self._stuck]
         return StoppedAt(str(why), None if place < 0 else self._part[place].index)
 
-    def judge(self, model: Model, *, has_parts: bool) -> Accepted | Refuted | Declined:
+    def decide(self, model: Model, *, has_parts: bool) -> Accepted | Refuted | Declined:
         """Decide the history. `has_parts` means that the search supports unknown start states.
 
         Raises:
             LimitReached: the search was stopped before it knew the verdict.
         """
         found = self._search(most=_EASY_MIN + _EASY * len(self._names))
-        if isinstance(found, _OutOfSteps | _Stuck) and has_parts:
-            longest = _SHOWN_MAX if isinstance(found, _Stuck) else _ALL
+        if isinstance(found, _StepLimit | _Exhausted) and has_parts:
+            longest = _SHOWN_MAX if isinstance(found, _Exhausted) else _ALL
             found = self._stuck_in_part(found.culprit, longest) or found
-        if isinstance(found, _OutOfSteps):
+        if isinstance(found, _StepLimit):
             found = self._search()
         match found:
             case Accepted() | Declined():
                 return found
-            case _OutOfSteps():
+            case _StepLimit():
                 return Declined("the search reached its step limit")
-            case _Stuck():
+            case _Exhausted():
                 return self._refuted(found, model)
             case _:
                 assert_never(found)
 
-    def _refuted(self, found: _Stuck, model: Model) -> Refuted:
+    def _refuted(self, found: _Exhausted, model: Model) -> Refuted:
         until = self._first_without_place(found) - self._offset
         since = found.since - self._offset
         shown = [o for o in self._part if o.call < until and end(o) > since]
         return contradiction("search", shown, model)
 
-    def _stuck_in_part(self, culprit: int, longest: int) -> _Stuck | None:
+    def _stuck_in_part(self, culprit: int, longest: int) -> _Exhausted | None:
         """Find a window of the history that has no linearization from any state.
 
         Operations in flight at the start of a window are optional, since they may have taken effect
@@ -171,14 +171,14 @@ class Lowered(ABC):
         length = _PART_MIN
         while length < at and length <= longest:
             found = self._search(since=ends[at - length], most=_EASY_MIN + _EASY * length)
-            if isinstance(found, _Stuck):
+            if isinstance(found, _Exhausted):
                 return found
             length *= 2
         return None
 
     def _search(
         self, until: int | None = None, since: int = _ALWAYS, most: int = _ALL
-    ) -> Accepted | Declined | _Stuck | _OutOfSteps:
+    ) -> Accepted | Declined | _Exhausted | _StepLimit:
         """Search the whole history or a window of it.
 
         With `until`, only operations invoked before that rank count, and those that complete after
@@ -189,11 +189,11 @@ class Lowered(ABC):
         for number, (call, returned) in enumerate(zip(self._calls, self._returns, strict=True)):
             if (until is not None and call >= until) or _NEVER != returned <= since:
                 continue
-            is_lost = call < since or (until is not None and returned > until)
-            if is_lost and self._changes_nothing(number):
+            is_crashed = call < since or (until is not None and returned > until)
+            if is_crashed and self._changes_nothing(number):
                 continue
             chosen.append(number)
-            returns.append(_NEVER if is_lost else returned)
+            returns.append(_NEVER if is_crashed else returned)
         columns = (
             [self.roles[n] for n in chosen],
             [self.items[n] for n in chosen],
@@ -202,7 +202,7 @@ class Lowered(ABC):
         )
         try:
             with Watch() as watch:
-                status, order, *stuck = self.ask(columns, most, since != _ALWAYS, watch)
+                status, order, *stuck = self.run_native(columns, most, since != _ALWAYS, watch)
                 self.note_stuck(chosen[stuck[0]] if stuck[0] >= 0 else -1)
         except LimitReached as why:
             raise self.stopped(why) from why
@@ -211,9 +211,9 @@ class Lowered(ABC):
             case "found":
                 return self.accepted(chosen[n] for n in order)
             case "stuck":
-                return _Stuck(culprit, latest, since)
-            case "tired":
-                return _OutOfSteps(culprit)
+                return _Exhausted(culprit, latest, since)
+            case "tired":  # `Status::step_limit`
+                return _StepLimit(culprit)
             case "declined":
                 return Declined("too many operations are concurrent")
             case _:
@@ -223,7 +223,7 @@ class Lowered(ABC):
         is_take = self.roles[number] == TAKE
         return self.roles[number] == LOOK or (is_take and self.items[number] == NOTHING)
 
-    def _first_without_place(self, found: _Stuck) -> int:
+    def _first_without_place(self, found: _Exhausted) -> int:
         """Return the first response that cannot be linearized, or a later one if cheaper."""
         timed = zip(self._calls, self._returns, strict=True)
         ends = sorted(r for call, r in timed if r != _NEVER and call >= found.since)
@@ -237,8 +237,8 @@ class Lowered(ABC):
         def is_stuck(at: int) -> bool:
             if next(made) < probes:
                 probed = self._search(ends[at], found.since, most)
-                if not isinstance(probed, _OutOfSteps):
-                    return isinstance(probed, _Stuck)
+                if not isinstance(probed, _StepLimit):
+                    return isinstance(probed, _Exhausted)
             raise LimitReached("locating the violation reached its limit")
 
         # These two usually decide.

@@ -2,10 +2,10 @@
 
 With sessions, each acquire and the next release of the same session form a block that no other
 operation can interrupt. The history is linearizable iff the blocks can be ordered
-(`gong.checker.linearizability.specialized.blocks`, after Gibbons and Korach 1997). A release with unknown outcome is
-assumed to take effect, at the end of the history if necessary. A lock that is never released must
-come last. An acquire with unknown outcome that ends its session is omitted, because it could only
-constrain the other operations.
+(`gong.checker.linearizability.specialized.blocks`, after Gibbons and Korach 1997). A release with
+unknown outcome is assumed to take effect, at the end of the history if necessary. A lock that is never
+released must come last. An acquire with unknown outcome that ends its session is omitted, because it
+could only constrain the other operations.
 
 Without sessions, any process may release the lock, so it is simply free or held
 (`gong.checker.linearizability.specialized.toggles`).
@@ -31,9 +31,9 @@ from gong.checker.linearizability.key_engine import (
     invalid_operation,
     refuted,
 )
-from gong.checker.linearizability.specialized.blocks import Block, arrange, clash
+from gong.checker.linearizability.specialized.blocks import Block, arrange, find_conflict
 from gong.checker.linearizability.specialized.ranks import FOREVER, end
-from gong.checker.linearizability.specialized.toggles import Kind, Use, decide
+from gong.checker.linearizability.specialized.toggles import ToggleKind, ToggleUse, decide
 from gong.checker.model import Model
 from gong.checker.models.mutex import FREE, HELD
 from gong.history import Operation
@@ -44,28 +44,28 @@ class UnownedMutex:
 
     name = "mutex"
 
-    def judge(self, part: list[Operation], model: Model) -> Accepted | Refuted | Declined:
+    def decide(self, part: list[Operation], model: Model) -> Accepted | Refuted | Declined:
         """Decide any valid history without sessions."""
         if any(operation.session is not None for operation in part):
             return Declined("there are sessions")
         declined = invalid_operation(part, model)
         if declined is not None:
             return declined
-        uses = [Use(operation, _kind(operation)) for operation in watched(part)]
+        uses = [ToggleUse(operation, _kind(operation)) for operation in watched(part)]
         found = decide(uses, is_up=model.initial == HELD, model=model, thing=Lock())
         if isinstance(found, Refuted):
             return found
         return Accepted([operation.index for operation in found])
 
 
-def _kind(operation: Operation) -> Kind:
+def _kind(operation: Operation) -> ToggleKind:
     missed = operation.return_ is not None and operation.output is False
     if operation.f == "acquire":
-        return Kind.IS_UP if missed else Kind.UP
-    return Kind.IS_DOWN if missed else Kind.DOWN
+        return ToggleKind.IS_UP if missed else ToggleKind.UP
+    return ToggleKind.IS_DOWN if missed else ToggleKind.DOWN
 
 
-class _Stretch(Struct):
+class _CriticalSection(Struct):
     """An acquire and its release."""
 
     acquire: Operation
@@ -87,16 +87,16 @@ class OwnedMutex:
 
     name = "zones"
 
-    def judge(self, part: list[Operation], model: Model) -> Accepted | Refuted | Declined:
+    def decide(self, part: list[Operation], model: Model) -> Accepted | Refuted | Declined:
         """Decide `part` if sessions are sequential, the lock starts free and nothing is refused."""
         declined = invalid_operation(part, model) or _unsuitable(part, model)
         if declined is not None:
             return declined
-        stretches = _stretches(part, model)
+        stretches = _critical_sections(part, model)
         if isinstance(stretches, Refuted | Declined):
             return stretches
         blocks = [stretch.block() for stretch in watched(stretches)]
-        pair = clash(blocks)
+        pair = find_conflict(blocks)
         if pair is not None:
             return _refute(stretches[pair[0]], stretches[pair[1]], model)
         order = [o.index for position in arrange(blocks) for o in stretches[position].operations()]
@@ -113,7 +113,9 @@ def _unsuitable(part: list[Operation], model: Model) -> Declined | None:
     return None
 
 
-def _stretches(part: list[Operation], model: Model) -> list[_Stretch] | Refuted | Declined:
+def _critical_sections(
+    part: list[Operation], model: Model
+) -> list[_CriticalSection] | Refuted | Declined:
     """Pair acquires with releases, session by session."""
     part = sorted(part, key=lambda operation: operation.call)
     sessions: dict[int | str, Operation] = {}
@@ -124,8 +126,8 @@ def _stretches(part: list[Operation], model: Model) -> list[_Stretch] | Refuted 
         if before is not None and end(before) > operation.call:
             return Declined("operations of a session overlap, or follow one that never returned")
     latest: dict[int | str, Operation] = {}
-    stretches: list[_Stretch] = []
-    held: dict[int | str, _Stretch] = {}
+    stretches: list[_CriticalSection] = []
+    held: dict[int | str, _CriticalSection] = {}
     for operation in watched(part):
         session = operation.session
         assert session is not None
@@ -142,7 +144,7 @@ def _stretches(part: list[Operation], model: Model) -> list[_Stretch] | Refuted 
                     [stretch.acquire],
                     AcquiredTwice(precedence(stretch.acquire, operation, model)),
                 )
-            held[session] = _Stretch(operation)
+            held[session] = _CriticalSection(operation)
             stretches.append(held[session])
         elif stretch is not None:
             stretch.release = operation
@@ -159,7 +161,7 @@ def _stretches(part: list[Operation], model: Model) -> list[_Stretch] | Refuted 
     return stretches
 
 
-def _refute(one: _Stretch, other: _Stretch, model: Model) -> Refuted:
+def _refute(one: _CriticalSection, other: _CriticalSection, model: Model) -> Refuted:
     operations = [*one.operations(), *other.operations()]
     return refuted(
         "overlapping zones",
@@ -173,7 +175,9 @@ def _refute(one: _Stretch, other: _Stretch, model: Model) -> Refuted:
     )
 
 
-def _held_until(first: _Stretch, second: _Stretch, model: Model) -> Precedence | Mention:
+def _held_until(
+    first: _CriticalSection, second: _CriticalSection, model: Model
+) -> Precedence | Mention:
     """Return evidence that the `second` session cannot have released before `first` acquired."""
     if second.release is None:
         return mention(second.acquire, model)

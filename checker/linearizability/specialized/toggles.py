@@ -41,7 +41,7 @@ _TRIED_MAX: Final = 100
 """A longer window is not minimized, because removing observers one by one takes quadratic time."""
 
 
-class Kind(IntEnum):
+class ToggleKind(IntEnum):
     """What an operation does to the toggle. It is an `IntEnum` because integers hash faster."""
 
     UP = 0
@@ -50,11 +50,11 @@ class Kind(IntEnum):
     IS_DOWN = 3
 
 
-class Use(Struct, eq=False, gc=False):
+class ToggleUse(Struct, eq=False, gc=False):
     """One operation on the toggle."""
 
     operation: Operation
-    kind: Kind
+    kind: ToggleKind
     there: tuple[Hashable, ...] = ()
     """The element, if the operation is a read of a whole set that contained it."""
     absent: tuple[Hashable, ...] = ()
@@ -66,16 +66,16 @@ class Use(Struct, eq=False, gc=False):
 
 
 def decide(
-    uses: list[Use], *, is_up: bool, model: Model, thing: Thing
+    uses: list[ToggleUse], *, is_up: bool, model: Model, thing: Thing
 ) -> list[Operation] | Refuted:
     """Return a linearization, or a refutation if there is none."""
     found = _run(uses, is_up, -1, FOREVER)
-    if isinstance(found, Use):
+    if isinstance(found, ToggleUse):
         return _refute(uses, found, is_up, model, thing)
     return found
 
 
-def _run(uses: list[Use], is_up: bool, begin: int, last: int) -> list[Operation] | Use:
+def _run(uses: list[ToggleUse], is_up: bool, begin: int, last: int) -> list[Operation] | ToggleUse:
     """Run the algorithm between two ranks, and return the order or the use that does not fit.
 
     Operations that are invoked before `begin` or complete after `last` are optional.
@@ -86,13 +86,13 @@ def _run(uses: list[Use], is_up: bool, begin: int, last: int) -> list[Operation]
         if use.operation.call > last or returned < begin:
             continue
         if use.operation.call < begin or returned > last or returned == FOREVER:
-            if use.kind in (Kind.UP, Kind.DOWN):
+            if use.kind in (ToggleKind.UP, ToggleKind.DOWN):
                 events.append((use.operation.call, number, FOREVER))
             continue
         events.append((use.operation.call, number, returned))
         events.append((returned, number, -1))
     events.sort()
-    play = _Play(uses, is_up)
+    play = _ToggleSweep(uses, is_up)
     for _, number, deadline in watched(events):
         if deadline != -1:
             play.call(number, deadline)
@@ -101,20 +101,23 @@ def _run(uses: list[Use], is_up: bool, begin: int, last: int) -> list[Operation]
     return play.order
 
 
-class _Play:
-    def __init__(self, uses: list[Use], is_up: bool) -> None:
+class _ToggleSweep:
+    def __init__(self, uses: list[ToggleUse], is_up: bool) -> None:
         self.order: list[Operation] = []
         self.is_done = [False] * len(uses)
         self._uses = uses
         self._is_up = is_up
-        self._pending: dict[Kind, list[tuple[int, int]]] = {Kind.UP: [], Kind.DOWN: []}
-        self._waiting: dict[Kind, list[int]] = {Kind.IS_UP: [], Kind.IS_DOWN: []}
+        self._pending: dict[ToggleKind, list[tuple[int, int]]] = {
+            ToggleKind.UP: [],
+            ToggleKind.DOWN: [],
+        }
+        self._waiting: dict[ToggleKind, list[int]] = {ToggleKind.IS_UP: [], ToggleKind.IS_DOWN: []}
 
     def call(self, number: int, deadline: int) -> None:
         kind = self._uses[number].kind
         if kind in self._pending:
             heappush(self._pending[kind], (deadline, number))
-        elif (kind is Kind.IS_UP) is self._is_up:
+        elif (kind is ToggleKind.IS_UP) is self._is_up:
             self._do(number)
         else:
             self._waiting[kind].append(number)
@@ -122,7 +125,10 @@ class _Play:
     def settle(self, number: int) -> bool:
         """Make an operation take effect at its response, or return False if it cannot."""
         kind = self._uses[number].kind
-        if kind in (Kind.IS_UP, Kind.IS_DOWN) or (kind is Kind.UP) is not self._is_up:
+        if (
+            kind in (ToggleKind.IS_UP, ToggleKind.IS_DOWN)
+            or (kind is ToggleKind.UP) is not self._is_up
+        ):
             return self._flip()
         if not self._flip():
             return False
@@ -132,12 +138,12 @@ class _Play:
         return True
 
     def _flip(self) -> bool:
-        heap = self._pending[Kind.DOWN if self._is_up else Kind.UP]
+        heap = self._pending[ToggleKind.DOWN if self._is_up else ToggleKind.UP]
         if not heap:
             return False
         self._do(heappop(heap)[1])
         self._is_up = not self._is_up
-        waiting = self._waiting[Kind.IS_UP if self._is_up else Kind.IS_DOWN]
+        waiting = self._waiting[ToggleKind.IS_UP if self._is_up else ToggleKind.IS_DOWN]
         for number in waiting:
             self._do(number)
         waiting.clear()
@@ -148,7 +154,9 @@ class _Play:
         self.order.append(self._uses[number].operation)
 
 
-def _refute(uses: list[Use], culprit: Use, is_up: bool, model: Model, thing: Thing) -> Refuted:
+def _refute(
+    uses: list[ToggleUse], culprit: ToggleUse, is_up: bool, model: Model, thing: Thing
+) -> Refuted:
     last = end(culprit.operation)
     uses = sorted(
         (use for use in uses if use.operation.call < last),
@@ -175,18 +183,18 @@ def _refute(uses: list[Use], culprit: Use, is_up: bool, model: Model, thing: Thi
     return refuted("no alternation", culprit.operation, [u.operation for u in window], finding)
 
 
-def _within(uses: list[Use], begin: int) -> list[Use]:
+def _within(uses: list[ToggleUse], begin: int) -> list[ToggleUse]:
     """Return the uses that complete at or after `begin`. `uses` is sorted by latest response."""
     return uses[: bisect_left(uses, -begin, key=lambda use: -end(use.operation))]
 
 
-def _is_impossible_from(begin: int, uses: list[Use], last: int) -> bool:
+def _is_impossible_from(begin: int, uses: list[ToggleUse], last: int) -> bool:
     """Return whether the window from `begin` has no linearization from either state."""
     near = _within(uses, begin)
-    return all(isinstance(_run(near, state, begin, last), Use) for state in (False, True))
+    return all(isinstance(_run(near, state, begin, last), ToggleUse) for state in (False, True))
 
 
-def _latest_impossible(uses: list[Use], last: int, ranks: list[int]) -> int:
+def _latest_impossible(uses: list[ToggleUse], last: int, ranks: list[int]) -> int:
     """Return the latest of `ranks` that starts an impossible window, given that the first does.
 
     A later start makes more operations optional, so bisection applies: if a window is linearizable,
@@ -203,37 +211,43 @@ def _latest_impossible(uses: list[Use], last: int, ranks: list[int]) -> int:
 
 
 def _without_idle_observers(
-    window: list[Use], culprit: Use, is_up: bool, begin: int, last: int
-) -> list[Use]:
+    window: list[ToggleUse], culprit: ToggleUse, is_up: bool, begin: int, last: int
+) -> list[ToggleUse]:
     """Remove the observers that the violation does not need."""
     states = (is_up,) if begin == -1 else (False, True)
     if len(window) > _TRIED_MAX:
         return window
-    for use in [use for use in window if use.kind in (Kind.IS_UP, Kind.IS_DOWN)]:
+    for use in [use for use in window if use.kind in (ToggleKind.IS_UP, ToggleKind.IS_DOWN)]:
         if use is culprit:
             continue
         rest = [other for other in window if other is not use]
-        if all(isinstance(_run(rest, state, begin, last), Use) for state in states):
+        if all(isinstance(_run(rest, state, begin, last), ToggleUse) for state in states):
             window = rest
     return window
 
 
-def _needed(culprit: Use) -> Kind:
+def _needed(culprit: ToggleUse) -> ToggleKind:
     """Return the kind of change that would have made the culprit legal."""
-    return Kind.DOWN if culprit.kind in (Kind.UP, Kind.IS_DOWN) else Kind.UP
+    return ToggleKind.DOWN if culprit.kind in (ToggleKind.UP, ToggleKind.IS_DOWN) else ToggleKind.UP
 
 
 def _finding(
-    others: list[Use], culprit: Use, *, begin: int, is_up: bool, model: Model, thing: Thing
+    others: list[ToggleUse],
+    culprit: ToggleUse,
+    *,
+    begin: int,
+    is_up: bool,
+    model: Model,
+    thing: Thing,
 ) -> Finding:
     what, kind = culprit.mention(model), _needed(culprit)
-    needs_up = kind is Kind.UP
+    needs_up = kind is ToggleKind.UP
     if len(others) == 1 and others[0].kind is not kind:
         before = others[0]
         if end(before.operation) < culprit.operation.call:
             return NothingBetween(what, before.mention(model), thing, needs_up)
     if begin == -1 and not any(use.kind is kind for use in others):
-        changes = [use for use in others if use.kind in (Kind.UP, Kind.DOWN)]
+        changes = [use for use in others if use.kind in (ToggleKind.UP, ToggleKind.DOWN)]
         changes = [change for change in changes if change.operation.return_ is not None][:3]
         beside = tuple(change.mention(model) for change in changes)
         return NothingCalled(what, thing, needs_up, is_up, beside)

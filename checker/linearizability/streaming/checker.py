@@ -31,7 +31,7 @@ from gong.checker.input.arguments import validate_arguments
 from gong.checker.input.interpretation import Interpreter
 from gong.checker.input.scope import NO_ANSWER, NonClientProcesses
 from gong.checker.linearizability.streaming.one_object import Alarm, OneObject
-from gong.checker.linearizability.streaming.pairing import Call, StreamingPairing, is_unknown
+from gong.checker.linearizability.streaming.pairing import PendingCall, StreamingPairing, is_unknown
 from gong.checker.linearizability.streaming.suspect_answers import StreamValidator
 from gong.checker.linearizability.variants.silent_adds import left_open
 from gong.checker.model import Model
@@ -129,7 +129,7 @@ class StreamingChecker:
         self._forgotten: set[Hashable] = set()
         self._unchecked = self._new_object()
         """Stands in for all forgotten objects. It has a doubt once one of them is in doubt."""
-        self._returned: list[tuple[Call, Response]] = []
+        self._returned: list[tuple[PendingCall, Response]] = []
         """The responses at `_time`, which are ranked after all invocations at that time."""
         self._rank = 0
         self._time: int | None = None
@@ -178,7 +178,7 @@ class StreamingChecker:
             raise HistoryError("the event has no process, expected a number or a name")
         if event.f is not None and (f := self._interpreter.name(event.f)) != event.f:
             event = replace(event, f=f)
-        if self._pairing.is_remark(event) or self._non_clients.is_remark(event):
+        if self._pairing.is_annotation(event) or self._non_clients.is_annotation(event):
             return self._next_alarm()
         if isinstance(event, Invocation):
             call = self._pairing.invoke(event, self._next_rank())
@@ -262,7 +262,7 @@ class StreamingChecker:
             self._validator.on_alarm()
             self._alarms.append(alarm)
 
-    def _object_of(self, call: Call) -> OneObject:
+    def _object_of(self, call: PendingCall) -> OneObject:
         part = self._model.partition(call.operation)
         one = self._objects.get(part)
         if one is None:

@@ -23,7 +23,7 @@ from collections.abc import Iterable
 from typing import Final
 
 from gong.checker.errors import ModelError
-from gong.checker.linearizability.search.table import IMPOSSIBLE, Table
+from gong.checker.linearizability.search.table import IMPOSSIBLE, TransitionTable
 from gong.checker.model import ANYWHERE, defines
 
 FIELD_BITS: Final = 32
@@ -45,7 +45,7 @@ Effect = tuple[int, int]
 DEPENDS: Final = (EVERY, EVERY)
 
 
-def _effect_of(table: Table, kind: int) -> Effect:
+def _effect_of(table: TransitionTable, kind: int) -> Effect:
     """Return the effect that the model declares for an action, or `DEPENDS` if it declares none."""
     model, action = table.model, table.actions[kind]
     if model.nondeterministic:
@@ -68,7 +68,7 @@ class Effects(dict[int, Effect]):
 
     __slots__ = ("_table",)
 
-    def __init__(self, table: Table) -> None:
+    def __init__(self, table: TransitionTable) -> None:
         super().__init__()
         self._table = table
 
@@ -80,7 +80,7 @@ class Effects(dict[int, Effect]):
 class Crashed:
     """Counts of crashed operations by class, and the steps worth taking with them."""
 
-    def __init__(self, table: Table) -> None:
+    def __init__(self, table: TransitionTable) -> None:
         self._table = table
         self.kinds: list[int] = []
         """One action of each class. Its position in this list is the class's field number."""
@@ -150,7 +150,7 @@ class Crashed:
         the actions of the live operations that have not taken effect to their effects.
         """
         state = path[-1]
-        fields = self._worth(state, needs, is_start=len(path) == 1)
+        fields = self._helpful_classes(state, needs, is_start=len(path) == 1)
         left = self.available - used
         if not fields:
             return ()
@@ -162,14 +162,14 @@ class Crashed:
             if effect == DEPENDS and not left & COUNT:
                 continue
             after = rows[state][self.kinds[field]]
-            if after in path or self._is_waste(field, path, after, left):
+            if after in path or self._is_dominated(field, path, after, left):
                 continue
             overwrites = effect[0] == EVERY and effect != DEPENDS
             onward = (*path, EVERY, after) if overwrites else (*path, after)
             found.append((after, used + self._ones[field], onward))
         return found
 
-    def _is_waste(self, field: int, path: tuple[int, ...], after: int, left: int) -> bool:
+    def _is_dominated(self, field: int, path: tuple[int, ...], after: int, left: int) -> bool:
         """Return whether a single other operation reaches `after` and keeps more options open."""
         for state in path:
             other = self._fields.get((state, after))
@@ -177,7 +177,9 @@ class Crashed:
                 return True
         return False
 
-    def _worth(self, state: int, needs: dict[int, Effect], *, is_start: bool) -> list[int]:
+    def _helpful_classes(
+        self, state: int, needs: dict[int, Effect], *, is_start: bool
+    ) -> list[int]:
         """Return the classes that may benefit another available operation."""
         wanted = {only for only, _ in needs.values() if only not in {EVERY, state}}
         is_declared = self._is_declared and DEPENDS not in needs.values()
@@ -185,7 +187,7 @@ class Crashed:
             if not self._prepares_all:
                 return self._useful(needs)
             if any(self._may_gain(state, kind) for kind in needs):
-                return self._worth_asking(state, needs)
+                return self._helpful_by_table(state, needs)
             return []
         if wanted.isdisjoint(self._targets):
             return []
@@ -220,8 +222,8 @@ class Crashed:
             found.update(dict.fromkeys(fields))
         return list(found)
 
-    def _worth_asking(self, state: int, needs: dict[int, Effect]) -> list[int]:
-        """Do the work of `_worth` from the transition table, for effects that are not declared."""
+    def _helpful_by_table(self, state: int, needs: dict[int, Effect]) -> list[int]:
+        """Do the work of `_helpful_classes` from the transition table, for effects that are not declared."""
         present = 0
         for kind in needs:
             present |= 1 << kind

@@ -8,12 +8,12 @@ only at the response of an operation that has not taken effect in all of them (j
 linearization, Lowe 2017). Each is then extended by every sequence of operations that ends with the
 responding operation. If none survives, the history has no linearization, however it continues.
 
-The reductions of `gong.checker.linearizability.search.wing_gong` apply and are proved there. There is one more: a
-crashed operation is taken only if it makes another available operation legal or changes the state
-which that operation leads to. In any linearization, the crashed operation is either last, and can
-be removed, or is followed by another operation. If that operation would do the same without it, it
-can be removed too. The same holds for a run of crashed operations and the live operation after it,
-so no run starts unless some live operation acts differently in another state.
+The reductions of `gong.checker.linearizability.search.wing_gong` apply and are proved there. There is
+one more: a crashed operation is taken only if it makes another available operation legal or changes the
+state which that operation leads to. In any linearization, the crashed operation is either last, and can
+be removed, or is followed by another operation. If that operation would do the same without it, it can
+be removed too. The same holds for a run of crashed operations and the live operation after it, so no
+run starts unless some live operation acts differently in another state.
 `gong.checker.linearizability.streaming.crashed` chooses among alternative runs.
 
 These reductions keep the frontier exact, but the number of count vectors can still grow without
@@ -28,7 +28,7 @@ from typing import Final
 from msgspec import Struct
 
 from gong.checker.errors import OperationError
-from gong.checker.linearizability.search.table import Table
+from gong.checker.linearizability.search.table import TransitionTable
 from gong.checker.linearizability.streaming.crashed import DEPENDS, Crashed, Effect, Effects, packed
 from gong.checker.model import UNKNOWN, Action, Model, State
 from gong.checker.values import token
@@ -47,7 +47,7 @@ Configurations = dict[tuple[int, int], tuple[int, ...]]
 """Maps (state, bits of the slots taken) to the minimal vectors of used crashed operations."""
 
 
-class TooMany(Exception):
+class TooManyConfigurations(Exception):
     """There are more configurations than allowed. `OneObject` catches this."""
 
 
@@ -68,7 +68,7 @@ class Frontier:
         self._model = model
         self._counts_max = counts_max
         self.configurations_max = configurations_max
-        self._table = Table(model, [], [])
+        self._table = TransitionTable(model, [], [])
         self._kinds: dict[Hashable, int] = {}
         self._configurations: Configurations = {(0, 0): (0,)}
         self._live: list[Slot] = []
@@ -181,7 +181,7 @@ class Frontier:
                     is_run = now_taken == was_taken and best == now_used
                     work.append(((after, now_taken), best, onward if is_run else (after,)))
             if len(waiting) + len(survivors) > self.configurations_max:
-                raise TooMany
+                raise TooManyConfigurations
         if not survivors:
             states = {self._table.states[state] for state, _ in waiting}
             self.reached = list(states)
@@ -211,7 +211,7 @@ class Frontier:
             used = self.crashed.merged(self.crashed.nearest(vectors, used), used)
         configurations[name] = (*vectors, used)
         if len(vectors) >= self.configurations_max:
-            raise TooMany
+            raise TooManyConfigurations
         return used
 
     def _visible(self, state: int, taken: int) -> int:
@@ -248,7 +248,7 @@ class Frontier:
         vectors = [v for vectors in self._configurations.values() for v in vectors]
         fields, spent = crashed.shares(vectors)
         states = [(name, old.states[name[0]]) for name in self._configurations]
-        self._table, self._kinds = Table(self._model, [], []), {}
+        self._table, self._kinds = TransitionTable(self._model, [], []), {}
         self._effects = Effects(self._table)
         self._live = [
             Slot(slot.rank, slot.bit, self._kind(old.actions[slot.kind]), slot.is_observer)

@@ -17,10 +17,10 @@ from msgspec import Struct
 
 from gong.checker.errors import OperationError
 from gong.checker.explain.explanation import Anomaly, Explanation, TimelineStep
-from gong.checker.explain.findings import Mention, NoPlace
+from gong.checker.explain.findings import Mention, NoLinearizationPoint
 from gong.checker.explain.wording import explanation_of, name
-from gong.checker.linearizability.streaming.frontier import Frontier, TooMany
-from gong.checker.linearizability.streaming.pairing import Call
+from gong.checker.linearizability.streaming.frontier import Frontier, TooManyConfigurations
+from gong.checker.linearizability.streaming.pairing import PendingCall
 from gong.checker.linearizability.streaming.recent import RecentOperations, as_operation
 from gong.checker.model import Action, Model
 from gong.checker.values import show
@@ -73,7 +73,7 @@ class OneObject:
         self._lag_max = lag_max
         self._trial_min = self._next_trial = trial_min
         self._trial_growth = trial_growth
-        self._queue: deque[tuple[Call, bool]] = deque()
+        self._queue: deque[tuple[PendingCall, bool]] = deque()
         """The invocations (False) and responses (True), in order."""
         self._recent = RecentOperations()
         self.alarm: Alarm | None = None
@@ -100,12 +100,12 @@ class OneObject:
         """A measure of memory use: configurations, queued events and table entries."""
         return len(self._frontier) + len(self._queue) + self._frontier.table_size
 
-    def call(self, call: Call) -> None:
+    def call(self, call: PendingCall) -> None:
         """Queue an invocation."""
         if not self.is_over:
             self._queue.append((call, False))
 
-    def return_(self, call: Call) -> None:
+    def return_(self, call: PendingCall) -> None:
         """Queue a response. The call's result and rank must already be set."""
         if not self.is_over:
             self._queue.append((call, True))
@@ -116,7 +116,7 @@ class OneObject:
             return None
         try:
             return self._advance()
-        except TooMany:
+        except TooManyConfigurations:
             self._give_up(
                 f"more than {self._frontier.configurations_max} configurations are possible"
             )
@@ -131,7 +131,7 @@ class OneObject:
             if not is_return:
                 call.name = _begin(self._model, frontier, call)
             elif not frontier.return_(call.name):
-                return self._ring(call, frontier)
+                return self._build_alarm(call, frontier)
             if frontier.is_coarse and self.bound is None:
                 self.bound = self._since(
                     call,
@@ -164,20 +164,20 @@ class OneObject:
         names: dict[int, int] = {}
         try:
             for call, is_return in self._queue:
-                if not call.is_told:
+                if not call.is_resolved:
                     return None  # its argument is not known yet, so it may have done anything
                 if not is_return:
                     names[call.operation.index] = _begin(self._model, frontier, call)
                 elif not frontier.return_(names.get(call.operation.index, call.name)):
-                    return self._ring(call, frontier)
-        except TooMany:
+                    return self._build_alarm(call, frontier)
+        except TooManyConfigurations:
             pass  # the events stay queued and are checked later
         return None
 
-    def _ring(self, call: Call, frontier: Frontier) -> Alarm:
+    def _build_alarm(self, call: PendingCall, frontier: Frontier) -> Alarm:
         key = call.operation.key
         pending = (other for other, _ in self._queue)
-        found = self._recent.diagnose(self._model, call, pending) or NoPlace(
+        found = self._recent.diagnose(self._model, call, pending) or NoLinearizationPoint(
             _mention(self._model, call),
             tuple(frontier.reached),
             # Operations with unknown outcome are tried only if another operation needs them, so
@@ -195,7 +195,7 @@ class OneObject:
         self.doubt = self._since(self._queue[0][0], why)
         self._drop()
 
-    def _since(self, call: Call, why: str) -> str:
+    def _since(self, call: PendingCall, why: str) -> str:
         asked = call.operation
         on_key = "" if asked.key is None else f"on key {show(asked.key)}, "
         return f"{on_key}from operation {asked.index} on: {why}"
@@ -206,7 +206,7 @@ class OneObject:
         self._frontier = Frontier(self._model, 0, 1)
 
 
-def _begin(model: Model, frontier: Frontier, call: Call) -> int:
+def _begin(model: Model, frontier: Frontier, call: PendingCall) -> int:
     """Pass an invocation to the frontier and return its bit. No result means unknown outcome."""
     if call.outcome is Outcome.FAILED:
         return 0
@@ -214,17 +214,17 @@ def _begin(model: Model, frontier: Frontier, call: Call) -> int:
         if call.outcome is Outcome.OK:
             assert call.action is not None
             return frontier.call(call.action, call.rank)
-        frontier.crash(call.action or _lost(model, call))
+        frontier.crash(call.action or _crashed_action(model, call))
     except OperationError as why:
         raise OperationError(f"operation {call.operation.index}: {why}") from why
     return 0
 
 
-def _lost(model: Model, call: Call) -> Action:
+def _crashed_action(model: Model, call: PendingCall) -> Action:
     """Return the model's action for an operation without a result."""
     assert call.operation.outcome is Outcome.UNKNOWN
     return model.action(call.operation)
 
 
-def _mention(model: Model, call: Call) -> Mention:
-    return Mention(as_operation(call), call.action or _lost(model, call), model)
+def _mention(model: Model, call: PendingCall) -> Mention:
+    return Mention(as_operation(call), call.action or _crashed_action(model, call), model)

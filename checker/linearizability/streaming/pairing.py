@@ -8,15 +8,15 @@ operation has ended.
 from msgspec import UNSET, Struct
 from msgspec.structs import replace
 
-from gong.checker.linearizability.variants.counter_sums import tells_sum
+from gong.checker.linearizability.variants.counter_sums import returns_sum
 from gong.checker.model import Action, Model
 from gong.history import MISMATCH, HistoryError, Operation, Outcome
 from gong.history.event import Event, Fail, Info, Invocation, Ok, Response
 from gong.history.operation import WITH_ARGUMENT
-from gong.history.pairing import Names, is_argument, output_of, who
+from gong.history.pairing import NamedProcesses, describe_process, is_argument, output_of
 
 
-class Call(Struct):
+class PendingCall(Struct):
     """An operation that has been invoked. Its outcome is filled in when it becomes known."""
 
     operation: Operation
@@ -28,16 +28,20 @@ class Call(Struct):
     """The rank of the response, once there is one."""
     name: int = 0
     """The bit that identifies the operation in the frontier."""
-    is_told: bool = True
+    is_resolved: bool = True
     """False while the argument is unknown. Some recorders supply it only in the response."""
     tells_sum: bool = False
     """Whether this is an add whose response is a number that may be the counter's new value."""
 
     def resolve(self, model: Model, response: Response | None) -> None:
         """Record the outcome. A missing response means an unknown outcome, as `Info` does."""
-        if response is not None and not self.is_told and is_argument(self.operation.f, response):
+        if (
+            response is not None
+            and not self.is_resolved
+            and is_argument(self.operation.f, response)
+        ):
             self.operation = replace(self.operation, value=response.value)
-        self.is_told = True
+        self.is_resolved = True
         asked = self.operation
         outcome, output = Outcome.UNKNOWN, None
         if isinstance(response, Ok):
@@ -51,34 +55,36 @@ class Call(Struct):
         self.operation = done = replace(asked, outcome=outcome, output=output, error=error)
         if outcome is not Outcome.FAILED:
             self.action = model.action(done)
-            self.tells_sum = tells_sum(done, model)
+            self.tells_sum = returns_sum(done, model)
 
 
 class StreamingPairing:
     """Matches each response with its invocation."""
 
     def __init__(self) -> None:
-        self._open: dict[object, Call] = {}
+        self._open: dict[object, PendingCall] = {}
         self.operations = 0
         """The number of invocations so far."""
-        self._names = Names()
+        self._names = NamedProcesses()
 
-    def is_remark(self, event: Event) -> bool:
+    def is_annotation(self, event: Event) -> bool:
         """Return whether `event` is an annotation rather than a client's event."""
-        return isinstance(event.process, str) and self._names.is_remark(event, event.process)
+        return isinstance(event.process, str) and self._names.is_annotation(event, event.process)
 
-    def invoke(self, event: Invocation, rank: int) -> Call:
+    def invoke(self, event: Invocation, rank: int) -> PendingCall:
         """Register an invocation. Operations are indexed from 0, as in a file."""
         name = self._name(event)
         if name in self._open:
-            raise HistoryError(f"{_whose(event)} invokes again while an invocation is open")
+            raise HistoryError(
+                f"{_describe_issuer(event)} invokes again while an invocation is open"
+            )
         assert event.process is not None
         if event.f is None:
             raise HistoryError(
-                f"the invocation of {_whose(event)} has no f, expected the operation's name"
+                f"the invocation of {_describe_issuer(event)} has no f, expected the operation's name"
             )
         value = None if event.value is UNSET else event.value
-        call = Call(
+        call = PendingCall(
             Operation(
                 index=self.operations,
                 process=event.process,
@@ -93,24 +99,26 @@ class StreamingPairing:
                 seq=event.seq,
                 node=event.node,
             ),
-            is_told=event.value is not UNSET or event.f.lower() not in WITH_ARGUMENT,
+            is_resolved=event.value is not UNSET or event.f.lower() not in WITH_ARGUMENT,
         )
         self.operations += 1
         self._open[name] = call
         return call
 
-    def respond(self, event: Event) -> Call:
+    def respond(self, event: Event) -> PendingCall:
         """Remove and return the call that `event` responds to."""
         call = self._open.pop(self._name(event), None)
         if call is None:
-            raise HistoryError(f"this is a response, but no invocation of {_whose(event)} is open")
+            raise HistoryError(
+                f"this is a response, but no invocation of {_describe_issuer(event)} is open"
+            )
         if event.f is not None and event.f.lower() != call.operation.f.lower():
             raise HistoryError(
-                f"{_whose(event)} invoked {call.operation.f!r}, but the response says {event.f!r}"
+                f"{_describe_issuer(event)} invoked {call.operation.f!r}, but the response says {event.f!r}"
             )
         return call
 
-    def abandon(self) -> list[Call]:
+    def abandon(self) -> list[PendingCall]:
         """Remove and return all calls that are still in flight."""
         calls = list(self._open.values())
         self._open.clear()
@@ -127,7 +135,7 @@ def is_unknown(response: Response) -> bool:
     return isinstance(response, Info)
 
 
-def _whose(event: Event) -> str:
+def _describe_issuer(event: Event) -> str:
     if event.session is not None and event.seq is not None:
         return f"seq {event.seq} of session {event.session}"
-    return "an unnamed process" if event.process is None else who(event.process)
+    return "an unnamed process" if event.process is None else describe_process(event.process)

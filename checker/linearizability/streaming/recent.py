@@ -8,7 +8,7 @@ from msgspec import structs
 
 from gong.checker.explain import findings
 from gong.checker.explain.findings import Finding, Mention, mentions_in
-from gong.checker.linearizability.streaming.pairing import Call
+from gong.checker.linearizability.streaming.pairing import PendingCall
 from gong.checker.model import Model
 from gong.history import Operation, Outcome
 
@@ -19,7 +19,7 @@ _OF_LATER_WRITES: Final = (
     findings.Overwritten,
     findings.SwappedTwice,
     findings.WronglyRefused,
-    findings.NotAddedTo,
+    findings.MissingAppend,
     findings.NotUndone,
     findings.ElementLost,
 )
@@ -30,13 +30,13 @@ class RecentOperations:
     """Keeps the last operations that the frontier has finished with."""
 
     def __init__(self) -> None:
-        self._completed: deque[Call] = deque()
-        self._unknown: list[Call] = []
+        self._completed: deque[PendingCall] = deque()
+        self._unknown: list[PendingCall] = []
         self._forgotten_until = -1
         """The rank by which every forgotten operation had completed, or -1 if none was forgotten."""
         self._is_usable = True
 
-    def add(self, call: Call) -> None:
+    def add(self, call: PendingCall) -> None:
         """Keep an operation that has completed or whose outcome is unknown."""
         if call.outcome is Outcome.OK:
             self._completed.append(call)
@@ -47,7 +47,9 @@ class RecentOperations:
         else:
             self._is_usable = False  # a forgotten operation might still take effect
 
-    def diagnose(self, model: Model, culprit: Call, pending: Iterable[Call]) -> Finding | None:
+    def diagnose(
+        self, model: Model, culprit: PendingCall, pending: Iterable[PendingCall]
+    ) -> Finding | None:
         """Return the anomaly of `culprit` if the operations that were forgotten cannot affect it."""
         from gong.checker.explain.diagnosis import diagnose  # noqa: PLC0415 - needed only for an alarm
 
@@ -56,7 +58,7 @@ class RecentOperations:
         calls = [
             c
             for c in (*self._completed, *self._unknown, *pending, culprit)
-            if c.is_told and c.outcome is not Outcome.FAILED
+            if c.is_resolved and c.outcome is not Outcome.FAILED
         ]
         # The model has not yet seen the operations that are still queued, and may refuse them.
         if any(model.problem(c.action or model.action(c.operation)) for c in calls):
@@ -82,7 +84,7 @@ def _starting_point(found: Finding, default: Mention) -> Mention | None:
     return found.source if isinstance(found, findings.SwappedTwice) else default
 
 
-def as_operation(call: Call) -> Operation:
+def as_operation(call: PendingCall) -> Operation:
     """Return the operation with the rank of its response, if it has completed."""
     is_completed = call.outcome is Outcome.OK
     return structs.replace(call.operation, return_=call.rank) if is_completed else call.operation

@@ -10,12 +10,12 @@ from collections.abc import Hashable
 from typing import Final
 
 from gong.checker.input import suspect_answers as offline
-from gong.checker.input.batches import refuse_batches_among
-from gong.checker.input.beginning import LOOKED_AT, Row, row_of
+from gong.checker.input.batches import reject_batches_among
+from gong.checker.input.beginning import LOOKED_AT, InputRow, row_of
 from gong.checker.input.encoding_mismatch import EncodingMismatches
-from gong.checker.input.model_mistakes import refuse_mistakes
-from gong.checker.input.transactions import refuse_transaction
-from gong.checker.input.unclear_locks import LockWords
+from gong.checker.input.model_mistakes import reject_mistakes
+from gong.checker.input.transactions import reject_transaction
+from gong.checker.input.unclear_locks import LockUsage
 from gong.checker.input.unkeyed import ObjectNames
 from gong.checker.model import Model
 from gong.checker.models.built_in import is_built_in, traits_of
@@ -37,15 +37,15 @@ class StreamValidator:
     def __init__(self, model: Model) -> None:
         self._model = model
         self._names = ObjectNames(model)
-        self._locks = LockWords() if isinstance(model, Mutex) else None
+        self._locks = LockUsage() if isinstance(model, Mutex) else None
         self._traits = traits_of(model)
         self._is_known = self._traits.returns_values or self._traits.has_elements
         self._put: Counter[tuple[Hashable, Hashable]] = Counter()
         self._initial = offline.initial_values(model) if self._is_known else frozenset()
         self._mismatches = EncodingMismatches(self._initial, model)
-        self._lost: dict[tuple[Hashable, Hashable], Operation] = {}
+        self._failed_timeouts: dict[tuple[Hashable, Hashable], Operation] = {}
         self._has_appended = False
-        self._early: dict[int, Row] = {}
+        self._early: dict[int, InputRow] = {}
         """The first operations on a collection, by index. They show whether it is sent batches."""
         self._sample: list[Operation] | None = None if is_built_in(model) else []
         """The first completed operations, until a user's model has been tried on them."""
@@ -57,12 +57,12 @@ class StreamValidator:
             OperationError: the operation is a transaction.
         """
         if operation.index < LOOKED_AT:
-            refuse_transaction(row_of(operation), self._model)
+            reject_transaction(row_of(operation), self._model)
             self._keep(operation)
         if not self._is_known:
             return
         self._has_appended |= operation.f == "append"
-        name = offline.name_put(operation)
+        name = offline.written_pair(operation)
         if name is not None and self._is_kept(operation, name[1]):
             self._put[name] += 1
         if name is not None and operation.index < offline.LOOKED_AT:
@@ -79,17 +79,17 @@ class StreamValidator:
             if len(self._sample) == _SAMPLE_SIZE:
                 self.examine_model()
         if self._locks is not None:
-            self._locks.hear(operation)
+            self._locks.observe(operation)
         if operation.index < LOOKED_AT:
             self._keep(operation)
-            self._names.hear(row_of(operation))
-            self._names.refuse()
+            self._names.observe(row_of(operation))
+            self._names.reject()
         if not self._is_known:
             return
         if operation.outcome is Outcome.FAILED:
             self._forget(operation)
         elif operation.outcome is Outcome.OK:
-            self._look(operation)
+            self._check_type(operation)
 
     def on_alarm(self) -> None:
         """Check whether a recording error explains the alarm that is about to be raised.
@@ -98,8 +98,8 @@ class StreamValidator:
             OperationError: `check` would raise this error instead of reporting the violation.
         """
         self.examine_model()
-        self._names.refuse_violation()
-        refuse_batches_among(self._early.values(), self._model)
+        self._names.reject_violation()
+        reject_batches_among(self._early.values(), self._model)
 
     def examine_model(self) -> None:
         """Try a user's model on the first operations, unless that has been done.
@@ -109,7 +109,7 @@ class StreamValidator:
         """
         if self._sample:
             sample, self._sample = self._sample, None
-            refuse_mistakes(sample, self._model)
+            reject_mistakes(sample, self._model)
 
     def _keep(self, operation: Operation) -> None:
         if self._traits.is_collection:
@@ -121,7 +121,7 @@ class StreamValidator:
         return is_early or (may_mean_nothing and len(self._put) < _REMEMBERED_MAX)
 
     def _forget(self, operation: Operation) -> None:
-        name = offline.name_put(operation)
+        name = offline.written_pair(operation)
         if name is None:
             return
         if self._put[name] > 1:
@@ -129,20 +129,20 @@ class StreamValidator:
         else:
             del self._put[name]
             self._mismatches.forget(operation.key, value_of(name[1]))
-        if offline.is_timeout(operation.error) and len(self._lost) < _REMEMBERED_MAX:
-            self._lost.setdefault(name, operation)
+        if offline.is_timeout(operation.error) and len(self._failed_timeouts) < _REMEMBERED_MAX:
+            self._failed_timeouts.setdefault(name, operation)
 
-    def _look(self, operation: Operation) -> None:
+    def _check_type(self, operation: Operation) -> None:
         if operation.index < offline.LOOKED_AT:
-            offline.refuse_other_kind(row_of(operation), self._put, self._initial, self._model)
-            self._mismatches.refuse(row_of(operation), self._put)
+            offline.reject_other_kind(row_of(operation), self._put, self._initial, self._model)
+            self._mismatches.reject(row_of(operation), self._put)
         is_read = operation.f in GETS and self._traits.returns_values
         if not is_read or self._has_appended:
             return
         name = token(operation.key), token(operation.output)
         if name in self._put or name[1] in self._initial:
             return
-        if name in self._lost:
-            raise offline.of_lost(self._lost[name], operation)
+        if name in self._failed_timeouts:
+            raise offline.failed_timeout_error(self._failed_timeouts[name], operation)
         if offline.is_word(operation.output) or offline.is_sentinel(operation.output):
             offline.reject_placeholder(operation)

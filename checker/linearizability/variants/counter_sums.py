@@ -15,7 +15,7 @@ from gong.checker.limits import watched
 from gong.checker.linearizability.search.partition import partition
 from gong.checker.linearizability.witness import merge
 from gong.checker.model import Model
-from gong.checker.models.counter import Counter, SumAfter, SumBefore, Unanswered
+from gong.checker.models.counter import Counter, SilentCounter, SumAfter, SumBefore
 from gong.checker.values import token
 from gong.checker.verdict import Linearizable, NotLinearizable, Undecided, Verdict
 from gong.history import History, Operation, Outcome
@@ -26,7 +26,7 @@ def choose(
     history: History | list[Operation], model: Model, meter: Meter, check: Callable[..., Verdict]
 ) -> Model | Verdict:
     """Return the model to check the history with, or the verdict if its adds returned sums."""
-    if are_told(history, model):
+    if has_returned_sums(history, model):
         return _check_sums(history, model, meter, check)
     if not isinstance(history, History):
         return model.reading(history)
@@ -35,7 +35,7 @@ def choose(
     return model.reading(history.operations)
 
 
-def are_told(history: History | list[Operation], model: Model) -> bool:
+def has_returned_sums(history: History | list[Operation], model: Model) -> bool:
     """Whether any add returned a number other than its own argument."""
     if type(model) is not Counter:
         return False
@@ -46,7 +46,7 @@ def are_told(history: History | list[Operation], model: Model) -> bool:
         if all(told & 3 != NUMBER or told == asked for asked, told in set(zip(*adds, strict=True))):
             return False
     operations = history.operations if isinstance(history, History) else history
-    return any(tells_sum(operation, model) for operation in watched(operations))
+    return any(returns_sum(operation, model) for operation in watched(operations))
 
 
 def _are_integers(columns: Columns, model: Model) -> bool:
@@ -55,7 +55,7 @@ def _are_integers(columns: Columns, model: Model) -> bool:
     return type(model.initial) is int and all(word & 3 == NUMBER for word in amounts)
 
 
-def tells_sum(operation: Operation, model: Model) -> bool:
+def returns_sum(operation: Operation, model: Model) -> bool:
     """Whether this operation is an add that returned a number other than its own argument."""
     return (
         type(model) is Counter
@@ -70,7 +70,7 @@ def _check_sums(
     history: History | list[Operation], model: Model, meter: Meter, check: Callable[..., Verdict]
 ) -> Verdict:
     """Return the verdict for a history whose adds return sums. `check` checks one variant."""
-    verdict = check(Unanswered(model.initial), meter.rest())
+    verdict = check(SilentCounter(model.initial), meter.rest())
     if not isinstance(verdict, Linearizable):
         return verdict
     why = ""

@@ -11,7 +11,7 @@ from collections.abc import Callable
 from gong.checker.budget import Meter
 from gong.checker.model import Model
 from gong.checker.models.counter import Counter
-from gong.checker.models.set import Changing, Set, Unsaid
+from gong.checker.models.set import AlwaysChangingSet, Set, SilentSet
 from gong.checker.verdict import NotLinearizable, Verdict
 from gong.history import History, Operation
 from gong.history.columns import FALSE, NUMBER, TEXT, TRUE, Columns
@@ -27,7 +27,7 @@ def choose(
     open_ = model.reading(history.operations if isinstance(history, History) else history)
     if open_ is model:
         return model
-    verdict = check(Changing(open_.initial), meter.rest())
+    verdict = check(AlwaysChangingSet(open_.initial), meter.rest())
     if not isinstance(verdict, NotLinearizable):
         return verdict
     return check(open_, meter.rest())
@@ -49,4 +49,4 @@ def left_open(model: Model) -> Model:
     """The model for a stream, whose later operations are not known yet; compare `Model.reading`."""
     if isinstance(model, Counter):
         return model.with_rounding()
-    return Unsaid(model.initial) if type(model) is Set else model
+    return SilentSet(model.initial) if type(model) is Set else model

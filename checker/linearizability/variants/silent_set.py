@@ -35,7 +35,7 @@ class SilentElements:
 
     name = "set"
 
-    def judge(self, part: list[Operation], model: Model) -> Accepted | Refuted | Declined:
+    def decide(self, part: list[Operation], model: Model) -> Accepted | Refuted | Declined:
         """Decide `part` by searching each element separately."""
         declined = invalid_operation(part, model)
         if declined is not None:
@@ -55,7 +55,9 @@ class SilentElements:
             return Declined("there are too many reads of the whole set")
         orders = [[read.index] for read in reads]
         for element, own in watched(elements.items()):
-            _, found = general.judge(own + reads, _Element(model, element, seen), current_meter())
+            _, found = general.search_key(
+                own + reads, _Element(model, element, seen), current_meter()
+            )
             if isinstance(found, general.OutOfBudget):
                 raise StoppedAt(found.reason, found.stuck)
             if isinstance(found, Refuted):

@@ -6,8 +6,8 @@ from itertools import repeat
 from typing import Final
 
 from gong.checker.limits import watched
-from gong.checker.linearizability.columnar.operations import Order, picked
-from gong.checker.linearizability.engine import Ordered, Task, Violated
+from gong.checker.linearizability.columnar.operations import NativeOrder, operations_at
+from gong.checker.linearizability.engine import HistoryAccepted, HistoryRefuted, Task
 from gong.checker.linearizability.search.partition import partition
 from gong.checker.linearizability.search.prepare import validate_against_model
 from gong.checker.linearizability.versioned.anomalies import find_anomaly
@@ -22,23 +22,25 @@ from gong.history.columns import NOWHERE, OUTCOMES, OperationsView
 LABEL: Final = "versions"
 
 
-def run(task: Task) -> Ordered | Violated | None:
+def run(task: Task) -> HistoryAccepted | HistoryRefuted | None:
     """Check every object of the history, in C++ if possible. Each order is replayed."""
     native = order_natively(task.history, task.model)
     if native is None:
         return _check(task, _operations(task, range(len(task.history.operations))), decided=0)
-    order = Order(native.order)
+    order = NativeOrder(native.order)
     rest = _check(task, _operations(task, native.left), decided=native.ordered)
-    if not isinstance(rest, Ordered):
+    if not isinstance(rest, HistoryAccepted):
         return rest
     if not rest.order:
-        return Ordered(order, rest.statistics)
+        return HistoryAccepted(order, rest.statistics)
     calls, _, _ = task.columns.points
     merged = interleave((one, map(calls.__getitem__, one)) for one in (order, rest.order))
-    return Ordered(tuple(merged), rest.statistics)
+    return HistoryAccepted(tuple(merged), rest.statistics)
 
 
-def _check(task: Task, operations: Iterable[Operation], decided: int) -> Ordered | Violated | None:
+def _check(
+    task: Task, operations: Iterable[Operation], decided: int
+) -> HistoryAccepted | HistoryRefuted | None:
     """Check the objects of these operations. `decided` is the number of the other objects."""
     model = task.model
     assert isinstance(model, VersionedModel)
@@ -54,10 +56,12 @@ def _check(task: Task, operations: Iterable[Operation], decided: int) -> Ordered
         found = find_anomaly(Versions(whole := _whole(part, task), model))
         if found is not None:
             statistics = Statistics(partitions=total, engines={LABEL: count})
-            return Violated(found, statistics, operations=whole)
+            return HistoryRefuted(found, statistics, operations=whole)
     if len(orders) < len(parts):
         return None
-    return Ordered(tuple(merge(orders)), Statistics(partitions=total, engines={LABEL: total}))
+    return HistoryAccepted(
+        tuple(merge(orders)), Statistics(partitions=total, engines={LABEL: total})
+    )
 
 
 def _operations(task: Task, indices: Sequence[int]) -> Iterable[Operation]:
@@ -92,7 +96,7 @@ def _whole(part: list[Operation], task: Task) -> list[Operation]:
     """Return the operations with the fields that `_operations` has left out."""
     if not isinstance(task.history.operations, OperationsView):
         return part
-    return picked(task.history, [operation.index for operation in part])
+    return operations_at(task.history, [operation.index for operation in part])
 
 
 def _validate(part: list[Operation], task: Task) -> None:

@@ -3,7 +3,7 @@
 from typing import TYPE_CHECKING
 
 from gong.checker.limits import Watch
-from gong.checker.linearizability.columnar.operations import IS_NATIVE, View, initial_word
+from gong.checker.linearizability.columnar.operations import IS_NATIVE, NativeHistory, initial_word
 from gong.checker.model import Model
 from gong.checker.models.built_in import traits_of
 from gong.checker.models.versioned_store import VersionedStore
@@ -26,5 +26,5 @@ def order_natively(history: History, model: Model) -> "OrderedByVersions | None"
     if initial is None or columns.word(model.first_version) is None:
         return None
     with Watch() as watch:
-        view = View(columns, model, initial)
+        view = NativeHistory(columns, model, initial)
         return order_by_versions(view, model.first_version, model.shares_versions, watch)

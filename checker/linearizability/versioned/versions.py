@@ -27,7 +27,7 @@ ANY: Final = object()
 """The value of a version that is known only because a cas found it."""
 
 
-class Claim(Struct, frozen=True, gc=False):
+class VersionClaim(Struct, frozen=True, gc=False):
     """An operation's statement that a version exists, and holds this value on this key."""
 
     key: Hashable
@@ -46,7 +46,7 @@ class Versions:
         self.by_call: Final = sorted(part, key=attrgetter("call"))
         self.writers: dict[int, Operation] = {}
         """The completed write of each version that has one."""
-        self.claims: dict[int, Claim] = {}
+        self.claims: dict[int, VersionClaim] = {}
         """The best claim of each version: its writer's, or else the first one with a value."""
         self.conflict: tuple[int, Operation, Operation] | None = None
         """A version about which two operations disagree."""
@@ -72,18 +72,18 @@ class Versions:
         if is_read and self._log is not None:
             start = self._log.start_of(operation.value)
             for offset, value in enumerate(output or (), start):
-                self._claim(offset, Claim(key, token(value), operation))
+                self._claim(offset, VersionClaim(key, token(value), operation))
             return start + len(output) - 1 if output else self.first
         if is_read:
             if not output or output[1] is None:
                 return self.first
-            self._claim(output[1], Claim(key, token(output[0]), operation))
+            self._claim(output[1], VersionClaim(key, token(output[0]), operation))
             return int(output[1])
         if output is False:
             return self.first
         if operation.f == "cas":
-            self._claim(self.expected(operation), Claim(key, ANY, operation))
-        claim = Claim(key, written_by(operation), operation)
+            self._claim(self.expected(operation), VersionClaim(key, ANY, operation))
+        claim = VersionClaim(key, written_by(operation), operation)
         self._claim(output, claim)
         if (other := self.writers.setdefault(output, operation)) is not operation:
             self.conflict = self.conflict or (output, other, operation)
@@ -91,7 +91,7 @@ class Versions:
             self.claims[output] = claim
         return int(output)
 
-    def _claim(self, version: int, claim: Claim) -> None:
+    def _claim(self, version: int, claim: VersionClaim) -> None:
         if version == self.first:
             return
         known = self.claims.setdefault(version, claim)
@@ -113,7 +113,7 @@ class Versions:
     def guess(self, version: int, by: Operation) -> None:
         """Add a version that no completed operation showed, on the key of `by`."""
         key = token(by.key)
-        self.claims[version] = Claim(key, ANY, by)
+        self.claims[version] = VersionClaim(key, ANY, by)
         insort(self.of_key.setdefault(key, []), version)
 
     def expected(self, cas: Operation) -> int:

@@ -8,7 +8,7 @@ from typing import Any, Final, Protocol
 
 from gong.checker.models.source import terms
 from gong.checker.models.source.plain_data import is_concrete, is_record
-from gong.checker.models.source.symbols import Context, Lazy, Symbol, Unfamiliar, kind_of
+from gong.checker.models.source.symbols import Context, Lazy, Symbol, UnsupportedConstruct, kind_of
 from gong.checker.models.source.terms import Data
 from gong.checker.support.records import fields_of
 
@@ -51,7 +51,9 @@ def call_library(tracer: Tracer, function: Any, *arguments: Data, **options: Dat
     # A function that knows nothing of symbols may only see an iterator that yields none.
     lists = [_listed(one) for one in arguments]
     if not is_concrete((owner, lists, options)):
-        raise Unfamiliar(f"a call of {getattr(function, '__name__', type(function).__name__)}")
+        raise UnsupportedConstruct(
+            f"a call of {getattr(function, '__name__', type(function).__name__)}"
+        )
     pairs = zip(arguments, lists, strict=True)
     return function(*(one if one is found else iter(found) for one, found in pairs), **options)
 
@@ -61,7 +63,7 @@ def _listed(value: Data) -> Data:
         return value
     found = list(islice(value, _ITERATED_MAX))
     if len(found) == _ITERATED_MAX:
-        raise Unfamiliar("a very long iterator")
+        raise UnsupportedConstruct("a very long iterator")
     return found
 
 
@@ -160,16 +162,16 @@ def _as_dict(tracer: Tracer, record: Data) -> dict[str, Data]:
     tracer.use("__dataclass_fields__")
     found = fields_of(record)
     if found is None or not all(type(one) is Symbol and one.kind is None for one in found.values()):
-        raise Unfamiliar("a call of asdict")
+        raise UnsupportedConstruct("a call of asdict")
     return found
 
 
 def _is_instance(tracer: Tracer, value: Data, kinds: Data) -> Data:
     if type(value) is Lazy:
-        raise Unfamiliar("the type of an iterator")
+        raise UnsupportedConstruct("the type of an iterator")
     if type(value) is not Symbol:
         return isinstance(value, kinds)
-    return Symbol(tracer, terms.Call(isinstance, (value.term, terms.Constant(kinds))))
+    return Symbol(tracer, terms.Application(isinstance, (value.term, terms.Constant(kinds))))
 
 
 _ALWAYS: Final[dict[Any, Callable[..., Data]]] = {

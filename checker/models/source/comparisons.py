@@ -12,7 +12,7 @@ from gong.checker.model import ILLEGAL, UNKNOWN, Action, Model, State
 from gong.checker.models.source.rewriting import Rewriter, hook, is_users
 
 
-class Mismatch(NamedTuple):
+class FailedComparison(NamedTuple):
     """Two values that `step` compared and found different, in the order of its source."""
 
     left: object
@@ -83,8 +83,8 @@ class Comparisons:
         self._step = rewritten or model.after
         self._has_source = rewritten is not None
 
-    def step(self, state: State, action: Action) -> State | Mismatch:
-        """Return the next state, or a `Mismatch` in place of `ILLEGAL`.
+    def step(self, state: State, action: Action) -> State | FailedComparison:
+        """Return the next state, or a `FailedComparison` in place of `ILLEGAL`.
 
         Without the source, the best guess is that the result was compared with the whole state. If `step`
         compared nothing, both sides are None.
@@ -101,5 +101,5 @@ class Comparisons:
         if after is not ILLEGAL:
             return after
         if self._has_source:
-            return Mismatch(*hooks.last or (None, None))
-        return Mismatch(state, action.output)
+            return FailedComparison(*hooks.last or (None, None))
+        return FailedComparison(state, action.output)

@@ -11,7 +11,7 @@ from gong.checker.models.source.terms import (
     ANY,
     ATOMS,
     STATE,
-    Call,
+    Application,
     Condition,
     Constant,
     Data,
@@ -66,25 +66,25 @@ class Elements(View):
         match term:
             case Constant(value=value):
                 return self._of_constant(value)
-            case Call(function, (inner,)) if function in COPIES:
+            case Application(function, (inner,)) if function in COPIES:
                 return of(inner)
-            case Call(function, (inner, *options)) if function in _REARRANGEMENTS:
+            case Application(function, (inner, *options)) if function in _REARRANGEMENTS:
                 if (kept := of(inner)) == STATE and len(self._values) == 1:
                     return kept
                 is_reversed = options[-1:] if function is terms.in_order else []
                 return call(_REARRANGEMENTS[function], kept, *is_reversed)
-            case Call(operator.add | operator.or_ | operator.sub as function, (left, right)):
+            case Application(operator.add | operator.or_ | operator.sub as function, (left, right)):
                 if (other := of(right)) == _NONE:
                     return of(left)
                 if (one := of(left)) == _NONE and function is not operator.sub:
                     return other
                 return call(_COMBINATIONS[function], one, other)
-            case Call(terms.without_first, (inner, Constant() as element)):
+            case Application(terms.without_first, (inner, Constant() as element)):
                 is_kept = self.keeps(element.value)
                 return call(_without_first, of(inner), element) if is_kept else of(inner)
-            case Call(operator.getitem, (inner, bounds)):
+            case Application(operator.getitem, (inner, bounds)):
                 return self._of_slice(inner, bounds, known)
-            case Call(terms.or_default, (inner, default)) if of(default) == _NONE:
+            case Application(terms.or_default, (inner, default)) if of(default) == _NONE:
                 return of(inner)
             case Each(source, variable, paths) if all(one.result == variable for one in paths):
                 return self._of_filter(term, of(source))
@@ -106,7 +106,7 @@ class Elements(View):
         known: dict[Term, Term] = {}
         for one in subterms(term):
             match one:
-                case Call(operator.eq, (variable, Constant(value=value))):
+                case Application(operator.eq, (variable, Constant(value=value))):
                     if variable == term.variable and not self.keeps(value):
                         known[one] = Constant(False)
         kept = self.each(term, source, known)
@@ -119,7 +119,7 @@ class Elements(View):
         match bounds:
             case Constant(value=slice(start=start, stop=stop, step=step)):
                 pass
-            case Call(function, limits) if function is slice and limits[2] == Constant(None):
+            case Application(function, limits) if function is slice and limits[2] == Constant(None):
                 start, stop, step = (
                     one.value if isinstance(one, Constant) else ANY for one in limits
                 )
@@ -132,7 +132,9 @@ class Elements(View):
         for condition in known:
             match condition:
                 case (
-                    Call(operator.eq, (Call(operator.getitem, (its, at)), Constant() as cut)),
+                    Application(
+                        operator.eq, (Application(operator.getitem, (its, at)), Constant() as cut)
+                    ),
                     True,
                 ):
                     if end is not None and at == Constant(end) and stripped(its) == stripped(inner):
@@ -144,7 +146,7 @@ class Elements(View):
 
     def _value_of(self, term: Term) -> Term | None:
         match term:
-            case Call(operator.contains, (inner, Constant() as element)) if self.keeps(
+            case Application(operator.contains, (inner, Constant() as element)) if self.keeps(
                 element.value
             ):
                 kept = self.part_of(inner)
@@ -156,14 +158,14 @@ class Elements(View):
         if not isinstance(right, Constant) or not self.keeps(right.value):
             return
         match left:
-            case Call(operator.getitem, (inner, Constant(value=int()) as position)):
+            case Application(operator.getitem, (inner, Constant(value=int()) as position)):
                 yield call(_may_be_at, self.part_of(inner), position, right)
-            case Call(terms.first, (inner, default)) if isinstance(default, Constant):
+            case Application(terms.first, (inner, default)) if isinstance(default, Constant):
                 if default.value != right.value:
                     yield call(_may_be_at, self.part_of(inner), Constant(0), right)
 
     def _is_empty(self, term: Term) -> Term:
-        if isinstance(term, Call) and term.function is terms.is_present:
+        if isinstance(term, Application) and term.function is terms.is_present:
             term = term.arguments[0]
         return call(operator.not_, self.part_of(term))
 

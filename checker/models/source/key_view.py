@@ -7,7 +7,7 @@ from gong.checker.models.source import terms
 from gong.checker.models.source.terms import (
     ABSENT,
     ANY,
-    Call,
+    Application,
     Condition,
     Constant,
     Data,
@@ -36,15 +36,15 @@ class Key(View):
         match term:
             case Constant():
                 return call(_value_in, term, self._key)
-            case Call(function, (inner,)) if function in (dict, terms.items):
+            case Application(function, (inner,)) if function in (dict, terms.items):
                 return of(inner)
-            case Call(function, (inner, *_)) if function in (*PERMUTATIONS, set, frozenset):
+            case Application(function, (inner, *_)) if function in (*PERMUTATIONS, set, frozenset):
                 return ANY if is_mapping(inner) else of(inner)
-            case Call(terms.make_tuple | terms.make_list, pairs):
+            case Application(terms.make_tuple | terms.make_list, pairs):
                 return self._of_pairs(pairs)
-            case Call(terms.without_key, (inner, Constant() as key)):
+            case Application(terms.without_key, (inner, Constant() as key)):
                 return absent if self._is_key(key) else of(inner)
-            case Call(
+            case Application(
                 terms.merged | operator.add | operator.or_ | operator.sub as function, (left, right)
             ):
                 if (other := of(right)) == absent:
@@ -63,7 +63,7 @@ class Key(View):
             match pair:
                 case Constant(value=(key, value)) if isinstance(pair.value, tuple | list):
                     values += [Constant(value)] if key == self._key.value else []
-                case Call(terms.make_tuple | terms.make_list, (Constant() as key, value)):
+                case Application(terms.make_tuple | terms.make_list, (Constant() as key, value)):
                     values += [self.value_of(value)] if self._is_key(key) else []
                 case _:
                     return ANY
@@ -72,7 +72,7 @@ class Key(View):
     def _of_each(self, term: Each) -> Term:
         found = self._restricted(term)
         if isinstance(found, Each):
-            unchanged = Call(terms.make_tuple, (self._key, _item(term.variable, 1)))
+            unchanged = Application(terms.make_tuple, (self._key, _item(term.variable, 1)))
             if found.paths in [(Path((), result),) for result in (term.variable, unchanged)]:
                 return self.part_of(term.source)
         return call(_value_in, found, self._key)
@@ -83,13 +83,17 @@ class Key(View):
 
     def _value_of(self, term: Term) -> Term | None:
         match term:
-            case Call(dict.get, (inner, key, default)) if self._is_key(key):
+            case Application(dict.get, (inner, key, default)) if self._is_key(key):
                 return call(terms.or_default, self.part_of(inner), self.value_of(default))
-            case Call(operator.getitem, (inner, key)) if self._is_key(key) and _is_dict(inner):
+            case Application(operator.getitem, (inner, key)) if self._is_key(key) and _is_dict(
+                inner
+            ):
                 return self.part_of(inner)
-            case Call(operator.contains, (Call(terms.keys, (inner,)), key)) if self._is_key(key):
+            case Application(operator.contains, (Application(terms.keys, (inner,)), key)) if (
+                self._is_key(key)
+            ):
                 return call(terms.is_present, self.part_of(inner))
-            case Call(terms.first, (Each() as inner, default)) if self._is_for_key(inner):
+            case Application(terms.first, (Each() as inner, default)) if self._is_for_key(inner):
                 found = self._restricted(inner)
                 if isinstance(found, Each) and found.paths == (Path((), _item(inner.variable, 1)),):
                     part = self.part_of(inner.source)
@@ -103,7 +107,7 @@ class Key(View):
 
         def selects(condition: Condition) -> bool:
             match condition:
-                case (Call(operator.eq, (left, right)), True):
+                case (Application(operator.eq, (left, right)), True):
                     return left == _item(term.variable, 0) and self._is_key(right)
             return False
 
@@ -114,7 +118,7 @@ class Key(View):
         if isinstance(right, Constant) and isinstance(right.value, tuple | list | set | frozenset):
             is_listed = call(operator.contains, right, self._key)
             match elements_in(left):
-                case Call(terms.keys, (inner,)):
+                case Application(terms.keys, (inner,)):
                     yield call(operator.eq, call(terms.is_present, self.part_of(inner)), is_listed)
                 case Each(_, variable, paths) as each:
                     if all(one.result == _item(variable, 0) for one in paths):
@@ -133,30 +137,37 @@ class Key(View):
 
 
 def _item(variable: Variable, position: int) -> Term:
-    return Call(operator.getitem, (variable, Constant(position)))
+    return Application(operator.getitem, (variable, Constant(position)))
 
 
 def _is_dict(term: Term) -> bool:
-    return isinstance(term, Call) and term.function in (dict, terms.merged, terms.without_key)
+    return isinstance(term, Application) and term.function in (
+        dict,
+        terms.merged,
+        terms.without_key,
+    )
 
 
 def _is_present(term: Term, part: Term) -> bool:
     """Whether the part of a term is certainly not `ABSENT`, given that it is not that constant."""
-    while isinstance(term, Call) and term.function in (dict, set, frozenset, *PERMUTATIONS):
+    while isinstance(term, Application) and term.function in (dict, set, frozenset, *PERMUTATIONS):
         term = term.arguments[0]
-    is_display = isinstance(term, Call) and term.function in (terms.make_tuple, terms.make_list)
+    is_display = isinstance(term, Application) and term.function in (
+        terms.make_tuple,
+        terms.make_list,
+    )
     return is_display or isinstance(part, Constant)
 
 
 def _may_be_list(term: Term) -> bool:
     return not isinstance(term, Variable) and not (
-        isinstance(term, Call) and term.function is terms.make_tuple
+        isinstance(term, Application) and term.function is terms.make_tuple
     )
 
 
 def _keeps_key(result: Term, variable: Variable) -> bool:
     match result:
-        case Call(terms.make_tuple | terms.make_list, (key, _)):
+        case Application(terms.make_tuple | terms.make_list, (key, _)):
             return key == _item(variable, 0)
     return result == variable
 

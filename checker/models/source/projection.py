@@ -13,7 +13,7 @@ from gong.checker.models.source.key_view import Key
 from gong.checker.models.source.terms import (
     ANY,
     STATE,
-    Call,
+    Application,
     Constant,
     Path,
     evaluate,
@@ -221,7 +221,8 @@ def _may_choose(paths: Paths) -> bool:
     """Whether an action may lead from one part to several."""
     for path in paths:
         if any(
-            isinstance(one, Call) and one.function in _CHOOSING for one in subterms(path.result)
+            isinstance(one, Application) and one.function in _CHOOSING
+            for one in subterms(path.result)
         ):
             return True
     return any(
@@ -234,11 +235,11 @@ def _may_choose(paths: Paths) -> bool:
 def _wanted(term: terms.Term) -> State:
     """Return the only part in which a term is true, or `ANY`."""
     match term:
-        case Call(operator.eq, (left, Constant(value=value))) if left == STATE:
+        case Application(operator.eq, (left, Constant(value=value))) if left == STATE:
             return _hashable(value)
-        case Call(
+        case Application(
             operator.eq,
-            (Call(terms.or_default, (left, Constant() as default)), Constant() as right),
+            (Application(terms.or_default, (left, Constant() as default)), Constant() as right),
         ):
             if left == STATE and default.value != right.value:
                 return _hashable(right.value)
@@ -252,8 +253,8 @@ def _is_prefix(state: State, wanted: State) -> bool:
 def _growth(result: terms.Term) -> Callable[[State, State], bool] | None:
     """Return the relation between a part and this result, if the result adds to its end or its amount."""
     match result:
-        case Call(operator.add, (left, Constant(value=value))):
-            if isinstance(left, Call) and left.function is terms.or_default:
+        case Application(operator.add, (left, Constant(value=value))):
+            if isinstance(left, Application) and left.function is terms.or_default:
                 left = left.arguments[0] if isinstance(left.arguments[1], Constant) else left
             if left == STATE and isinstance(value, str | tuple):
                 return _is_prefix

@@ -1,7 +1,7 @@
 """`Symbol`: the object that stands for an unknown value while `step` runs.
 
 Its operators build terms. Whatever would need the value itself, such as a hash or an iteration, raises
-`Unfamiliar`. So does every use that this module does not describe exactly.
+`UnsupportedConstruct`. So does every use that this module does not describe exactly.
 """
 
 import operator
@@ -11,10 +11,10 @@ from typing import Any, Final, NoReturn, Protocol
 
 from gong.checker.model import ILLEGAL, UNKNOWN
 from gong.checker.models.source import terms
-from gong.checker.models.source.terms import Call, Constant, Data, Term
+from gong.checker.models.source.terms import Application, Constant, Data, Term
 
 
-class Unfamiliar(BaseException):
+class UnsupportedConstruct(BaseException):
     """`step` does something that cannot be traced. The model's own handlers must not catch this."""
 
 
@@ -38,11 +38,11 @@ Kind = type[list[Any]] | type[set[Any]] | type[dict[Any, Any]] | None
 """The type of a container that `step` has made and may change, or None for any other value."""
 
 
-def _refuse(what: str) -> Callable[..., NoReturn]:
-    def refuse(*_: object) -> NoReturn:
-        raise Unfamiliar(what)
+def _reject(what: str) -> Callable[..., NoReturn]:
+    def reject(*_: object) -> NoReturn:
+        raise UnsupportedConstruct(what)
 
-    return refuse
+    return reject
 
 
 def _binary(function: Callable[..., Data], *, is_reflected: bool = False) -> Any:  # noqa: ANN401
@@ -51,7 +51,7 @@ def _binary(function: Callable[..., Data], *, is_reflected: bool = False) -> Any
         kind = kind_of(operands[0])
         if dict in map(kind_of, operands):
             if function is not operator.or_:
-                raise Unfamiliar("arithmetic with a dictionary")
+                raise UnsupportedConstruct("arithmetic with a dictionary")
             return self.call(terms.merged, *operands, kind=dict)
         return self.call(function, *operands, kind=kind)
 
@@ -85,7 +85,9 @@ class Symbol:
 
     def call(self, function: Callable[..., Data], *values: Data, kind: Kind = None) -> "Symbol":
         """Return the symbol for a call."""
-        return Symbol(self.context, Call(function, tuple(map(self.context.term, values))), kind)
+        return Symbol(
+            self.context, Application(function, tuple(map(self.context.term, values))), kind
+        )
 
     def iterable(self, value: Data) -> Data:
         """Return a value with the elements that an iteration over `value` yields, and that is no dictionary."""
@@ -94,13 +96,13 @@ class Symbol:
         if type(value) is not Symbol:
             return value if type(value) in (tuple, list, set, frozenset) else list(value)
         if value.kind is not dict and terms.is_mapping(value.term):
-            raise Unfamiliar("an iteration over what may be a dictionary")
+            raise UnsupportedConstruct("an iteration over what may be a dictionary")
         return self.call(terms.keys, value) if value.kind is dict else value
 
     def become(self, other: "Symbol") -> "Symbol":
         """Change this container in place."""
         if self.kind is None:
-            raise Unfamiliar("a change of the state in place")
+            raise UnsupportedConstruct("a change of the state in place")
         self.context.mutate()
         self.term = other.term
         return self
@@ -118,7 +120,7 @@ class Symbol:
         if name in _PURE_METHODS:
             return SymbolicMethod(partial(self.call, terms.method, name), self)
         if self.kind is not None or any(hasattr(kind, name) for kind in _BUILT_IN):
-            raise Unfamiliar(f"the method {name}")
+            raise UnsupportedConstruct(f"the method {name}")
         return self.call(getattr, self, name)
 
     def __bool__(self) -> bool:
@@ -127,7 +129,11 @@ class Symbol:
     def __eq__(self, other: object) -> Any:  # noqa: ANN401
         if other is UNKNOWN or other is ILLEGAL:
             return False  # a state is plain data
-        if type(other) is bool and isinstance(self.term, Call) and self.term.function in _TESTS:
+        if (
+            type(other) is bool
+            and isinstance(self.term, Application)
+            and self.term.function in _TESTS
+        ):
             return self if other else self.call(operator.not_, self)
         left, right = (other, self) if type(other) is Symbol else (self, other)
         return self.call(operator.eq, left, right)
@@ -142,7 +148,7 @@ class Symbol:
 
     def __setitem__(self, key: Data, value: Data) -> None:
         if self.kind is not dict:
-            raise Unfamiliar("an assignment to an element of a list of unknown length")
+            raise UnsupportedConstruct("an assignment to an element of a list of unknown length")
         entry = self.call(dict, [(key, self.shared(value))])
         self.become(self.call(terms.merged, self, entry))
 
@@ -154,10 +160,10 @@ class Symbol:
 
     __lt__, __le__ = _comparison(operator.lt), _comparison(operator.le)
     __gt__, __ge__ = _comparison(operator.gt), _comparison(operator.ge)
-    __hash__ = _refuse("a value from the state as a key of a set or dictionary")
-    __iter__ = _refuse("a loop over the state")
-    __len__ = __index__ = __int__ = __float__ = _refuse("a number from the state in this place")
-    __str__ = __repr__ = __format__ = _refuse("the state in a string")
+    __hash__ = _reject("a value from the state as a key of a set or dictionary")
+    __iter__ = _reject("a loop over the state")
+    __len__ = __index__ = __int__ = __float__ = _reject("a number from the state in this place")
+    __str__ = __repr__ = __format__ = _reject("the state in a string")
 
 
 for _name in ("add", "sub", "mul", "floordiv", "truediv", "mod", "or_", "and_", "xor"):
@@ -176,12 +182,12 @@ class Lazy:
     def take(self) -> Symbol:
         """Return the list of the elements as they are now."""
         if self._is_used and self._is_iterator:
-            raise Unfamiliar("a second use of an iterator")
+            raise UnsupportedConstruct("a second use of an iterator")
         self._is_used = True
         return self._make()
 
-    __bool__ = __eq__ = __ne__ = _refuse("a comparison with an iterator or a view")
-    __iter__ = __hash__ = __repr__ = _refuse("a loop over the state")
+    __bool__ = __eq__ = __ne__ = _reject("a comparison with an iterator or a view")
+    __iter__ = __hash__ = __repr__ = _reject("a loop over the state")
 
 
 class SymbolicMethod(partial[Any]):
@@ -211,7 +217,7 @@ def _changed(self: Symbol, result: Symbol) -> None:
 
 def _pop_from_list(self: Symbol, position: Data = -1) -> Symbol:
     if type(position) is not int or position not in (0, -1):
-        raise Unfamiliar("a removal from the middle of a list")
+        raise UnsupportedConstruct("a removal from the middle of a list")
     element = self[position]
     self.become(self[1:] if position == 0 else self[:-1])
     return element
@@ -219,7 +225,7 @@ def _pop_from_list(self: Symbol, position: Data = -1) -> Symbol:
 
 def _insert(self: Symbol, position: Data, element: Data) -> None:
     if type(position) is not int or position != 0:
-        raise Unfamiliar("an insertion in the middle of a list")
+        raise UnsupportedConstruct("an insertion in the middle of a list")
     self.become(self.call(operator.add, [element], self))
 
 

@@ -47,7 +47,7 @@ class Variable(Struct, frozen=True):
     depth: int
 
 
-class Call(Struct, frozen=True):
+class Application(Struct, frozen=True):
     """The result of a pure function."""
 
     function: Callable[..., Data]
@@ -94,7 +94,7 @@ class OneOf(Struct, frozen=True):
     values: tuple[Data, ...]
 
 
-Term = Constant | Variable | Call | Each | Anything
+Term = Constant | Variable | Application | Each | Anything
 
 STATE: Final = Variable(0)
 ANY: Final = Anything.ANY
@@ -108,7 +108,7 @@ def call(function: Callable[..., Data], *arguments: Term) -> Term:
     """Return the term for a call. It is computed at once if its arguments are known."""
     if any(one is ANY for one in arguments):
         return ANY
-    term = Call(function, arguments)
+    term = Application(function, arguments)
     if not all(type(one) is Constant for one in arguments):
         return term
     value = evaluate(term, {})
@@ -124,7 +124,7 @@ def evaluate(term: Term, values: dict[Variable, Data]) -> Data:
             return term.value
         case Variable():
             return values[term]
-        case Call(function, arguments):
+        case Application(function, arguments):
             return _apply(function, [evaluate(one, values) for one in arguments])
         case Each():
             return _each(term, values)
@@ -147,7 +147,7 @@ def options(value: Data) -> tuple[Data, ...]:
 def subterms(term: Term) -> Iterator[Term]:
     """Yield the term and all its parts."""
     yield term
-    if isinstance(term, Call):
+    if isinstance(term, Application):
         for one in term.arguments:
             yield from subterms(one)
     elif isinstance(term, Each):
@@ -292,8 +292,8 @@ def is_mapping(term: Term) -> bool:
     match term:
         case Constant():
             return isinstance(term.value, dict)
-        case Call(function, arguments) if function in (first, dict.get, or_default):
+        case Application(function, arguments) if function in (first, dict.get, or_default):
             return is_mapping(arguments[-1])
-        case Call(function):
+        case Application(function):
             return function in (dict, merged, without_key)
     return False

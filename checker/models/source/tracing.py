@@ -3,9 +3,10 @@
 The action is known, so most tests in `step` are too. A test of the state is answered both ways, in separate runs.
 The result is exact or there is none: whatever is not understood raises `UntraceableError`.
 
-The paths hold for every state that the traced actions can reach, which induction shows: the initial state is plain
-data (`gong.checker.models.source.plain_data`) of a certain shape, and so is the result of each path. A path says nothing
-about the states in which `step` would raise an exception, and no order can pass through those.
+The paths hold for every state that the traced actions can reach, which induction shows: the initial
+state is plain data (`gong.checker.models.source.plain_data`) of a certain shape, and so is the result
+of each path. A path says nothing about the states in which `step` would raise an exception, and no
+order can pass through those.
 """
 
 import builtins
@@ -22,11 +23,17 @@ from gong.checker.models.source.calls import call_library
 from gong.checker.models.source.instrumenting import STAR, Instrumenter, Shape
 from gong.checker.models.source.plain_data import CONTAINERS, is_atom, is_concrete, is_record
 from gong.checker.models.source.rewriting import Rewriter, is_users
-from gong.checker.models.source.symbols import Lazy, Symbol, SymbolicMethod, Unfamiliar, kind_of
+from gong.checker.models.source.symbols import (
+    Lazy,
+    Symbol,
+    SymbolicMethod,
+    UnsupportedConstruct,
+    kind_of,
+)
 from gong.checker.models.source.terms import (
     ATOMS,
     STATE,
-    Call,
+    Application,
     Condition,
     Constant,
     Data,
@@ -75,8 +82,12 @@ def trace(model: Model, actions: Sequence[Action]) -> list[tuple[Path, ...]]:
             return tracer.run(actions)
         except LimitReached:
             raise
-        except (Unfamiliar, Exception) as why:
-            what = str(why) if isinstance(why, Unfamiliar) else f"what raised {type(why).__name__}"
+        except (UnsupportedConstruct, Exception) as why:
+            what = (
+                str(why)
+                if isinstance(why, UnsupportedConstruct)
+                else f"what raised {type(why).__name__}"
+            )
             reasons.append(f"it cannot follow {what}{_place(why, model)}")
     raise UntraceableError(reasons[0 if is_record(type(model.initial)) else -1])
 
@@ -123,7 +134,7 @@ class _Tracer:
         """Return the paths of each action."""
         step, initial = self._model.step, self._model.initial
         if not is_users(step) or (rewritten := self._rewrite(step)) is None:
-            raise Unfamiliar("a `step` whose source is missing")
+            raise UnsupportedConstruct("a `step` whose source is missing")
         self._next_state(initial, initial)
         state = self._divided(initial, STATE)
 
@@ -136,7 +147,7 @@ class _Tracer:
         for kind in self._classes:
             own = {name for base in kind.__mro__[:-1] if base is not tuple for name in vars(base)}
             if names := self._names & own - {*(field_names(kind) or ())}:
-                raise Unfamiliar(f"`{min(names)}` of a {kind.__name__} inside the state")
+                raise UnsupportedConstruct(f"`{min(names)}` of a {kind.__name__} inside the state")
         return paths
 
     def _has_parts(self, value: Data) -> bool:
@@ -147,7 +158,7 @@ class _Tracer:
         if not self._has_parts(initial):
             return Symbol(self, term)
         parts = [
-            self._divided(part, Call(terms.field, (term, Constant(at))))
+            self._divided(part, Application(terms.field, (term, Constant(at))))
             for at, part in enumerate(_parts(initial))
         ]
         whole = tuple(parts) if type(initial) is tuple else terms.make_record(type(initial), *parts)
@@ -158,10 +169,10 @@ class _Tracer:
         """Return the term of a state, which must have the shape of the initial one."""
         if not self._has_parts(initial):
             if kind_of(state) is not None:
-                raise Unfamiliar("a state that can be changed")
+                raise UnsupportedConstruct("a state that can be changed")
             return self.term(state)
         if type(state) is not type(initial) or len(_parts(state)) != len(_parts(initial)):
-            raise Unfamiliar("a state whose form changes")
+            raise UnsupportedConstruct("a state whose form changes")
         parts = [
             self._next_state(*pair) for pair in zip(_parts(state), _parts(initial), strict=True)
         ]
@@ -190,12 +201,12 @@ class _Tracer:
                     container, contents = self._saved.pop()
                     container.clear()
                     (container.extend if type(container) is list else container.update)(contents)
-        raise Unfamiliar(f"more than {_PATHS_MAX} ways through one call")
+        raise UnsupportedConstruct(f"more than {_PATHS_MAX} ways through one call")
 
     # The context of symbols
 
     def decide(self, term: Term) -> bool:
-        if isinstance(term, Call) and term.function is operator.not_:
+        if isinstance(term, Application) and term.function is operator.not_:
             return not self.decide(term.arguments[0])
         for _, conditions, _ in self._branches:
             for known, truth in conditions:
@@ -203,7 +214,7 @@ class _Tracer:
                     return truth
         answers, conditions, todo = self._branches[-1]
         if len(conditions) > _PATHS_MAX:
-            raise Unfamiliar("a loop that depends on the state")
+            raise UnsupportedConstruct("a loop that depends on the state")
         if len(conditions) == len(answers):
             todo.append([*answers, False])
             answers.append(True)
@@ -226,7 +237,9 @@ class _Tracer:
         if kind is slice:
             return call(slice, *map(self.term, (value.start, value.stop, value.step)))
         if kind not in CONTAINERS and not is_record(kind):
-            raise Unfamiliar(f"a value of the type {kind.__name__} together with the state")
+            raise UnsupportedConstruct(
+                f"a value of the type {kind.__name__} together with the state"
+            )
         parts = [
             self.term(one, is_nested=True)
             for one in (value if kind in CONTAINERS else _parts(value))
@@ -239,9 +252,9 @@ class _Tracer:
 
     def mutate(self) -> None:
         if self._has_shared:
-            raise Unfamiliar("a change of a container that may be inside another one")
+            raise UnsupportedConstruct("a change of a container that may be inside another one")
         if len(self._branches) > 1:
-            raise Unfamiliar("a change inside a comprehension over the state")
+            raise UnsupportedConstruct("a change inside a comprehension over the state")
 
     def use(self, name: str) -> None:
         self._names.add(name)
@@ -249,7 +262,7 @@ class _Tracer:
     # The hooks
 
     def unfamiliar(self, what: str) -> NoReturn:
-        raise Unfamiliar(what)
+        raise UnsupportedConstruct(what)
 
     def fail(self) -> NoReturn:
         raise _Failed
@@ -267,7 +280,7 @@ class _Tracer:
         if type(changed) is not Symbol and kind_of(changed) is not None:
             self.target(changed)
             if type(operand) in (Symbol, Lazy):
-                raise Unfamiliar("a known container that is extended by the state")
+                raise UnsupportedConstruct("a known container that is extended by the state")
         elif not isinstance(changed, Symbol | tuple | frozenset) and not is_atom(changed):
             self.concrete(operand)
         return operand
@@ -276,7 +289,7 @@ class _Tracer:
         """The container may be the user's own, so it is restored when the run ends."""
         if type(container) is not Symbol:
             if kind_of(container) is None:
-                raise Unfamiliar(f"a change of a {type(container).__name__}")
+                raise UnsupportedConstruct(f"a change of a {type(container).__name__}")
             self.mutate()
             self._saved.append((container, container.copy()))
         return container
@@ -295,7 +308,7 @@ class _Tracer:
         if type(value) is Symbol:
             return value.attribute(name)
         if type(value) is Lazy:
-            raise Unfamiliar("an attribute of an iterator")
+            raise UnsupportedConstruct("an attribute of an iterator")
         member = getattr(type(value), name, None)
         if type(member) is property and member.fget is not None:
             return self.callee(member.fget)(value)
@@ -312,7 +325,7 @@ class _Tracer:
             or (type(other) in ATOMS and type(other) is not bool)
             or not is_atom(other)
         ):
-            raise Unfamiliar("the identity of a value from the state")
+            raise UnsupportedConstruct("the identity of a value from the state")
         return symbol.call(operator.is_, symbol, other)
 
     def not_same(self, left: Data, right: Data) -> bool:
@@ -345,7 +358,7 @@ class _Tracer:
             if test is not None and is_safe and test[0] == len(value) and test[1] >= 0:
                 is_safe = is_concrete(value[test[1]])
             if not is_safe:
-                raise Unfamiliar("a pattern that tests the form of the state")
+                raise UnsupportedConstruct("a pattern that tests the form of the state")
         return value
 
     def unpack(self, value: Data, shape: Shape | str) -> Data:
@@ -356,7 +369,7 @@ class _Tracer:
             is_exact = STAR not in shape and len(values) == len(shape)
             return list(map(self.unpack, values, shape)) if is_exact else values
         if STAR in shape:
-            raise Unfamiliar("a starred name in this place")
+            raise UnsupportedConstruct("a starred name in this place")
         value = self.state.iterable(value)
         return [self.unpack(value[at], part) for at, part in enumerate(shape)]
 
@@ -388,7 +401,7 @@ class _Tracer:
 
     def merge(self, *parts: Data) -> Data:
         if any(kind_of(part) is not dict for part in parts):
-            raise Unfamiliar("`**` with something other than a dictionary")
+            raise UnsupportedConstruct("`**` with something other than a dictionary")
         result = parts[0].copy() if type(parts[0]) is dict else parts[0].attribute("copy")()
         for part in parts[1:]:
             result = result | part
@@ -404,7 +417,7 @@ class _Tracer:
             def once() -> Term | None:
                 results = list(body([self.unpack(Symbol(self, variable), shape)]))
                 if len(results) > 1:
-                    raise Unfamiliar("a nested comprehension")
+                    raise UnsupportedConstruct("a nested comprehension")
                 return self.term(results[0], is_nested=True) if results else None
 
             return Symbol(self, Each(elements.term, variable, self._explore(once)))

@@ -4,8 +4,8 @@ A view turns the paths of an action into paths over that part alone. Conditions 
 that depends on the rest becomes `ANY`. So whenever the model allows a step from s to t, the new paths allow a step
 from the part of s to the part of t. If a history has no order in a view, it therefore has none at all.
 
-Each rule here is an equation that holds whenever the original term can be evaluated. `tests/property/checker/models/test_source.py`
-compares them with `step` on generated models.
+Each rule here is an equation that holds whenever the original term can be evaluated.
+`tests/property/checker/models/test_source.py` compares them with `step` on generated models.
 """
 
 import operator
@@ -16,7 +16,7 @@ from gong.checker.models.source import terms
 from gong.checker.models.source.terms import (
     ANY,
     STATE,
-    Call,
+    Application,
     Condition,
     Constant,
     Data,
@@ -55,7 +55,7 @@ class View:
         if (found := self._value_of(term)) is not None:
             return found
         match term:
-            case Call(function, arguments):
+            case Application(function, arguments):
                 return call(function, *map(self.value_of, arguments))
             case Each():
                 return self.each(term, self.value_of(term.source))
@@ -83,12 +83,12 @@ class View:
             yield Condition(value, truth)
             return
         match term:
-            case Call(operator.eq, (Call(function, (inner,)), Constant(value=0))) if (
+            case Application(operator.eq, (Application(function, (inner,)), Constant(value=0))) if (
                 function is len
             ):
                 if truth:
                     yield Condition(self._is_empty(inner), True)
-            case Call(operator.eq, (left, right)) if truth:
+            case Application(operator.eq, (left, right)) if truth:
                 yield from (Condition(one, True) for one in self._if_equal(left, right))
                 if isinstance(each := elements_in(left), Each) and isinstance(right, Constant):
                     # What the elements in this view yield is a part of what all elements yield.
@@ -127,12 +127,14 @@ class Field(View):
 
     def _part_of(self, term: Term, known: Sequence[Condition]) -> Term:
         match term:
-            case Call(terms.make_tuple, fields) | Call(terms.make_record, (_, *fields)):
+            case Application(terms.make_tuple, fields) | Application(
+                terms.make_record, (_, *fields)
+            ):
                 return self.value_of(fields[self._number]) if self._number < len(fields) else ANY
         return call(terms.field, self.value_of(term), Constant(self._number))
 
     def _value_of(self, term: Term) -> Term | None:
-        return STATE if term == Call(terms.field, (STATE, Constant(self._number))) else None
+        return STATE if term == Application(terms.field, (STATE, Constant(self._number))) else None
 
 
 class Size(View):
@@ -142,30 +144,30 @@ class Size(View):
         match term:
             case Constant():
                 return call(_size, term)
-            case Call(terms.make_tuple | terms.make_list, elements):
+            case Application(terms.make_tuple | terms.make_list, elements):
                 return Constant(len(elements))
-            case Call(function, (inner, *_)) if function in (
+            case Application(function, (inner, *_)) if function in (
                 *PERMUTATIONS,
                 terms.keys,
                 terms.items,
             ):
                 return self.part_of(inner)
-            case Call(operator.add, (left, right)):
+            case Application(operator.add, (left, right)):
                 return call(operator.add, self.part_of(left), self.part_of(right))
-            case Call(operator.getitem, (inner, Constant(value=slice()) as bounds)):
+            case Application(operator.getitem, (inner, Constant(value=slice()) as bounds)):
                 return call(_size_of_slice, self.part_of(inner), bounds)
-            case Call(operator.or_, (left, right)):
+            case Application(operator.or_, (left, right)):
                 return call(size_of_union, self.part_of(left), self.part_of(right))
-            case Call(operator.sub, (left, right)):
+            case Application(operator.sub, (left, right)):
                 return call(size_of_difference, self.part_of(left), self.part_of(right))
-            case Call(function, (inner,)) if function in (set, frozenset) and _is_set(inner):
+            case Application(function, (inner,)) if function in (set, frozenset) and _is_set(inner):
                 return self.part_of(inner)
-            case Call(terms.or_default, (inner, Constant() as default)):
+            case Application(terms.or_default, (inner, Constant() as default)):
                 return self.part_of(inner) if self.part_of(default) == Constant(0) else ANY
         return ANY
 
     def _value_of(self, term: Term) -> Term | None:
-        if isinstance(term, Call) and term.function is len:
+        if isinstance(term, Application) and term.function is len:
             return self.part_of(term.arguments[0])
         return None
 
@@ -176,14 +178,18 @@ class Size(View):
 
 def stripped(term: Term) -> Term:
     """Return the sequence of which a term is a copy."""
-    while isinstance(term, Call) and term.function in COPIES and not is_mapping(term.arguments[0]):
+    while (
+        isinstance(term, Application)
+        and term.function in COPIES
+        and not is_mapping(term.arguments[0])
+    ):
         term = term.arguments[0]
     return term
 
 
 def elements_in(term: Term) -> Term:
     """Return the collection whose elements a term has rearranged."""
-    while isinstance(term, Call) and term.function in (*PERMUTATIONS, set, frozenset):
+    while isinstance(term, Application) and term.function in (*PERMUTATIONS, set, frozenset):
         term = term.arguments[0]
     return term
 
@@ -202,16 +208,21 @@ def _simplified(conditions: list[Condition]) -> tuple[Condition, ...] | None:
 
 def _with(term: Term, known: dict[Term, Term] | None) -> Term:
     """Replace some terms. Those in a nested comprehension stay, which is also right."""
-    if known is None or not isinstance(term, Call):
+    if known is None or not isinstance(term, Application):
         return term
     if term in known:
         return known[term]
-    return Call(term.function, tuple(_with(one, known) for one in term.arguments))
+    return Application(term.function, tuple(_with(one, known) for one in term.arguments))
 
 
 def _is_set(term: Term) -> bool:
     """Only sets have a size and these operators, because `|` on dictionaries has a term of its own."""
-    return isinstance(term, Call) and term.function in (operator.or_, operator.sub, set, frozenset)
+    return isinstance(term, Application) and term.function in (
+        operator.or_,
+        operator.sub,
+        set,
+        frozenset,
+    )
 
 
 def _is_among(some: list[Data], elements: Data) -> bool:

@@ -9,7 +9,8 @@
 
 namespace gong {
 
-// Reads a `View` of `checker/linearizability/columnar/operations.py`. The result borrows its memory, so `view` must outlive it.
+// Reads a `NativeHistory` of `checker/linearizability/columnar/operations.py`. The result borrows its memory, so `view`
+// must outlive it.
 History history_of(nanobind::handle view);
 
 const char* name_of(Answer answer);

@@ -20,7 +20,7 @@ enum class Model : std::uint8_t { unknown, queue, stack, heap, set, mutex, count
 enum class Verb : std::uint8_t { unknown, insert, take, peek, contains, read, append, write, erase, cas };
 
 // What the response to a write, append or cas says: it took effect, it found another value, or neither is certain.
-enum class Said : std::uint8_t { done, missed, unclear };
+enum class Reply : std::uint8_t { done, missed, unclear };
 
 // Stands for a value that has no word: an initial value or a string in a list that no operation mentions by itself.
 inline constexpr Word kUnmentioned = 16;
@@ -48,15 +48,15 @@ class History {
 
   // The rules are those of `checker/answers.py`. Python compares values instead of words, so it may understand a
   // response that is unclear here; otherwise it reports an input error.
-  [[nodiscard]] Said said(std::size_t i) const {
+  [[nodiscard]] Reply reply(std::size_t i) const {
     const Word response = output(i), argument = value(i);
-    if (response == kTrue || response == kNull || response == argument) return Said::done;
+    if (response == kTrue || response == kNull || response == argument) return Reply::done;
     const bool is_cas = verb(i) == Verb::cas;
-    if (response == kFalse) return is_cas ? Said::missed : Said::unclear;
-    if (!is_cas) return Said::done;
-    if (tag_of(argument) != Tag::pair) return Said::unclear;
-    if (tag_of(response) != Tag::pair) return response == first(argument) ? Said::done : Said::unclear;
-    return first(response) == first(argument) && second(response) == second(argument) ? Said::done : Said::unclear;
+    if (response == kFalse) return is_cas ? Reply::missed : Reply::unclear;
+    if (!is_cas) return Reply::done;
+    if (tag_of(argument) != Tag::pair) return Reply::unclear;
+    if (tag_of(response) != Tag::pair) return response == first(argument) ? Reply::done : Reply::unclear;
+    return first(response) == first(argument) && second(response) == second(argument) ? Reply::done : Reply::unclear;
   }
 
   // With many keys, the operations of one key are too far apart for the CPU's own prefetcher.

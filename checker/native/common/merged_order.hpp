@@ -1,4 +1,5 @@
-// Merges the linearizations of single keys into one of the whole history, as `merge` in `checker/linearizability/witness.py` does.
+// Merges the linearizations of single keys into one of the whole history, as `merge` in
+// `checker/linearizability/witness.py` does.
 //
 // Each operation gets a time: the latest call among the operations up to it in the order of its own key. That time
 // lies between its call and its return, never decreases along the order, and is not shared with another key. A stable

@@ -11,7 +11,7 @@ namespace gong {
 
 // An insertion sort for nearly sorted input. Returns false as soon as the input turns out not to be nearly sorted.
 template <typename T, typename Key>
-bool mend_order(std::vector<T>& all, Key key_of) {
+bool insertion_sort(std::vector<T>& all, Key key_of) {
   std::size_t steps = 0;
   for (std::size_t next = 1; next < all.size(); ++next) {
     if (steps > next / 2 + 16) return false;
@@ -24,7 +24,7 @@ bool mend_order(std::vector<T>& all, Key key_of) {
 // A stable sort by `key_of`, which returns a 64-bit integer.
 template <typename T, typename Key>
 void radix_sort(std::vector<T>& all, Key key_of) {
-  if (mend_order(all, key_of)) return;
+  if (insertion_sort(all, key_of)) return;
   const auto [least, most] = std::ranges::minmax(all, {}, key_of);
   const auto distance = [&, first = static_cast<std::uint64_t>(key_of(least))](const T& one) {
     return static_cast<std::uint64_t>(key_of(one)) - first;

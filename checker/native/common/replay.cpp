@@ -22,7 +22,7 @@ struct Action {
 
   [[nodiscard]] bool may_return(Word word) const { return !is_known || output == word; }
   [[nodiscard]] bool may_change(bool changes) const { return !is_known || changes == (output != kFalse); }
-  [[nodiscard]] bool may_say(Said said) const { return !is_known || history.said(index) == said; }
+  [[nodiscard]] bool may_reply(Reply reply) const { return !is_known || history.reply(index) == reply; }
 };
 
 // Each class below is the state of one key. `play` returns false if the action cannot have its result in this state.
@@ -159,8 +159,8 @@ class RegisterState {
     const History& history = action.history;
     switch (action.verb) {
       case Verb::read: return holds(history, action.output);
-      case Verb::write: set(action.value); return action.may_say(Said::done);
-      case Verb::append: return append(history, action.value) && action.may_say(Said::done);
+      case Verb::write: set(action.value); return action.may_reply(Reply::done);
+      case Verb::append: return append(history, action.value) && action.may_reply(Reply::done);
       case Verb::erase: {
         const bool was_absent = holds(history, kNull);
         set(kNull);
@@ -170,7 +170,7 @@ class RegisterState {
         if (tag_of(action.value) != Tag::pair) return false;
         const bool fits = holds(history, history.first(action.value));
         if (fits) set(history.second(action.value));
-        return action.may_say(fits ? Said::done : Said::missed);
+        return action.may_reply(fits ? Reply::done : Reply::missed);
       }
       default: return false;
     }

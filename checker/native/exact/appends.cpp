@@ -12,9 +12,9 @@
 //
 // By the Mendelsohn-Dulmage theorem, if one matching covers all places and another covers all such appends, then some
 // matching covers both. Each condition is therefore decided separately and greedily, by earliest return. An append that
-// fills a place is *spent* (1). An append that still needs a place, or a chance to be hidden, is *owed* (2). `Order`
-// combines the two matchings at the end. Only condition (1) applies to overwrites, because each overwrite can hide all
-// operations in flight.
+// fills a place is *spent* (1). An append that still needs a place, or a chance to be hidden, is *owed* (2).
+// `OrderBuilder` combines the two matchings at the end. Only condition (1) applies to overwrites, because each
+// overwrite can hide all operations in flight.
 //
 // No operation takes effect before it must. When an operation is about to return, there are three cases:
 //
@@ -46,12 +46,12 @@ constexpr Id DROP = NONE;  // the move that gives the returning operation no pla
 // limit.
 constexpr std::size_t AHEAD = 80;
 
-constexpr Pace TEXT_PACE{.stretch = 32, .width = 3, .passes = 1};
+constexpr Backtracking TEXT_PACE{.stretch = 32, .width = 3, .passes = 1};
 
 // These costs were tuned by experiment. An operation costs the same whether it is spent or still needed, so only waste
 // makes a difference. An operation that returns within `LIFE` returns costs less, because it would be of little use
 // anyway.
-constexpr int APPEND = 8, OVERWRITE = 16, LOST = 2, WAITING = 2;
+constexpr int APPEND = 8, OVERWRITE = 16, CRASHED = 2, WAITING = 2;
 constexpr Id LIFE = 64;
 
 int cost_in_text(const Op& op) { return op.role == Role::overwrite ? OVERWRITE : APPEND; }
@@ -74,9 +74,9 @@ struct TextConfiguration {
 };
 
 // Builds the order while the moves that lead to the goal are replayed.
-class Order {
+class OrderBuilder {
  public:
-  explicit Order(Id size) : owner_(size, NONE) {}
+  explicit OrderBuilder(Id size) : owner_(size, NONE) {}
 
   void see(Id reader) { entries_.push_back({reader, reader}); }
   void place(Id spent, Id owed, bool is_overwrite) {
@@ -126,7 +126,7 @@ class TextSearch {
   TextSearch(const std::vector<Op>& ops, const Texts& texts, Extent extent, const Poll& is_over)
       : timeline_(sorted(ops, [](const Op&) { return true; })),
         texts_(texts),
-        rivals_(timeline_.size(), TEXT_PACE),
+        candidates_(timeline_.size(), TEXT_PACE),
         extent_(extent),
         is_over_(is_over) {
     if (!timeline_.fits()) return;
@@ -143,13 +143,13 @@ class TextSearch {
       TextConfiguration first;
       first.text = text;
       if (timeline_.size() == 0 || begin(first, nullptr)) return {Status::found, order(NONE, DROP), NONE};
-      if (!is_hopeless(first)) add(first, NONE, DROP);
+      if (!is_dead_end(first)) add(first, NONE, DROP);
     }
     while (true) {
-      if (is_over_()) return {Status::stopped, {}, timeline_.name(rivals_.furthest())};
-      if (kept_.size() > extent_.most) return {Status::tired, {}, timeline_.name(rivals_.furthest())};
-      const Id next = rivals_.take();
-      if (const Id last = rivals_.furthest(); next == NONE)
+      if (is_over_()) return {Status::stopped, {}, timeline_.name(candidates_.furthest())};
+      if (kept_.size() > extent_.most) return {Status::step_limit, {}, timeline_.name(candidates_.furthest())};
+      const Id next = candidates_.take();
+      if (const Id last = candidates_.furthest(); next == NONE)
         return {Status::stuck, {}, timeline_.name(last), timeline_.name(std::max(last, foreseen_))};
       const auto [is_found, move] = explore(next);
       if (is_found) return {Status::found, order(next, move), NONE};
@@ -189,7 +189,7 @@ class TextSearch {
     const Id live = timeline_.size();
     kinds_ = timeline_.kinds();
     calls_.resize(kinds_);
-    lost_.resize(kinds_);
+    crashed_.resize(kinds_);
     sample_.assign(kinds_, NONE);
     for (auto* counts : {&free_, &needed_}) counts->assign(kinds_, 0);
     for (Id number = 0; number < count; ++number) {
@@ -199,8 +199,8 @@ class TextSearch {
       returned_readers_.push_back(static_cast<Id>(looking_.size()));
       if (number < live && op.role == Role::look) looking_.push_back(number);
       if (number < live || op.role == Role::look) continue;
-      if (lost_[kind].empty()) lost_kinds_.push_back(kind);
-      lost_[kind].push_back(number);
+      if (crashed_[kind].empty()) crashed_kinds_.push_back(kind);
+      crashed_[kind].push_back(number);
     }
     note_arrivals();
     next_calls_.assign(kinds_, {NONE, {}});
@@ -292,11 +292,11 @@ class TextSearch {
       if (op.role == Role::overwrite && has(here.owed, place)) until_ = std::min(until_, number);
     }
     cost_ += WAITING * static_cast<int>(waiting_.size());
-    for (const Id kind : lost_kinds_) {
+    for (const Id kind : crashed_kinds_) {
       const Id used = sets_.count(here.used, kind);
-      cost_ += LOST * used * cost_in_text(timeline_.op(sample_[kind]));
+      cost_ += CRASHED * used * cost_in_text(timeline_.op(sample_[kind]));
       Id called = used;
-      while (called < lost_[kind].size() && arrivals_[lost_[kind][called]] <= here.event) ++called;
+      while (called < crashed_[kind].size() && arrivals_[crashed_[kind][called]] <= here.event) ++called;
       if (called > used) add_free(kind, called - used);
     }
   }
@@ -316,7 +316,7 @@ class TextSearch {
   }
 
   // The shortfall: how many of `wanted` operations are neither available now nor called before `until` returns.
-  Id lack(Id kind, Id wanted, Id event, Id until) {
+  Id shortfall(Id kind, Id wanted, Id event, Id until) {
     if (kind == NONE) return wanted;
     if (wanted <= free_[kind]) return 0;
     const auto next = next_call(kind, event);
@@ -330,7 +330,7 @@ class TextSearch {
   // A string that is a prefix of another one is produced on the way to it. Every other string needs an overwrite and
   // all its pieces, except that one of them can extend the current string. `tips_` marks the strings that need no more
   // operations than have been counted so far.
-  bool is_hopeless(const TextConfiguration& here) {
+  bool is_dead_end(const TextConfiguration& here) {
     note(here);
     ++stamp_;
     for (const Id kind : needed_kinds_) needed_[kind] = 0;
@@ -360,7 +360,7 @@ class TextSearch {
     if (text == 0) {
       passed_[0] = stamp_;
       cost_ += here.text == 0 ? 0 : OVERWRITE;
-      return here.text == 0 || lack(overwrites_[0], 1, here.event, reader) == 0;
+      return here.text == 0 || shortfall(overwrites_[0], 1, here.event, reader) == 0;
     }
     Id at = text;
     for (; at != 0 && tips_[at] != stamp_; at = texts_.parents[at]) {
@@ -370,7 +370,7 @@ class TextSearch {
       if (kind == NONE) return false;
       cost_ += APPEND;
       if (needed_[kind] == 0) needed_kinds_.push_back(kind);
-      if (lack(kind, ++needed_[kind], here.event, reader) > 0) return false;
+      if (shortfall(kind, ++needed_[kind], here.event, reader) > 0) return false;
     }
     const bool is_new = tips_[at] != stamp_;
     tips_[at] = 0;
@@ -383,19 +383,20 @@ class TextSearch {
   bool may_begin(const TextConfiguration& here, Id piece, Id reader) {
     if (begun_[piece]++ == 0) first_pieces_.push_back(piece);
     Id missing = 0;
-    for (const Id first : first_pieces_) missing += lack(overwrites_[first + 1], begun_[first], here.event, reader);
+    for (const Id first : first_pieces_)
+      missing += shortfall(overwrites_[first + 1], begun_[first], here.event, reader);
     if (here.text == 0 && missing > 0) --missing;
-    return lack(overwrites_[0], missing, here.event, reader) == 0;
+    return shortfall(overwrites_[0], missing, here.event, reader) == 0;
   }
 
-  void end(TextConfiguration& here, Order* order) {
+  void end(TextConfiguration& here, OrderBuilder* order) {
     here.text = OVER;
     for (std::size_t word = 0; word < here.owed.size(); ++word) here.owed[word] &= looks_[here.event][word];
     if (order != nullptr) order->end();
   }
 
   // Marks the string as over if no read can observe it any more.
-  void end_unseen(TextConfiguration& here, Order* order) {
+  void end_unseen(TextConfiguration& here, OrderBuilder* order) {
     if (here.text == OVER) return;
     Id until = next_overwrite_[here.event];
     for (const Id number : timeline_.pending(here.event)) {
@@ -411,12 +412,12 @@ class TextSearch {
   }
 
   // Returns whether the end of the history has been reached.
-  bool begin(TextConfiguration& here, Order* order) {
+  bool begin(TextConfiguration& here, OrderBuilder* order) {
     arrive(here, order);
     return settle(here, order);
   }
 
-  void arrive(TextConfiguration& here, Order* order) {
+  void arrive(TextConfiguration& here, OrderBuilder* order) {
     for (const Id number : timeline_.pending(here.event)) {
       if (arrivals_[number] != here.event) continue;
       const Op& op = timeline_.op(number);
@@ -428,7 +429,7 @@ class TextSearch {
     }
   }
 
-  bool leave(TextConfiguration& here, Order* order) {
+  bool leave(TextConfiguration& here, OrderBuilder* order) {
     const Id place = timeline_.place(here.event);
     if (order != nullptr && timeline_.op(here.event).role != Role::look) order->leave(here.event);
     drop(here.owed, place);
@@ -440,7 +441,7 @@ class TextSearch {
   }
 
   // Advances to the next return that needs a move. Returns whether the end of the history has been reached.
-  bool settle(TextConfiguration& here, Order* order) {
+  bool settle(TextConfiguration& here, OrderBuilder* order) {
     while (true) {
       end_unseen(here, order);
       const Id place = timeline_.place(here.event);
@@ -451,7 +452,7 @@ class TextSearch {
   }
 
   // Makes a move. Returns whether the end of the history has been reached.
-  bool apply(TextConfiguration& here, Id move, Order* order) {
+  bool apply(TextConfiguration& here, Id move, OrderBuilder* order) {
     if (move == DROP) {
       if (has(here.owed, timeline_.place(here.event))) end(here, order);
       return leave(here, order) || settle(here, order);
@@ -466,7 +467,7 @@ class TextSearch {
     if (spent != NONE) {
       put(here.spent, timeline_.place(spent));
     } else {
-      spent = lost_[move][sets_.count(here.used, move)];
+      spent = crashed_[move][sets_.count(here.used, move)];
       here.used = sets_.with(here.used, move);
     }
     const bool is_overwrite = timeline_.op(spent).role == Role::overwrite;
@@ -516,7 +517,7 @@ class TextSearch {
     for (const auto& [_, move] : moves_) {
       TextConfiguration next = here;
       if (apply(next, move, nullptr)) return {true, move};
-      if (!is_hopeless(next)) add(next, id, move);
+      if (!is_dead_end(next)) add(next, id, move);
     }
     return {false, DROP};
   }
@@ -532,7 +533,7 @@ class TextSearch {
       Kept& known = kept_[*link];
       if (is_better(known.configuration, found)) return;
       if (is_better(found, known.configuration)) {
-        rivals_.drop(*link);
+        candidates_.drop(*link);
         *link = known.next;
       } else {
         link = &known.next;
@@ -541,7 +542,7 @@ class TextSearch {
     const auto id = static_cast<Id>(kept_.size());
     kept_.push_back({found, parent, move, head});
     head = id;
-    rivals_.add(id, found.event, cost_);
+    candidates_.add(id, found.event, cost_);
   }
 
   std::vector<Id> order(Id last, Id move) {
@@ -551,7 +552,7 @@ class TextSearch {
       moves.push_back(move);
       for (Id at = last; kept_[at].parent != NONE; at = kept_[at].parent) moves.push_back(kept_[at].move);
     }
-    Order order(static_cast<Id>(arrivals_.size()));
+    OrderBuilder order(static_cast<Id>(arrivals_.size()));
     TextConfiguration here;
     here.text = texts_.initial;
     if (timeline_.size() > 0) begin(here, &order);
@@ -563,7 +564,7 @@ class TextSearch {
 
   Timeline timeline_;
   const Texts& texts_;
-  Rivals rivals_;
+  BestFirstQueue candidates_;
   const Extent extent_;
   const Poll& is_over_;
 
@@ -572,11 +573,11 @@ class TextSearch {
   std::vector<std::vector<Id>> readers_;  // by string: the arrivals of the reads of it or of an extension
 
   Id kinds_ = 0;
-  std::vector<Id> arrivals_;            // by operation: the first return after its call
-  std::vector<Id> sample_;              // by kind: one of its operations
-  std::vector<std::vector<Id>> calls_;  // by kind: the arrivals
-  std::vector<std::vector<Id>> lost_;   // by kind: operations that never returned, by call
-  std::vector<Id> lost_kinds_;
+  std::vector<Id> arrivals_;              // by operation: the first return after its call
+  std::vector<Id> sample_;                // by kind: one of its operations
+  std::vector<std::vector<Id>> calls_;    // by kind: the arrivals
+  std::vector<std::vector<Id>> crashed_;  // by kind: operations that never returned, by call
+  std::vector<Id> crashed_kinds_;
   std::vector<Id> appends_, overwrites_;  // by piece: the kind; `overwrites_` starts with that of deletes
   std::vector<Id> looking_;               // the reads, by return
   std::vector<Id> returned_readers_;      // by event: how many reads return before it

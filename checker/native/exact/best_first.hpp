@@ -16,18 +16,19 @@
 namespace gong::exact {
 
 // The backtracking parameters of a search, tuned by experiment.
-struct Pace {
+struct Backtracking {
   Id stretch;         // the initial number of returns to widen before and after a failure
   std::size_t width;  // the initial width in that stretch
   Id passes;          // the number of passes after which the width doubles
 };
 
-class Rivals {
+class BestFirstQueue {
  public:
   // For a configuration, gives up to `count` returns at which a choice was made that may now block it.
   using Causes = std::function<std::vector<Id>(Id number, Id count)>;
 
-  Rivals(Id events, Pace pace, Causes causes = {}) : returns_(events), pace_(pace), causes_(std::move(causes)) {}
+  BestFirstQueue(Id events, Backtracking pace, Causes causes = {})
+      : returns_(events), pace_(pace), causes_(std::move(causes)) {}
 
   // New configurations must be numbered consecutively. One that was taken may be added again. `event` is the return
   // that the configuration waits for.
@@ -60,8 +61,8 @@ class Rivals {
       }
       at.behind.insert(at.behind.end(), at.fresh.begin(), at.fresh.end());
       at.fresh = Open();
-      if (due_.empty() && !go_back()) return NONE;
-      go_on();
+      if (due_.empty() && !backtrack()) return NONE;
+      advance();
     }
   }
 
@@ -78,7 +79,7 @@ class Rivals {
   static constexpr Id CAUSES = 2, AROUND = 4;  // the initial number of causes, and of returns on each side
   static constexpr Id NEAR = 30;               // a jump of this many returns follows a known path, and does not count
 
-  void go_on() {
+  void advance() {
     event_ = due_.top();
     while (!due_.empty() && due_.top() == event_) due_.pop();
     Return& at = returns_[event_];
@@ -90,7 +91,7 @@ class Rivals {
     std::ranges::make_heap(at.fresh);
   }
 
-  bool go_back() {
+  bool backtrack() {
     while (earliest_ <= furthest_ && returns_[earliest_].behind.empty()) ++earliest_;
     if (earliest_ > furthest_) return false;
     if (furthest_ > failed_ + pace_.stretch / 2) {  // this is a new point of failure
@@ -116,7 +117,7 @@ class Rivals {
   }
 
   std::vector<Return> returns_;
-  const Pace pace_;
+  const Backtracking pace_;
   const Causes causes_;
   std::vector<bool> is_open_;
   Id earliest_ = 0, furthest_ = 0;

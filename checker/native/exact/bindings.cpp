@@ -43,7 +43,7 @@ nb::tuple search_collection(const std::string& kind, const std::vector<int>& rol
   return released(watch, [&](const Poll& is_over) {
     if (kind == "stack") return search_stack(ops, {most, is_part}, is_over);
     if (kind == "fifo-queue") return search_queue(ops, is_over);
-    return search_heap(ops, priorities, {most, is_part}, is_over);
+    return search_priority_queue(ops, priorities, {most, is_part}, is_over);
   });
 }
 
@@ -86,16 +86,18 @@ void bind(nb::module_& m) {
   m.def("search_set", &search_elements, nb::arg("roles"), nb::arg("items"), nb::arg("calls"), nb::arg("returns"),
         nb::arg("contents"), nb::arg("initial"), nb::arg("elements"), nb::arg("watch"),
         "Judge a set of few elements; see checker/linearizability/specialized/set/few_elements.py.");
-  m.def("search_text", &search_pieces, nb::arg("roles"), nb::arg("items"), nb::arg("calls"), nb::arg("returns"),
-        nb::arg("parents"), nb::arg("pieces"), nb::arg("piece_count"), nb::arg("initial"), nb::arg("most"),
-        nb::arg("is_part"), nb::arg("watch"),
-        "Judge a text that is appended to and replaced; see checker/linearizability/specialized/lists/equal_pieces.py.");
+  m.def(
+      "search_text", &search_pieces, nb::arg("roles"), nb::arg("items"), nb::arg("calls"), nb::arg("returns"),
+      nb::arg("parents"), nb::arg("pieces"), nb::arg("piece_count"), nb::arg("initial"), nb::arg("most"),
+      nb::arg("is_part"), nb::arg("watch"),
+      "Judge a text that is appended to and replaced; see checker/linearizability/specialized/lists/equal_pieces.py.");
   m.def("search_sum", &search_amounts, nb::arg("roles"), nb::arg("items"), nb::arg("calls"), nb::arg("returns"),
         nb::arg("amounts"), nb::arg("sums"), nb::arg("initial"), nb::arg("most"), nb::arg("watch"),
         "Judge a counter that only grows; see checker/linearizability/specialized/counters/rising_sums.py.");
   m.def("repair_sum", &repair_amounts, nb::arg("roles"), nb::arg("items"), nb::arg("calls"), nb::arg("returns"),
         nb::arg("amounts"), nb::arg("sums"), nb::arg("initial"), nb::arg("patience"), nb::arg("watch"),
-        "Look for an order of a counter that only grows; see checker/linearizability/specialized/counters/rising_sums.py.");
+        "Look for an order of a counter that only grows; see "
+        "checker/linearizability/specialized/counters/rising_sums.py.");
 }
 
 }  // namespace gong::exact

@@ -34,27 +34,27 @@ struct Supply {
   Item item;
   Amount amount;
   Id pending;
-  Id lost;
+  Id crashed;
 };
 
 // Enumerates the combinations of adds that increase the sum by `rise`: first those with no add of unknown outcome, then
 // those with one, then two, and so on. Large amounts are tried first.
-class Ways {
+class AddCombinations {
  public:
-  Ways() = default;
+  AddCombinations() = default;
   // `room` is the most that adds with unknown outcome may contribute.
-  Ways(std::vector<Supply> supplies, Amount rise, Amount room)
+  AddCombinations(std::vector<Supply> supplies, Amount rise, Amount room)
       : supplies_(std::move(supplies)), levels_(supplies_.size() + 1), room_(room) {
     if (supplies_.empty()) return;
     for (std::size_t at = supplies_.size(); at-- > 0;) {
       const Supply& one = supplies_[at];
       levels_[at].pending = levels_[at + 1].pending + one.amount * one.pending;
       levels_[at].divisor = std::gcd(levels_[at + 1].divisor, one.amount);
-      if (one.lost > 0 && least_ == 0) least_ = one.amount;
-      lost_ += one.lost;
+      if (one.crashed > 0 && least_ == 0) least_ = one.amount;
+      crashed_ += one.crashed;
     }
     levels_[0].rise = rise;
-    is_left_ = can_make(0, rise, lost_);
+    is_left_ = can_make(0, rise, crashed_);
   }
 
   // Advances to the next combination, which `each` then reports. Returns false if there is none.
@@ -70,12 +70,12 @@ class Ways {
         continue;
       }
       const Amount rise = level.rise - supplies_[at_].amount * level.count;
-      const Id lost = level.lost - lost_of(supplies_[at_], level);
-      if (!can_make(at_ + 1, rise, lost)) continue;
+      const Id crashed = level.crashed - crashed_of(supplies_[at_], level);
+      if (!can_make(at_ + 1, rise, crashed)) continue;
       if (at_ + 1 == supplies_.size()) return true;
       Level& after = levels_[++at_];
       after.rise = rise;
-      after.lost = lost;
+      after.crashed = crashed;
       after.tried = 0;
     }
     return false;
@@ -92,26 +92,26 @@ class Ways {
     Amount pending = 0;  // the total of the pending adds of this and all smaller amounts
     Amount divisor = 0;  // the greatest common divisor of those amounts
     Amount rise = 0;     // the part of the rise that remains
-    Id lost = 0;         // how many adds with unknown outcome must still be used for it
+    Id crashed = 0;      // how many adds with unknown outcome must still be used for it
     Id tried = 0;
     Id count = 0;
   };
 
-  static Id lost_of(const Supply& one, const Level& level) {
+  static Id crashed_of(const Supply& one, const Level& level) {
     return level.count > one.pending ? level.count - one.pending : 0;
   }
 
-  [[nodiscard]] bool can_make(std::size_t at, Amount rise, Id lost) const {
-    if (at == supplies_.size()) return rise == 0 && lost == 0;
+  [[nodiscard]] bool can_make(std::size_t at, Amount rise, Id crashed) const {
+    if (at == supplies_.size()) return rise == 0 && crashed == 0;
     const Level& level = levels_[at];
-    return rise <= level.pending + supplies_[at].amount * lost && rise % level.divisor == 0;
+    return rise <= level.pending + supplies_[at].amount * crashed && rise % level.divisor == 0;
   }
 
   void use_more() {
     Level& first = levels_[0];
     first.tried = 0;
-    ++first.lost;
-    is_left_ = first.lost <= lost_ && least_ * first.lost <= std::min(room_, first.rise);
+    ++first.crashed;
+    is_left_ = first.crashed <= crashed_ && least_ * first.crashed <= std::min(room_, first.rise);
   }
 
   // Chooses the next count: first all pending adds, then fewer, and then more.
@@ -122,16 +122,17 @@ class Ways {
       level.count = most - tried;
       return true;
     }
-    const Id lost = tried - most;
-    level.count = one.pending + lost;
-    return most == one.pending && lost <= std::min(one.lost, level.lost) && one.amount * level.count <= level.rise;
+    const Id crashed = tried - most;
+    level.count = one.pending + crashed;
+    return most == one.pending && crashed <= std::min(one.crashed, level.crashed) &&
+           one.amount * level.count <= level.rise;
   }
 
   std::vector<Supply> supplies_;
   std::vector<Level> levels_;
   Amount room_ = 0;
   Amount least_ = 0;  // the smallest amount of an add with unknown outcome
-  Id lost_ = 0;       // the number of adds with unknown outcome
+  Id crashed_ = 0;    // the number of adds with unknown outcome
   std::size_t at_ = 0;
   bool is_left_ = false;
 };
@@ -157,20 +158,20 @@ class Sums {
         initial_(initial),
         poll_([this, &is_over] { return is_stopped_ = is_stopped_ || is_over(); }),
         timeline_(sorted(ops, [](const Op& op) { return op.role == Role::insert && op.end != NEVER; })),
-        lost_(amounts.size()),
+        crashed_(amounts.size()),
         used_(amounts.size()) {
     for (Id number = 0; number < ops.size(); ++number) {
       const Op& op = ops[number];
       if (op.role == Role::look) {
         reads_.push_back({number, sums[static_cast<std::size_t>(op.item)], op.call, op.end, 0, 0});
       } else if (op.end == NEVER) {
-        lost_[static_cast<std::size_t>(op.item)].push_back(number);
+        crashed_[static_cast<std::size_t>(op.item)].push_back(number);
       }
     }
     for (Id place = 0; place < amounts.size(); ++place) {
-      auto& lost = lost_[place];
-      std::sort(lost.begin(), lost.end(), [&](Id one, Id other) { return ops[one].call < ops[other].call; });
-      if (!lost.empty()) with_lost_.push_back(static_cast<Item>(place));
+      auto& crashed = crashed_[place];
+      std::sort(crashed.begin(), crashed.end(), [&](Id one, Id other) { return ops[one].call < ops[other].call; });
+      if (!crashed.empty()) with_crashed_.push_back(static_cast<Item>(place));
     }
     Amount total = initial;
     for (Id number = 0; number < timeline_.size(); ++number)
@@ -194,9 +195,9 @@ class Sums {
         culprit = next.op;
         failures = turns = 0;
       }
-      if (go_on(here)) continue;
+      if (advance(here)) continue;
       if (is_stopped_) return {Status::stopped, {}, culprit};
-      if (entered_ > most) return {Status::tired, {}, culprit};
+      if (entered_ > most) return {Status::step_limit, {}, culprit};
       if (here.is_left_out) {
         begin(here);
         continue;
@@ -204,7 +205,7 @@ class Sums {
       fail();
       if (++failures > FAILURES * luby(turns + 1)) {
         failures = 0;
-        go_back(BACK * luby(++turns));
+        backtrack(BACK * luby(++turns));
       }
     }
     return {Status::stuck, {}, culprit};
@@ -235,7 +236,7 @@ class Sums {
     std::vector<Id> taken;  // the adds that led to this configuration
     bool is_alone_left = false;
     bool is_left_out = false;  // whether a restart abandoned a successor that had not failed
-    Ways ways;
+    AddCombinations ways;
     std::vector<Item> scarce;  // amounts of which more could have been used
   };
 
@@ -335,7 +336,7 @@ class Sums {
     // The returning add would follow that read, and therefore all reads of the same sum.
     if (next.add != NOTHING && std::prev(above(read->sum))->latest_call > next.end) return;
     const Amount rise = read->sum - sum, left = room(frame.at);
-    frame.ways = Ways(supplies(frame, next, rise, left), rise, left);
+    frame.ways = AddCombinations(supplies(frame, next, rise, left), rise, left);
   }
 
   std::vector<Supply> supplies(Frame& frame, const Next& next, Amount rise, Amount room) {
@@ -348,14 +349,14 @@ class Sums {
     each_pending(frame.at.moment, next.end, [&](Id, Item item) {
       if (item != next.add && amount(item) <= rise) ++of(item).pending;
     });
-    for (const Item item : with_lost_) {
+    for (const Item item : with_crashed_) {
       if (item == next.add || amount(item) > std::min(rise, room)) continue;
-      const auto& lost = lost_[static_cast<std::size_t>(item)];
-      const auto called = std::lower_bound(lost.begin(), lost.end(), next.end,
+      const auto& crashed = crashed_[static_cast<std::size_t>(item)];
+      const auto called = std::lower_bound(crashed.begin(), crashed.end(), next.end,
                                            [&](Id number, Rank end) { return ops_[number].call < end; });
       const Id used = used_[static_cast<std::size_t>(item)];
-      const Id left = static_cast<Id>(called - lost.begin()) - used;
-      if (left > 0) of(item).lost = left;
+      const Id left = static_cast<Id>(called - crashed.begin()) - used;
+      if (left > 0) of(item).crashed = left;
       if (used > 0 && left < std::min(rise, room) / amount(item)) add_scarce(frame, item);
     }
     std::sort(found.begin(), found.end(),
@@ -368,7 +369,7 @@ class Sums {
   }
 
   // Enters the next successor. Returns false if there is none.
-  bool go_on(Frame& here) {
+  bool advance(Frame& here) {
     if (here.is_alone_left) {
       here.is_alone_left = false;
       const Id event = here.at.moment.event;
@@ -390,7 +391,7 @@ class Sums {
           taken.push_back(timeline_.name(number));
         });
         const auto item = static_cast<std::size_t>(supply.item);
-        for (Id lost = 0; lost < left; ++lost) taken.push_back(lost_[item][used_[item] + lost]);
+        for (Id crashed = 0; crashed < left; ++crashed) taken.push_back(crashed_[item][used_[item] + crashed]);
       });
       if (try_to_enter(here, after, std::move(taken))) return true;
     }
@@ -444,7 +445,7 @@ class Sums {
     count(last.taken, -1);
   }
 
-  void go_back(std::size_t steps) {
+  void backtrack(std::size_t steps) {
     for (; steps > 0 && way_.size() > 1; --steps) {
       count(way_.back().taken, -1);
       way_.pop_back();
@@ -475,10 +476,10 @@ class Sums {
   const Amount initial_;
   bool is_stopped_ = false;
   const Poll poll_;
-  Timeline timeline_;                  // of the adds that returned
-  std::vector<std::vector<Id>> lost_;  // by amount: adds that never returned, by call
-  std::vector<Item> with_lost_;
-  std::vector<Id> used_;                           // by amount: how many of `lost_` took effect
+  Timeline timeline_;                     // of the adds that returned
+  std::vector<std::vector<Id>> crashed_;  // by amount: adds that never returned, by call
+  std::vector<Item> with_crashed_;
+  std::vector<Id> used_;                           // by amount: how many of `crashed_` took effect
   std::vector<Read> reads_;                        // by sum
   std::vector<Slack> slacks_;                      // by call
   std::vector<std::pair<Rank, Amount>> returned_;  // the return of each add, with the running total

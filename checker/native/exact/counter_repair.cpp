@@ -100,7 +100,7 @@ class Repair {
       }
       if (!is_filled) break;
     }
-    return {Status::tired, {}, furthest_read()};
+    return {Status::step_limit, {}, furthest_read()};
   }
 
  private:

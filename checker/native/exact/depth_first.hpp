@@ -20,9 +20,9 @@ namespace gong::exact {
 // - `may_lead_on(move, moment, state)`: false if there is certainly no continuation after this change.
 // - `count(move, more)`: called with 1 when a change with unknown outcome takes effect, and with -1 when it is undone.
 template <typename Object>
-class Dive {
+class DepthFirstSearch {
  public:
-  Dive(Timeline& timeline, Object& object, const Poll& is_over)
+  DepthFirstSearch(Timeline& timeline, Object& object, const Poll& is_over)
       : timeline_(timeline), object_(object), is_over_(is_over) {}
 
   Result run(typename Object::State initial) {
@@ -49,7 +49,7 @@ class Dive {
       if (++failures > FAILURES * luby(turns + 1)) {
         failures = 0;
         const auto back = static_cast<Id>(BACK * luby(++turns));
-        go_back(furthest > back ? furthest - back : 0);
+        backtrack(furthest > back ? furthest - back : 0);
       }
     }
     return {Status::found, order(), NONE};
@@ -90,7 +90,7 @@ class Dive {
     way_.pop_back();
   }
 
-  void go_back(Id event) {
+  void backtrack(Id event) {
     while (way_.size() > 1 && way_.back().moment.event > event) {
       const Move again = way_.back().move;
       known_.erase(way_.back().moment);

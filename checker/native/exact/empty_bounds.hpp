@@ -12,36 +12,36 @@
 
 namespace gong::exact {
 
-class Clearings {
+class EmptyBounds {
  public:
-  explicit Clearings(const Timeline& timeline, Id count) : timeline_(timeline) {
+  explicit EmptyBounds(const Timeline& timeline, Id count) : timeline_(timeline) {
     for (Id number = 0; number < count; ++number) {
       const Op& op = timeline.op(number);
-      if (op.item == NOTHING && op.end != NEVER) clearings_.push_back({number, 0});
-      if (op.item == ANYTHING) lost_takes_.push_back(op.call);
+      if (op.item == NOTHING && op.end != NEVER) empty_reads_.push_back({number, 0});
+      if (op.item == ANYTHING) crashed_takes_.push_back(op.call);
       if (op.item < 0 || op.role == Role::look) continue;
-      if (lives_.size() <= static_cast<std::size_t>(op.item)) lives_.resize(op.item + 1);
-      Life& life = lives_[op.item];
-      if (op.role == Role::take) life.takes.push_back(op.call);
-      if (op.role == Role::insert && op.end != NEVER) life.inserts.push_back(op.end);
+      if (lifetimes_.size() <= static_cast<std::size_t>(op.item)) lifetimes_.resize(op.item + 1);
+      Lifetime& lifetime = lifetimes_[op.item];
+      if (op.role == Role::take) lifetime.takes.push_back(op.call);
+      if (op.role == Role::insert && op.end != NEVER) lifetime.inserts.push_back(op.end);
     }
-    std::sort(lost_takes_.begin(), lost_takes_.end());
-    for (Life& life : lives_)
-      for (auto* ranks : {&life.takes, &life.inserts}) std::sort(ranks->begin(), ranks->end());
-    if (lives_.size() * clearings_.size() > WORK_MAX) clearings_.clear();
-    for (Clearing& clearing : clearings_)
-      for (const Life& life : lives_)
-        clearing.excess += std::max<std::int64_t>(0, left_over(life, timeline.op(clearing.number)));
+    std::sort(crashed_takes_.begin(), crashed_takes_.end());
+    for (Lifetime& lifetime : lifetimes_)
+      for (auto* ranks : {&lifetime.takes, &lifetime.inserts}) std::sort(ranks->begin(), ranks->end());
+    if (lifetimes_.size() * empty_reads_.size() > WORK_MAX) empty_reads_.clear();
+    for (EmptyRead& empty_read : empty_reads_)
+      for (const Lifetime& lifetime : lifetimes_)
+        empty_read.excess += std::max<std::int64_t>(0, left_over(lifetime, timeline.op(empty_read.number)));
   }
 
   // Whether too many items are present for one of the next operations that find the collection empty.
-  bool is_hopeless(const Moment& moment) {
-    auto next = std::ranges::lower_bound(clearings_, moment.event, {}, &Clearing::number);
-    for (Id ahead = 0; ahead < AHEAD && next != clearings_.end(); ++next) {
+  bool is_dead_end(const Moment& moment) {
+    auto next = std::ranges::lower_bound(empty_reads_, moment.event, {}, &EmptyRead::number);
+    for (Id ahead = 0; ahead < AHEAD && next != empty_reads_.end(); ++next) {
       const Op& op = timeline_.op(next->number);
       if (op.call < timeline_.limit(moment) && timeline_.is_done(moment, next->number)) continue;
       ++ahead;
-      if (excess(*next, op, moment) <= before(lost_takes_, op.end)) continue;
+      if (excess(*next, op, moment) <= before(crashed_takes_, op.end)) continue;
       foreseen_ = std::max(foreseen_, next->number);
       return true;
     }
@@ -52,10 +52,10 @@ class Clearings {
   [[nodiscard]] Id foreseen() const { return foreseen_; }
 
  private:
-  struct Life {
+  struct Lifetime {
     std::vector<Rank> takes, inserts;  // the calls of takes, and the returns of inserts
   };
-  struct Clearing {
+  struct EmptyRead {
     Id number;
     std::int64_t excess;  // the minimum number of items that completed takes cannot have removed
   };
@@ -66,17 +66,17 @@ class Clearings {
     return std::lower_bound(ranks.begin(), ranks.end(), rank) - ranks.begin();
   }
 
-  static std::int64_t left_over(const Life& life, const Op& clearing) {
-    return before(life.inserts, clearing.call) - before(life.takes, clearing.end);
+  static std::int64_t left_over(const Lifetime& lifetime, const Op& empty_read) {
+    return before(lifetime.inserts, empty_read.call) - before(lifetime.takes, empty_read.end);
   }
 
-  std::int64_t excess(const Clearing& clearing, const Op& op, const Moment& moment) {
-    std::int64_t excess = clearing.excess;
+  std::int64_t excess(const EmptyRead& empty_read, const Op& op, const Moment& moment) {
+    std::int64_t excess = empty_read.excess;
     early_.clear();
     timeline_.each_early(moment, [&](const Op& done, Id count) {
       if (done.role != Role::insert || done.end <= op.call) return;
       auto known = std::ranges::find(early_, done.item, &std::pair<Item, std::int64_t>::first);
-      if (known == early_.end()) known = early_.insert(known, {done.item, left_over(lives_[done.item], op)});
+      if (known == early_.end()) known = early_.insert(known, {done.item, left_over(lifetimes_[done.item], op)});
       excess += std::max<std::int64_t>(0, known->second + count) - std::max<std::int64_t>(0, known->second);
       known->second += count;
     });
@@ -84,9 +84,9 @@ class Clearings {
   }
 
   const Timeline& timeline_;
-  std::vector<Clearing> clearings_;  // by return
-  std::vector<Life> lives_;          // by item
-  std::vector<Rank> lost_takes_;
+  std::vector<EmptyRead> empty_reads_;  // by return
+  std::vector<Lifetime> lifetimes_;     // by item
+  std::vector<Rank> crashed_takes_;
   std::vector<std::pair<Item, std::int64_t>> early_;  // by item inserted early: how many are left over
   Id foreseen_ = 0;
 };

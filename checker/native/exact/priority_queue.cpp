@@ -31,17 +31,17 @@ namespace gong::exact {
 
 namespace {
 
-struct HeapReached {
+struct PriorityQueueReached {
   Moment moment;
   Id taken = 0;  // the multiset of items removed by takes with unknown outcome
   // In a part of a history: the highest possible priority of a remaining initial item, and the initial items taken.
   Item rest = -1;
   Id before = 0;
-  bool operator==(const HeapReached&) const = default;
+  bool operator==(const PriorityQueueReached&) const = default;
 };
 
-struct HeapReachedHash {
-  std::size_t operator()(const HeapReached& reached) const {
+struct PriorityQueueReachedHash {
+  std::size_t operator()(const PriorityQueueReached& reached) const {
     const std::size_t hash = mix(MomentHash()(reached.moment), reached.taken);
     return mix(mix(hash, static_cast<std::uint64_t>(reached.rest)), reached.before);
   }
@@ -54,7 +54,7 @@ struct Step {
 };
 
 struct Frame {
-  HeapReached reached;
+  PriorityQueueReached reached;
   Step step;  // the step that led here
   std::vector<Step> next;
 };
@@ -66,9 +66,10 @@ struct Failure {
 
 enum class Need : std::uint8_t { itself, takes, lesser };
 
-class HeapSearch {
+class PriorityQueueSearch {
  public:
-  HeapSearch(const std::vector<Op>& ops, const std::vector<Item>& priorities, Extent extent, const Poll& is_over)
+  PriorityQueueSearch(const std::vector<Op>& ops, const std::vector<Item>& priorities, Extent extent,
+                      const Poll& is_over)
       : timeline_(sorted(ops, [](const Op&) { return true; })),
         priorities_(priorities),
         extent_(extent),
@@ -87,7 +88,7 @@ class HeapSearch {
       if (is_over_()) return {Status::stopped, {}, NONE};
       Frame& here = way.back();
       furthest = std::max(furthest, here.reached.moment.event);
-      if (seen_.size() > extent_.most) return {Status::tired, {}, timeline_.name(furthest)};
+      if (seen_.size() > extent_.most) return {Status::step_limit, {}, timeline_.name(furthest)};
       if (here.next.empty()) {
         note_failure(here.reached);
         undo(here.step);
@@ -97,12 +98,12 @@ class HeapSearch {
       }
       const Step step = here.next.back();
       here.next.pop_back();
-      HeapReached after{timeline_.after(here.reached.moment, step.move), here.reached.taken, step.rest,
-                        here.reached.before};
+      PriorityQueueReached after{timeline_.after(here.reached.moment, step.move), here.reached.taken, step.rest,
+                                 here.reached.before};
       const Op& op = timeline_.op(step.move.op);
       if (op.role == Role::take && op.item >= 0 && step.item == NOTHING)
         after.before = taken_.with(after.before, static_cast<Id>(op.item));
-      if (is_lost(step)) after.taken = taken_.with(after.taken, static_cast<Id>(step.item));
+      if (is_crashed(step)) after.taken = taken_.with(after.taken, static_cast<Id>(step.item));
       if (has_failed(after) || !seen_.insert(after).second) continue;
       play(step);
       way.push_back({after, step, {}});
@@ -116,13 +117,13 @@ class HeapSearch {
  private:
   // A failed configuration also fails with more operations of unknown outcome used, because those can wait until their
   // effect is needed.
-  void note_failure(const HeapReached& reached) {
+  void note_failure(const PriorityQueueReached& reached) {
     Moment moment = reached.moment;
     const Id used = std::exchange(moment.used, 0);
     failures_[moment].push_back({used, reached.taken, reached.before, reached.rest});
   }
 
-  bool has_failed(const HeapReached& reached) const {
+  bool has_failed(const PriorityQueueReached& reached) const {
     Moment moment = reached.moment;
     const Id used = std::exchange(moment.used, 0);
     const auto at = failures_.find(moment);
@@ -132,7 +133,7 @@ class HeapSearch {
            });
   }
 
-  [[nodiscard]] bool is_lost(const Step& step) const {
+  [[nodiscard]] bool is_crashed(const Step& step) const {
     return step.item != NOTHING && timeline_.op(step.move.op).item == ANYTHING;
   }
 
@@ -183,7 +184,7 @@ class HeapSearch {
   }
 
   // The last one is the most promising.
-  std::vector<Step> steps(const HeapReached& here) {
+  std::vector<Step> steps(const PriorityQueueReached& here) {
     const Moment& moment = here.moment;
     const Item rest = here.rest;
     std::vector<Move> moves;
@@ -206,7 +207,7 @@ class HeapSearch {
           return op.item == ANYTHING ? !inside_.empty() : is_next(op.item, rest);
         },
         [&](Move move) { moves.push_back(move); });
-    const auto promise = [&](const Move& move) {
+    const auto score_change = [&](const Move& move) {
       const Op& op = timeline_.op(move.op);
       if (move.group != NONE) return op.role == Role::insert && op.item == due.item ? 4 : 6;
       if (op.role == Role::take) return 0;
@@ -214,7 +215,7 @@ class HeapSearch {
       return due.role != Role::insert && op.item == due.item ? 2 : 5;
     };
     std::stable_sort(moves.begin(), moves.end(),
-                     [&](const Move& one, const Move& other) { return promise(one) > promise(other); });
+                     [&](const Move& one, const Move& other) { return score_change(one) > score_change(other); });
     std::vector<Step> found;
     for (const Move& move : moves) {
       const Op& op = timeline_.op(move.op);
@@ -242,7 +243,7 @@ class HeapSearch {
   const Poll& is_over_;
   std::vector<Id> counts_;
   std::set<std::pair<Item, Item>> inside_;  // by priority
-  std::unordered_set<HeapReached, HeapReachedHash> seen_;
+  std::unordered_set<PriorityQueueReached, PriorityQueueReachedHash> seen_;
   std::unordered_map<Moment, std::vector<Failure>, MomentHash> failures_;
   search::UsedSets taken_;
   std::vector<Item> wanted_;  // the smaller items that pending operations must take or observe
@@ -250,9 +251,9 @@ class HeapSearch {
 
 }  // namespace
 
-Result search_heap(const std::vector<Op>& ops, const std::vector<Item>& priorities, Extent extent,
-                   const Poll& is_over) {
-  return HeapSearch(ops, priorities, extent, is_over).run();
+Result search_priority_queue(const std::vector<Op>& ops, const std::vector<Item>& priorities, Extent extent,
+                             const Poll& is_over) {
+  return PriorityQueueSearch(ops, priorities, extent, is_over).run();
 }
 
 }  // namespace gong::exact

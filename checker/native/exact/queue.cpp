@@ -59,7 +59,7 @@ struct Row {
     return number;
   }
 
-  Id without_lost(Id moment) {
+  Id without_crashed(Id moment) {
     Moment rest = moments[moment];
     return std::exchange(rest.used, 0) == 0 ? moment : number_of(rest);
   }
@@ -129,7 +129,7 @@ class QueueSearch {
     const auto is_within = [&](const State& less, const State& more) {
       return inserts_.is_within(less.inserts, more.inserts) && takes_.is_within(less.takes, more.takes);
     };
-    const State known{inserts_.without_lost(state.inserts), takes_.without_lost(state.takes), state.empties,
+    const State known{inserts_.without_crashed(state.inserts), takes_.without_crashed(state.takes), state.empties,
                       state.front};
     Id& last = seen_.at(known, NONE);
     for (Id* link = &last; *link != NONE;) {
@@ -178,12 +178,12 @@ class QueueSearch {
           return may_vanish || std::find(wanted_.begin(), wanted_.end(), op.item) != wanted_.end();
         },
         [&](Move move) { moves_.push_back(move); });
-    const auto promise = [&](const Move& move) {
+    const auto score_change = [&](const Move& move) {
       const auto at = std::find(wanted_.begin(), wanted_.end(), inserts_.timeline.op(move.op).item);
       return std::pair(move.group != NONE, at - wanted_.begin());  // prefer the item whose take returns first
     };
     std::stable_sort(moves_.begin(), moves_.end(), [&](const Move& one, const Move& other) {
-      return promise(one) > promise(other);  // the last one is explored first
+      return score_change(one) > score_change(other);  // the last one is explored first
     });
     for (const Move& move : moves_) {
       State after = state;
@@ -210,12 +210,12 @@ class QueueSearch {
         takes, NEVER, is_sure,
         [&](const Op& op) { return op.item == state.front || (op.item == ANYTHING && spare_[state.front] > 0); },
         [&](Move move) { moves_.push_back(move); });
-    const auto promise = [&](const Move& move) {
+    const auto score_change = [&](const Move& move) {
       const Op& op = takes_.timeline.op(move.op);
       return op.role == Role::look ? 0 : op.item != ANYTHING ? 1 : 2;
     };
     std::stable_sort(moves_.begin(), moves_.end(),
-                     [&](const Move& one, const Move& other) { return promise(one) < promise(other); });
+                     [&](const Move& one, const Move& other) { return score_change(one) < score_change(other); });
     const auto last = std::find_if(moves_.begin(), moves_.end(),
                                    [&](const Move& move) { return takes_.timeline.op(move.op).call < is_sure; });
     if (last != moves_.end()) moves_.erase(last + 1, moves_.end());

@@ -4,9 +4,9 @@
 //
 // EACH ELEMENT ALONE. Project the history onto one element. A read then only says whether that element was present, and
 // any order of the whole history is an order of the projection. For one element, it suffices to do as little as
-// possible and to apply the change that returns first (`checker/linearizability/specialized/toggles.py` has the proof). One pass therefore
-// shows whether the pending and later changes can explain all remaining observations of the element. If they cannot,
-// the configuration has no continuation. Only the element that a move changed needs this check.
+// possible and to apply the change that returns first (`checker/linearizability/specialized/toggles.py` has the proof).
+// One pass therefore shows whether the pending and later changes can explain all remaining observations of the element.
+// If they cannot, the configuration has no continuation. Only the element that a move changed needs this check.
 #include <algorithm>
 #include <bit>
 #include <unordered_map>
@@ -23,11 +23,11 @@ Content bit(Item element) { return Content{1} << element; }
 constexpr Id PLENTY = 16;
 
 // What an operation means in the projection onto one element.
-enum class Sight : std::uint8_t { comes, goes, is_there, is_absent, nothing };
+enum class ElementEffect : std::uint8_t { comes, goes, is_there, is_absent, nothing };
 
 // The projection onto one element, from some moment on. Operations are numbered by return, and each of the next `BITS`
 // operations has a bit.
-class Alone {
+class Projection {
  public:
   static constexpr Id WORDS = 4;
   static constexpr Id BITS = 64 * WORDS;
@@ -40,31 +40,31 @@ class Alone {
   };
   using Spare = std::array<Id, 2>;
 
-  Alone(bool is_there, Spare spare) : state_{is_there, {}}, spare_(spare) {}
+  Projection(bool is_there, Spare spare) : state_{is_there, {}}, spare_(spare) {}
 
   [[nodiscard]] const State& state() const { return state_; }
   [[nodiscard]] const Spare& spare() const { return spare_; }
 
   // Records a call. An operation that returns long after `now` is treated as if it never returned.
-  void call(Sight sight, Id place, Id now) {
-    const auto side = static_cast<std::size_t>(sight);
+  void call(ElementEffect element_effect, Id place, Id now) {
+    const auto side = static_cast<std::size_t>(element_effect);
     const bool is_near = place / 64 < now / 64 + WORDS;
-    if (sight == Sight::comes || sight == Sight::goes) {
+    if (element_effect == ElementEffect::comes || element_effect == ElementEffect::goes) {
       if (!is_near) {
         ++spare_[side];
         return;
       }
-    } else if (!is_near || (sight == Sight::is_there) == state_.is_there) {
+    } else if (!is_near || (element_effect == ElementEffect::is_there) == state_.is_there) {
       return;
     }
     word(side, place) |= one(place);
   }
 
   // Whether an operation that returns now can have had its effect.
-  bool settle(Sight sight, Id place) {
-    if ((word(static_cast<std::size_t>(sight), place) & one(place)) == 0) return true;
-    const Sight undone = state_.is_there ? Sight::comes : Sight::goes;
-    return (sight != undone || flip(place)) && flip(place);
+  bool settle(ElementEffect element_effect, Id place) {
+    if ((word(static_cast<std::size_t>(element_effect), place) & one(place)) == 0) return true;
+    const ElementEffect undone = state_.is_there ? ElementEffect::comes : ElementEffect::goes;
+    return (element_effect != undone || flip(place)) && flip(place);
   }
 
  private:
@@ -94,18 +94,18 @@ class Alone {
 
 // Caches whether the projection onto an element has a continuation, by position and remaining operations. Different
 // paths soon converge.
-class Prospects {
+class ContinuationCache {
  public:
   // Called once every 64 operations. Returns 1 if there is a continuation, 0 if there is none, and -1 if that is
   // unknown.
-  int find(Item element, Id place, const Alone& alone) {
-    auto& known = known_[{element, place, alone.state()}];
+  int find(Item element, Id place, const Projection& projection) {
+    auto& known = known_[{element, place, projection.state()}];
     for (const auto& [spare, is_good] : known) {
-      const bool has_more = alone.spare()[0] >= spare[0] && alone.spare()[1] >= spare[1];
-      const bool has_less = alone.spare()[0] <= spare[0] && alone.spare()[1] <= spare[1];
+      const bool has_more = projection.spare()[0] >= spare[0] && projection.spare()[1] >= spare[1];
+      const bool has_less = projection.spare()[0] <= spare[0] && projection.spare()[1] <= spare[1];
       if (is_good ? has_more : has_less) return is_good ? 1 : 0;
     }
-    asked_.emplace_back(&known, alone.spare());
+    asked_.emplace_back(&known, projection.spare());
     return -1;
   }
 
@@ -120,7 +120,7 @@ class Prospects {
   struct Key {
     Item element;
     Id place;
-    Alone::State state;
+    Projection::State state;
     bool operator==(const Key&) const = default;
   };
   struct KeyHash {
@@ -132,10 +132,10 @@ class Prospects {
       return hash;
     }
   };
-  using Known = std::vector<std::pair<Alone::Spare, bool>>;
+  using Known = std::vector<std::pair<Projection::Spare, bool>>;
 
   std::unordered_map<Key, Known, KeyHash> known_;  // pointers to its values stay valid
-  std::vector<std::pair<Known*, Alone::Spare>> asked_;
+  std::vector<std::pair<Known*, Projection::Spare>> asked_;
 };
 
 class Elements {
@@ -149,7 +149,7 @@ class Elements {
 
   bool can_begin(Content initial) {
     for (Item element = 0; element < static_cast<Item>(uses_.size()); ++element)
-      if (!can_go_on({}, element, initial)) return false;
+      if (!has_continuation({}, element, initial)) return false;
     return true;
   }
 
@@ -176,7 +176,7 @@ class Elements {
         },
         [&](Move move) { moves.push_back(move); });
     std::vector<std::pair<int, Move>> ranked;
-    for (const Move& move : moves) ranked.emplace_back(promise(moment, there, timeline_.op(move.op).item), move);
+    for (const Move& move : moves) ranked.emplace_back(score_change(moment, there, timeline_.op(move.op).item), move);
     std::stable_sort(ranked.begin(), ranked.end(),
                      [](const auto& one, const auto& other) { return one.first < other.first; });
     moves.clear();
@@ -186,7 +186,7 @@ class Elements {
 
   bool may_lead_on(Move move, const Moment& after, Content there) {
     if (move.group != NONE) count(move, 1);
-    const bool may = can_go_on(after, timeline_.op(move.op).item, there);
+    const bool may = has_continuation(after, timeline_.op(move.op).item, there);
     if (move.group != NONE) count(move, -1);
     return may;
   }
@@ -195,24 +195,25 @@ class Elements {
   struct Call {
     Rank call;
     Id place;  // the index in `returns`, or NONE if the operation never returned
-    Sight sight;
+    ElementEffect element_effect;
   };
   struct Uses {
     std::vector<Id> returns;  // operations that returned
     std::vector<Call> calls;
-    std::array<std::vector<Rank>, 2> lost;  // calls of changes that never returned
-    std::array<Id, 2> used{};               // how many of them have taken effect
+    std::array<std::vector<Rank>, 2> crashed;  // calls of changes that never returned
+    std::array<Id, 2> used{};                  // how many of them have taken effect
   };
 
-  [[nodiscard]] Sight sight(const Op& op, Item element) const {
+  [[nodiscard]] ElementEffect element_effect(const Op& op, Item element) const {
     if (op.role == Role::read)
-      return contents_[static_cast<std::size_t>(op.item)] & bit(element) ? Sight::is_there : Sight::is_absent;
-    if (op.item != element) return Sight::nothing;
+      return contents_[static_cast<std::size_t>(op.item)] & bit(element) ? ElementEffect::is_there
+                                                                         : ElementEffect::is_absent;
+    if (op.item != element) return ElementEffect::nothing;
     switch (op.role) {
-      case Role::insert: return Sight::comes;
-      case Role::take: return Sight::goes;
-      case Role::look: return Sight::is_there;
-      default: return Sight::is_absent;
+      case Role::insert: return ElementEffect::comes;
+      case Role::take: return ElementEffect::goes;
+      case Role::look: return ElementEffect::is_there;
+      default: return ElementEffect::is_absent;
     }
   }
 
@@ -220,10 +221,10 @@ class Elements {
     Uses& uses = uses_[static_cast<std::size_t>(element)];
     for (Id number = 0; number < timeline_.count(); ++number) {
       const Op& op = timeline_.op(number);
-      const Sight seen = sight(op, element);
-      if (seen == Sight::nothing) continue;
+      const ElementEffect seen = element_effect(op, element);
+      if (seen == ElementEffect::nothing) continue;
       if (op.end == NEVER) {
-        uses.lost[static_cast<std::size_t>(seen)].push_back(op.call);
+        uses.crashed[static_cast<std::size_t>(seen)].push_back(op.call);
         uses.calls.push_back({op.call, NONE, seen});
       } else {
         uses.calls.push_back({op.call, static_cast<Id>(uses.returns.size()), seen});
@@ -235,42 +236,43 @@ class Elements {
   }
 
   // Whether the projection onto the element has a continuation.
-  bool can_go_on(const Moment& moment, Item element, Content there) {
+  bool has_continuation(const Moment& moment, Item element, Content there) {
     if (timeline_.is_over(moment)) return true;
     const Uses& uses = uses_[static_cast<std::size_t>(element)];
     const Rank now = timeline_.limit(moment);
-    const auto lost = [&](std::size_t side) {
-      const auto& calls = uses.lost[side];
+    const auto crashed = [&](std::size_t side) {
+      const auto& calls = uses.crashed[side];
       const auto called = std::lower_bound(calls.begin(), calls.end(), now) - calls.begin();
       return static_cast<Id>(called) - uses.used[side];
     };
-    if (std::min(lost(0), lost(1)) >= PLENTY) return true;
-    Alone alone((there & bit(element)) != 0, {lost(0), lost(1)});
+    if (std::min(crashed(0), crashed(1)) >= PLENTY) return true;
+    Projection projection((there & bit(element)) != 0, {crashed(0), crashed(1)});
     const auto begin = static_cast<Id>(std::lower_bound(uses.returns.begin(), uses.returns.end(), moment.event) -
                                        uses.returns.begin());
     Id place = begin;
     timeline_.pending(moment, [&](Id number) {
-      const Sight seen = sight(timeline_.op(number), element);
-      if (seen == Sight::nothing) return;
+      const ElementEffect seen = element_effect(timeline_.op(number), element);
+      if (seen == ElementEffect::nothing) return;
       while (uses.returns[place] < number) ++place;
-      alone.call(seen, place, begin);
+      projection.call(seen, place, begin);
     });
     auto call = std::lower_bound(uses.calls.begin(), uses.calls.end(), now,
                                  [](const Call& one, Rank rank) { return one.call < rank; });
     for (Id at = begin; at < uses.returns.size(); ++at) {
       const Op& op = timeline_.op(uses.returns[at]);
-      for (; call != uses.calls.end() && call->call < op.end; ++call) alone.call(call->sight, call->place, at);
+      for (; call != uses.calls.end() && call->call < op.end; ++call)
+        projection.call(call->element_effect, call->place, at);
       if (at % 64 == 0) {  // at this point, every path has seen the same calls
-        const int known = prospects_.find(element, at, alone);
+        const int known = prospects_.find(element, at, projection);
         if (known >= 0) return prospects_.learn(known == 1);
       }
-      if (!alone.settle(sight(op, element), at)) return prospects_.learn(false);
+      if (!projection.settle(element_effect(op, element), at)) return prospects_.learn(false);
     }
     return prospects_.learn(true);
   }
 
   // Scores a change of the element by how much it helps the next operation to return, and the other pending reads.
-  [[nodiscard]] int promise(const Moment& moment, Content there, Item element) const {
+  [[nodiscard]] int score_change(const Moment& moment, Content there, Item element) const {
     const Op& due = timeline_.op(moment.event);
     const Content wrong =
         due.role == Role::read ? contents_[static_cast<std::size_t>(due.item)] ^ there : bit(due.item);
@@ -290,7 +292,7 @@ class Elements {
   Timeline& timeline_;
   const std::vector<Content>& contents_;
   std::vector<Uses> uses_;  // by element
-  Prospects prospects_;
+  ContinuationCache prospects_;
 };
 
 }  // namespace
@@ -301,7 +303,7 @@ Result search_set(const std::vector<Op>& ops, const std::vector<Content>& conten
   if (!timeline.fits()) return {};
   Elements object(timeline, contents, elements);
   if (!object.can_begin(initial)) return {Status::stuck, {}, NONE};
-  return Dive(timeline, object, is_over).run(initial);
+  return DepthFirstSearch(timeline, object, is_over).run(initial);
 }
 
 }  // namespace gong::exact

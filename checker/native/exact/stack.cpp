@@ -39,7 +39,7 @@ namespace gong::exact {
 
 namespace {
 
-constexpr Pace STACK_PACE{.stretch = 16, .width = 6, .passes = 3};
+constexpr Backtracking STACK_PACE{.stretch = 16, .width = 6, .passes = 3};
 
 // The cost of an operation that took effect before it had to, tuned by experiment.
 int cost_on_stack(const Op& op) { return op.end == NEVER ? 8 : op.role == Role::insert ? 2 : -1; }
@@ -99,9 +99,9 @@ class StackSearch {
  public:
   StackSearch(const std::vector<Op>& ops, Extent extent, const Poll& is_over)
       : timeline_(sorted(ops, [](const Op&) { return true; })),
-        clearings_(timeline_, static_cast<Id>(ops.size())),
+        empty_bounds_(timeline_, static_cast<Id>(ops.size())),
         deadlines_(timeline_),
-        rivals_(timeline_.size(), STACK_PACE, std::bind_front(&StackSearch::pushes_below, this)),
+        candidates_(timeline_.size(), STACK_PACE, std::bind_front(&StackSearch::pushes_below, this)),
         extent_(extent),
         is_over_(is_over),
         stretches_(timeline_.size() / Stretch::RETURNS + 1) {}
@@ -113,14 +113,15 @@ class StackSearch {
     reach({extent_.is_part ? UNKNOWN : EMPTY, number_of({})});
     while (goal_ == NONE) {
       if (is_over_()) return {Status::stopped, {}, NONE};
-      if (configurations_.size() > extent_.most) return {Status::tired, {}, timeline_.name(rivals_.furthest())};
-      const Id next = rivals_.take();
+      if (configurations_.size() > extent_.most)
+        return {Status::step_limit, {}, timeline_.name(candidates_.furthest())};
+      const Id next = candidates_.take();
       if (next == NONE) break;
       explore(next);
     }
     if (goal_ != NONE) return {Status::found, order(), NONE};
-    const Id latest = std::max({rivals_.furthest(), clearings_.foreseen(), deadlines_.foreseen()});
-    return {Status::stuck, {}, timeline_.name(rivals_.furthest()), timeline_.name(latest)};
+    const Id latest = std::max({candidates_.furthest(), empty_bounds_.foreseen(), deadlines_.foreseen()});
+    return {Status::stuck, {}, timeline_.name(candidates_.furthest()), timeline_.name(latest)};
   }
 
  private:
@@ -131,7 +132,7 @@ class StackSearch {
     if (number == moments_.size()) {
       moments_.push_back(moment);
       first_levels_.push_back(NONE);
-      rests_.push_back(clearings_.is_hopeless(moment) ? NONE : number);
+      rests_.push_back(empty_bounds_.is_dead_end(moment) ? NONE : number);
       if (moment.used != 0 && rests_[number] != NONE) {
         const Id rest = number_of({moment.event, 0, moment.done});
         rests_[number] = rest;
@@ -150,7 +151,7 @@ class StackSearch {
       StackReached& other = reached_[*link];
       if (timeline_.is_within(other.used, used)) return false;
       if (timeline_.is_within(used, other.used)) {
-        if (other.configuration != NONE) rivals_.drop(other.configuration);
+        if (other.configuration != NONE) candidates_.drop(other.configuration);
         *link = other.next;
       } else {
         link = &other.next;
@@ -188,7 +189,7 @@ class StackSearch {
       int& cost = configurations_.back().cost;
       timeline_.each_early(moment,
                            [&](const Op& op, Id count) { cost += static_cast<int>(count) * cost_on_stack(op); });
-      rivals_.add(number, moment.event, cost);
+      candidates_.add(number, moment.event, cost);
     }
   }
 
@@ -213,7 +214,7 @@ class StackSearch {
     const bool is_new = levels_[found.level].early == moment.event;
     std::erase_if(moves_, [&](Move move) { return !is_needed(timeline_.op(move.op), due, top, is_new); });
     drop_needless(moves_, timeline_);
-    const auto promise = [&](const Move& move) {
+    const auto score_change = [&](const Move& move) {
       const Op& op = timeline_.op(move.op);
       if (move.group != NONE) return op.role == Role::insert && op.item == due.item ? 4 : 6;
       if (op.role == Role::take) return 0;
@@ -221,12 +222,12 @@ class StackSearch {
       return due.role != Role::insert && op.item == due.item ? 2 : 5;
     };
     if (moves_.empty()) return;
-    std::ranges::sort(moves_, {}, [&](const Move& move) { return std::pair(promise(move), move.op); });
+    std::ranges::sort(moves_, {}, [&](const Move& move) { return std::pair(score_change(move), move.op); });
     // Try one move at a time, because the others are rarely needed.
     const Id tried = configurations_[here].tried++;
     if (tried + 1 < moves_.size()) {
       const Id next = moves_[tried + 1].op;
-      rivals_.add(here, moment.event, found.cost + (next == moment.event ? 0 : cost_on_stack(timeline_.op(next))));
+      candidates_.add(here, moment.event, found.cost + (next == moment.event ? 0 : cost_on_stack(timeline_.op(next))));
     }
     make(here, moves_[tried]);
   }
@@ -247,17 +248,17 @@ class StackSearch {
   // Whether an operation may have to come before the next return, that of `due`.
   [[nodiscard]] bool is_needed(const Op& op, const Op& due, Item top, bool is_new) const {
     if (due.role == Role::take && due.item == top) return &op == &due;
-    const bool is_lost = op.end == NEVER;
+    const bool is_crashed = op.end == NEVER;
     const bool stays = due.role == Role::insert || (due.role == Role::look && due.item != NOTHING);
     if (op.role == Role::insert) {
       if (op.item == due.item) return true;
-      return stays && (!is_lost || std::find(looks_.begin(), looks_.end(), op.item) != looks_.end());
+      return stays && (!is_crashed || std::find(looks_.begin(), looks_.end(), op.item) != looks_.end());
     }
     // An operation that takes an initial item must do so before the stack is found empty, or before other items cover
     // it.
     if (top == ANYTHING) return op.item != ANYTHING && (stays || due.item == NOTHING || &op == &due);
     if (op.role != Role::take || top == NOTHING || (op.item != top && op.item != ANYTHING)) return false;
-    if (due.role == Role::insert) return !is_new && (!is_lost || is_wanted_);
+    if (due.role == Role::insert) return !is_new && (!is_crashed || is_wanted_);
     return true;
   }
 
@@ -343,9 +344,9 @@ class StackSearch {
   }
 
   Timeline timeline_;
-  Clearings clearings_;
+  EmptyBounds empty_bounds_;
   Deadlines deadlines_;
-  Rivals rivals_;
+  BestFirstQueue candidates_;
   const Extent extent_;
   const Poll& is_over_;
   std::vector<Stretch> stretches_;

@@ -78,7 +78,8 @@ class Deadlines {
     --low[item];
     Deadline due = below;
     for (Item value = 0; value < values_; ++value)
-      if (const Id lack = first_lack(value, high[value], after.event, due.event); lack != NONE) due = {lack, lack};
+      if (const Id shortfall = first_lack(value, high[value], after.event, due.event); shortfall != NONE)
+        due = {shortfall, shortfall};
     if (due.event == NONE) return due;
     // Going back one return reduces the excess by at most one, so `excess` returns can be skipped.
     for (std::int64_t event = due.event; event >= after.event;) {

@@ -191,7 +191,7 @@ inline void drop_needless(std::vector<Move>& moves, const Timeline& timeline) {
   std::erase_if(moves, [&](const Move& move) { return takes(move) && move.group != NONE; });
 }
 
-enum class Status : std::uint8_t { found, stuck, stopped, declined, tired };
+enum class Status : std::uint8_t { found, stuck, stopped, declined, step_limit };
 
 struct Result {
   Status status = Status::declined;
@@ -203,14 +203,15 @@ struct Result {
 using Poll = std::function<bool()>;
 
 struct Extent {
-  // The limit on configurations; beyond it the status is `tired`.
+  // The limit on configurations; beyond it the status is `step_limit`.
   std::size_t most = std::numeric_limits<std::size_t>::max();
   bool is_part = false;  // the start of the history is omitted, so the initial state is unknown
 };
 
 Result search_stack(const std::vector<Op>& ops, Extent extent, const Poll& is_over);
 // `priorities` is indexed by item. Items with higher priority leave first.
-Result search_heap(const std::vector<Op>& ops, const std::vector<Item>& priorities, Extent extent, const Poll& is_over);
+Result search_priority_queue(const std::vector<Op>& ops, const std::vector<Item>& priorities, Extent extent,
+                             const Poll& is_over);
 Result search_queue(const std::vector<Op>& ops, const Poll& is_over);
 // `contents` holds the results of reads, indexed by the read's item.
 Result search_set(const std::vector<Op>& ops, const std::vector<Content>& contents, Content initial, Item elements,
@@ -234,14 +235,14 @@ Result search_text(const std::vector<Op>& ops, const Texts& texts, Extent extent
 // The operations that satisfy `fits`, in the order that `Timeline` requires.
 template <typename Fits>
 std::vector<std::pair<Id, Op>> sorted(const std::vector<Op>& ops, Fits fits) {
-  std::vector<std::pair<Rank, Id>> returned, lost;
+  std::vector<std::pair<Rank, Id>> returned, crashed;
   for (Id number = 0; number < ops.size(); ++number) {
     const Op& op = ops[number];
-    if (fits(op)) op.end == NEVER ? lost.emplace_back(op.call, number) : returned.emplace_back(op.end, number);
+    if (fits(op)) op.end == NEVER ? crashed.emplace_back(op.call, number) : returned.emplace_back(op.end, number);
   }
   std::vector<std::pair<Id, Op>> found;
-  found.reserve(returned.size() + lost.size());
-  for (auto* some : {&returned, &lost}) {
+  found.reserve(returned.size() + crashed.size());
+  for (auto* some : {&returned, &crashed}) {
     radix_sort(*some, [](const auto& one) { return one.first; });
     for (const auto& [_, number] : *some) found.emplace_back(number, ops[number]);
   }

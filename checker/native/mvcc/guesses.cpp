@@ -17,9 +17,9 @@ constexpr int kOptionsMax = 16;
 // The search gives up after this many comparisons. Without guesses, it makes one for each statement.
 constexpr std::int64_t kStepsMin = 10'000, kStepsPerStatement = 3;
 
-class Search {
+class LogSearch {
  public:
-  Search(const Records& records, const Poll& poll)
+  LogSearch(const Records& records, const Poll& poll)
       : records_(records), poll_(poll), frontier_(records.reached, true), is_used_(records.writes.size()) {}
 
   std::optional<Log> run() {
@@ -155,7 +155,7 @@ class Search {
 
   const Records& records_;
   const Poll& poll_;
-  const Frontier frontier_;
+  const RevisionFrontier frontier_;
   Log log_;
   std::vector<Guess> guesses_;
   std::vector<bool> is_used_;
@@ -167,6 +167,6 @@ class Search {
 
 }  // namespace
 
-std::optional<Log> find_log(const Records& records, const Poll& poll) { return Search(records, poll).run(); }
+std::optional<Log> find_log(const Records& records, const Poll& poll) { return LogSearch(records, poll).run(); }
 
 }  // namespace gong::mvcc

@@ -35,7 +35,8 @@ bool makes_all_changes(const Records& records, const Log& log, const Poll& poll)
 
 // See `checker/mvcc/real_time.py`.
 bool respects_real_time(const Records& records, const Log& log) {
-  const Frontier shown(records.reached, /*with_watches=*/true), visible(records.reached, /*with_watches=*/false);
+  const RevisionFrontier shown(records.reached, /*with_watches=*/true),
+      visible(records.reached, /*with_watches=*/false);
   const auto is_new = [&](const auto& entry) { return entry.first > shown.before(records.writes[entry.second].call); };
   const auto is_stale = [&](const Reached& one) { return one.is_current && one.revision < visible.before(one.call); };
   return std::ranges::all_of(log, is_new) && std::ranges::none_of(records.reached, is_stale);
@@ -43,7 +44,7 @@ bool respects_real_time(const Records& records, const Log& log) {
 
 }  // namespace
 
-Frontier::Frontier(std::span<const Reached> reached, bool with_watches) {
+RevisionFrontier::RevisionFrontier(std::span<const Reached> reached, bool with_watches) {
   highest_.reserve(reached.size());
   for (const Reached& one : reached)
     if (with_watches || !one.is_watch) highest_.emplace_back(one.end, one.revision);
@@ -52,12 +53,12 @@ Frontier::Frontier(std::span<const Reached> reached, bool with_watches) {
   for (auto& [end, revision] : highest_) revision = highest = std::max(highest, revision);
 }
 
-Revision Frontier::before(Time call) const {
+Revision RevisionFrontier::before(Time call) const {
   const auto later = std::ranges::lower_bound(highest_, call, {}, &std::pair<Time, Revision>::first);
   return later == highest_.begin() ? 0 : later[-1].second;
 }
 
-Time Frontier::deadline(Revision revision) const {
+Time RevisionFrontier::deadline(Revision revision) const {
   const auto first = std::ranges::lower_bound(highest_, revision, {}, &std::pair<Time, Revision>::second);
   return first == highest_.end() ? INT32_MAX : first->first;
 }

@@ -13,9 +13,9 @@ namespace gong::mvcc {
 using Log = std::map<Revision, Id>;
 
 // The highest revision that completed operations had shown, as a function of time.
-class Frontier {
+class RevisionFrontier {
  public:
-  Frontier(std::span<const Reached> reached, bool with_watches);
+  RevisionFrontier(std::span<const Reached> reached, bool with_watches);
 
   [[nodiscard]] Revision before(Time call) const;
   // The time before which the write of this revision must have started.

@@ -1,4 +1,5 @@
-// Exposes the general search and the register search to Python. See `checker/linearizability/search/lowering.py` for the encoding.
+// Exposes the general search and the register search to Python. See `checker/linearizability/search/lowering.py` for
+// the encoding.
 #include <nanobind/nanobind.h>
 #include <nanobind/stl/string.h>
 #include <nanobind/stl/vector.h>
@@ -84,7 +85,8 @@ nb::tuple guided(std::uint32_t live_count, std::vector<Class> classes, std::vect
 void bind(nb::module_& m) {
   m.def("search_guided", &guided, nb::arg("live_count"), nb::arg("classes"), nb::arg("arrivals"), nb::arg("changes"),
         nb::arg("is_anchor"), nb::arg("wanted"), nb::arg("times"), nb::arg("initial"), nb::arg("patience"),
-        nb::arg("step"), nb::arg("watch"), "Look for an order of an additive object; see checker/linearizability/search/guided.py.");
+        nb::arg("step"), nb::arg("watch"),
+        "Look for an order of an additive object; see checker/linearizability/search/guided.py.");
   m.def("search", &search, nb::arg("live_count"), nb::arg("classes"), nb::arg("arrivals"), nb::arg("kinds"),
         nb::arg("only_in"), nb::arg("targets"), nb::arg("end"), nb::arg("look_ahead"), nb::arg("step"),
         nb::arg("watch"), nb::arg("grows"), nb::arg("may_become").none(),

@@ -230,7 +230,7 @@ class GuidedSearch {
   [[nodiscard]] bool must_stop() const { return spent() > give_up_at_ || is_over_(); }
   [[nodiscard]] Fingerprint change(Op op) const { return guide_.changes[problem_.classes[op]]; }
   [[nodiscard]] bool is_anchor(Op op) const { return guide_.is_anchor[problem_.classes[op]]; }
-  [[nodiscard]] Fingerprint print_of(const Node& node) const {
+  [[nodiscard]] Fingerprint fingerprint_of(const Node& node) const {
     return node.anchor == NONE ? guide_.initial : guide_.wanted[problem_.classes[node.anchor]];
   }
 
@@ -243,7 +243,7 @@ class GuidedSearch {
   bool open(Node& node) {
     const Node& parent = nodes_[node.parent];
     const std::vector<Op> set = std::move(node.set);
-    if (!arranger_.arrange(parent.at, print_of(parent), set, node.anchor, node.at)) return false;
+    if (!arranger_.arrange(parent.at, fingerprint_of(parent), set, node.anchor, node.at)) return false;
     node.anchors = parent.anchors;
     for (const Op op : node.at.path) node.anchors += op < problem_.live_count && is_anchor(op);
     node.now = parent.now;
@@ -260,7 +260,7 @@ class GuidedSearch {
 
   // Nodes that differ only in old crashed operations have the same key. Keeping only the first can lose an order.
   [[nodiscard]] std::uint64_t key_of(const Node& node) const {
-    std::uint64_t key = mixed(mixed(node.at.event) + print_of(node));
+    std::uint64_t key = mixed(mixed(node.at.event) + fingerprint_of(node));
     for (const Op op : node.at.pending) key = mixed(key + op);
     for (Op op = crashed_until(node.at.event); op-- > problem_.live_count && cost_of_crashed(op, node) == RECENT;)
       if ((*node.used)[op - problem_.live_count]) key += mixed(change(op));
@@ -322,7 +322,7 @@ class GuidedSearch {
   // Each set consists of the first `forced` changes by return, lacks the next, and has any others that were called
   // before that one returns.
   void try_sets(std::uint32_t id, Event horizon) {
-    Fingerprint print = print_of(nodes_[id]);
+    Fingerprint print = fingerprint_of(nodes_[id]);
     set_.clear();
     for (int cost = 0;; print += change(set_.back())) {
       const std::size_t forced = set_.size();

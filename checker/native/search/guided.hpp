@@ -1,10 +1,11 @@
 // A search for an order of an *additive* object, whose operations each change the state by a fixed amount: transfers
 // between accounts, stock levels, counters with amounts of both signs. It finds orders and proves nothing else.
 //
-// `checker/linearizability/search/guided.py` gives each state a fingerprint, such that an operation adds a constant to it. An *anchor*
-// is a completed operation that reveals the whole state. The search moves from anchor to anchor: it looks for a set of
-// operations whose constants add up to the difference. That takes nanoseconds for each set. The model is called only to
-// put a matching set in order, so a wrong fingerprint can hide an order but cannot produce an invalid one.
+// `checker/linearizability/search/guided.py` gives each state a fingerprint, such that an operation adds a constant to
+// it. An *anchor* is a completed operation that reveals the whole state. The search moves from anchor to anchor: it
+// looks for a set of operations whose constants add up to the difference. That takes nanoseconds for each set. The
+// model is called only to put a matching set in order, so a wrong fingerprint can hide an order but cannot produce an
+// invalid one.
 //
 // Sets are enumerated by cost. An operation that returns soon is cheap, and so is one that timed out recently. One that
 // timed out long ago is expensive: such operations accumulate until they can cover up any wrong choice.

@@ -21,7 +21,7 @@ Reachability::Reachability(const Problem& problem, const UsedSets& used, Ask ask
   is_on_ = !needers_.empty();
   if (!is_on_) return;
   find_resets();
-  find_the_hardest();
+  find_hardest();
 }
 
 void Reachability::find_needers() {
@@ -34,7 +34,7 @@ void Reachability::find_needers() {
     auto& column = column_[static_cast<std::size_t>(wanted)];
     if (column == NONE) column = columns++;
   }
-  known_ = Lazy<std::int8_t, -1>(columns);
+  known_ = LazyTable<std::int8_t, -1>(columns);
   later_.resize(problem_.end + 1);
   for (Event event = 0; event <= problem_.end; ++event)
     later_[event] = static_cast<std::size_t>(
@@ -43,7 +43,7 @@ void Reachability::find_needers() {
         needers_.begin());
 }
 
-void Reachability::find_the_hardest() {
+void Reachability::find_hardest() {
   const bool is_without_resets = resets_.empty() && crashed_resets_.empty();
   first_.resize(needers_.size());
   hardest_.resize(needers_.size());
@@ -54,7 +54,7 @@ void Reachability::find_the_hardest() {
     const Want &want = needers_[i], &hardest = needers_[hardest_[i + 1]];
     if (may_become(want.wanted, hardest.wanted)) continue;
     hardest_[i] = hardest_[i + 1];
-    if (is_without_resets && contradict(want, hardest)) is_doomed_ = true;
+    if (is_without_resets && contradict(want, hardest)) is_infeasible_ = true;
   }
 }
 
@@ -102,7 +102,7 @@ void Reachability::note(const Config& config, const Window& window) {
   wants_.push_back(needers_[hardest_[later]]);
 }
 
-bool Reachability::is_hopeless(const Config& config, const Window& window, Move move) {
+bool Reachability::is_dead_end(const Config& config, const Window& window, Move move) {
   return std::any_of(wants_.begin(), wants_.end(), [&](const Want& want) {
     return want.needer != move.what && !may_become(move.after, want.wanted) &&
            !may_be_reset(config, window, move, want);

@@ -50,13 +50,13 @@ class Reachability {
   [[nodiscard]] bool is_on() const { return is_on_; }
 
   // Whether two needers are known to contradict each other.
-  [[nodiscard]] bool is_doomed() const { return is_doomed_; }
+  [[nodiscard]] bool is_infeasible() const { return is_infeasible_; }
 
   // Collects the wanted states of a configuration. `window` must be at its event.
   void note(const Config& config, const Window& window);
 
   // Whether no continuation of the last noted configuration begins with `move`.
-  bool is_hopeless(const Config& config, const Window& window, Move move);
+  bool is_dead_end(const Config& config, const Window& window, Move move);
 
  private:
   struct Want {
@@ -65,7 +65,7 @@ class Reachability {
   };
 
   void find_needers();
-  void find_the_hardest();
+  void find_hardest();
   void find_resets();
   bool may_become(State state, State wanted);
   [[nodiscard]] bool contradict(const Want& earlier, const Want& later);
@@ -76,8 +76,8 @@ class Reachability {
   const Problem& problem_;
   const UsedSets& used_;
   Ask ask_;
-  bool is_on_ = false, is_doomed_ = false;
-  Lazy<std::int8_t, -1> known_;        // by state and column: caches `may_become`
+  bool is_on_ = false, is_infeasible_ = false;
+  LazyTable<std::int8_t, -1> known_;   // by state and column: caches `may_become`
   std::vector<std::uint32_t> column_;  // by wanted state: its column in `known_`
 
   std::vector<Want> needers_;                  // by arrival

@@ -1,16 +1,17 @@
-// Encodes one register as the integers that the general search works on. It combines checker/linearizability/search/prepare.py and
-// checker/linearizability/search/lowering.py for the built-in register models.
+// Encodes one register as the integers that the general search works on. It combines
+// checker/linearizability/search/prepare.py and checker/linearizability/search/lowering.py for the built-in register
+// models.
 //
 // Operations with unknown outcome make a search slow, because each may have taken effect at any time or never.
-// `leave_less_open` applies two simplifications that do not change the verdict:
+// `reduce` applies two simplifications that do not change the verdict:
 //
 // - OBSERVED WRITES. Suppose that such an operation is the only write of a value other than the initial one, and that a
 //   read or a successful cas needs that value. In every linearization the write precedes that operation, so it took
 //   effect before that operation returned. It is therefore treated as having returned just before it. If the write is a
 //   cas, the value that it expects is needed by then as well.
 // - UNOBSERVED VALUES. All values that no operation needs and no unsuccessful cas expected are merged into one state
-//   (checker/linearizability/search/unobserved_states.py has the proof). Writes of such values are then equal, and only their number
-//   matters.
+//   (checker/linearizability/search/unobserved_states.py has the proof). Writes of such values are then equal, and only
+//   their number matters.
 #pragma once
 
 #include <algorithm>
@@ -45,9 +46,9 @@ class Numbering {
     return true;
   }
 
-  void leave_less_open() {
-    date_the_seen();
-    merge_the_unseen();
+  void reduce() {
+    bound_observed_writes();
+    merge_unobserved_states();
   }
 
   search::Input input() const {
@@ -122,24 +123,24 @@ class Numbering {
     switch (in_.verb(i)) {
       case Verb::read:
         if (!is_known) return kIrrelevant;  // a read with unknown outcome constrains nothing
-        return is_ours(in_.output(i)) ? observer(in_.output(i)) : kNotOurs;
+        return is_comparable(in_.output(i)) ? observer(in_.output(i)) : kNotOurs;
       case Verb::write:
-        if (is_known && in_.said(i) != Said::done) return kNotOurs;
-        return is_ours(in_.value(i)) ? write(in_.value(i)) : kNotOurs;
+        if (is_known && in_.reply(i) != Reply::done) return kNotOurs;
+        return is_comparable(in_.value(i)) ? write(in_.value(i)) : kNotOurs;
       case Verb::erase: return is_known && in_.output(i) == kFalse ? observer(kNull) : write(kNull);
       case Verb::cas: break;
       default: return kNotOurs;
     }
     if (tag_of(in_.value(i)) != Tag::pair) return kNotOurs;
     const Word old = in_.first(in_.value(i)), made = in_.second(in_.value(i));
-    if (!is_ours(old) || !is_ours(made)) return kNotOurs;
-    const Said said = is_known ? in_.said(i) : Said::done;
-    if (said == Said::unclear) return kNotOurs;
-    if (said == Said::missed) return miss(old);
+    if (!is_comparable(old) || !is_comparable(made)) return kNotOurs;
+    const Reply reply = is_known ? in_.reply(i) : Reply::done;
+    if (reply == Reply::unclear) return kNotOurs;
+    if (reply == Reply::missed) return miss(old);
     if (old == made) return is_known ? observer(old) : kIrrelevant;
     return cas(old, made);
   }
-  bool is_ours(Word word) const { return in_.is_comparable(word); }
+  bool is_comparable(Word word) const { return in_.is_comparable(word); }
 
   std::int32_t observer(Word word) {
     const search::State state = state_of(word);
@@ -167,7 +168,7 @@ class Numbering {
     return found;
   }
 
-  void date_the_seen() {
+  void bound_observed_writes() {
     constexpr std::int64_t never = std::numeric_limits<std::int64_t>::max();
     constexpr std::int32_t nobody = -1, several = -2;
     std::vector<std::int64_t> due(words_.size(), never);     // by state: the time by which it existed
@@ -212,7 +213,7 @@ class Numbering {
     std::sort(live_.begin(), live_.end(), is_earlier);
   }
 
-  void merge_the_unseen() {
+  void merge_unobserved_states() {
     std::vector<bool> is_seen(words_.size(), false);
     bool has_misses = false;  // without misses, the search already treats unneeded values as dead
     for (std::size_t kind = 0; kind < kinds_.size(); ++kind) {

@@ -18,12 +18,12 @@ namespace {
 using Members = std::span<const std::uint32_t>;
 
 // Searches the objects one by one, until the budget of configurations is used up.
-class Judge {
+class KeySearch {
  public:
-  Judge(const History& in, std::size_t configurations, std::size_t easy, const std::function<bool()>& poll)
+  KeySearch(const History& in, std::size_t configurations, std::size_t easy, const std::function<bool()>& poll)
       : in_(in), left_(configurations), easy_(easy), poll_(poll), merged_(in) {}
 
-  Searched judge() {
+  Searched decide() {
     const KeyGroups objects(in_);
     if (!std::ranges::all_of(objects.keys(), [&](Word key) { return in_.is_comparable(key); })) return {};
     std::vector<std::pair<std::size_t, std::uint32_t>> todo;  // the smallest first
@@ -32,7 +32,7 @@ class Judge {
     for (const auto& [size, object] : todo) {
       found_.answer = Answer::declined;
       object_ = object;
-      judge_one(objects[object]);
+      search_one(objects[object]);
       if (found_.answer != Answer::accepted) return std::move(found_);
     }
     found_.answer = Answer::accepted;
@@ -50,11 +50,11 @@ class Judge {
     return search::Search(problem, ask, poll, look_ahead).run();
   }
 
-  void judge_one(Members members) {
+  void search_one(Members members) {
     Numbering numbering(in_);
     if (!numbering.take(members)) return;
     // Search a small object without reductions, so that explaining a violation needs no second search.
-    if (2 * members.size() > easy_) return judge_hard(numbering, members);
+    if (2 * members.size() > easy_) return search_hard(numbering, members);
     const search::Problem problem(numbering.input(), numbering.live_count());
     const search::Result result = searched(problem, numbering, false, easy_);
     if (result.status == search::Status::found)
@@ -62,12 +62,12 @@ class Judge {
     else if (result.status == search::Status::stuck)
       refute(result, numbering, members);
     else
-      judge_hard(numbering, members);
+      search_hard(numbering, members);
   }
 
-  void judge_hard(const Numbering& numbering, Members members) {
+  void search_hard(const Numbering& numbering, Members members) {
     Numbering fewer = numbering;
-    fewer.leave_less_open();
+    fewer.reduce();
     search::Problem lesser(fewer.input(), fewer.live_count());
     lesser.is_cheap_to_ask = true;
     search::Result result = searched(lesser, fewer, true);
@@ -137,7 +137,7 @@ class Judge {
 
 Searched search(const History& history, std::size_t configurations, std::size_t easy,
                 const std::function<bool()>& poll) {
-  Searched found = Judge(history, configurations, easy, poll).judge();
+  Searched found = KeySearch(history, configurations, easy, poll).decide();
   if (found.answer == Answer::accepted) require_valid("the register search", history, found.order);
   return found;
 }

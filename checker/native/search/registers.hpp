@@ -2,8 +2,8 @@
 //
 // It handles the histories that zones decline, which have repeated values or unsuccessful cas operations. The rules of
 // `register`, `cas-register` and `kv` without appends are simple enough to build in. The encoding is documented in
-// checker/linearizability/search/prepare.py and checker/linearizability/search/lowering.py, which do the same for every model, and against which this
-// code is tested.
+// checker/linearizability/search/prepare.py and checker/linearizability/search/lowering.py, which do the same for every
+// model, and against which this code is tested.
 #pragma once
 
 #include <cstdint>

@@ -22,9 +22,9 @@ constexpr std::size_t JUMP = 32;
 constexpr std::size_t STOPPED_STATES_MAX = 1'000;
 
 // Records the order while a path is replayed.
-class Order : public Recorder {
+class OrderRecorder : public Recorder {
  public:
-  explicit Order(const Problem& problem)
+  explicit OrderRecorder(const Problem& problem)
       : problem_(problem), placed_(problem.live_count, false), used_(problem.crashed.size(), 0) {}
 
   void take(Op op) override {
@@ -79,7 +79,7 @@ Search::Search(const Problem& problem, Table::Ask ask, std::function<bool()> pol
 
 Result Search::run() {
   Window deep(problem_), shallow(problem_);
-  if (step_.first(config_, deep, nullptr) == Step::Fate::finished) {
+  if (step_.first(config_, deep, nullptr) == Step::Progress::finished) {
     found_ = true;
     return finish(Status::found);
   }
@@ -98,8 +98,8 @@ Result Search::run() {
       ceiling_ = NONE;
       continue;
     }
-    go_on_or_back();
-    if (step_.is_doomed() && ++idle_ > IDLE_TURNS_MAX) return finish(Status::stuck);
+    advance_or_backtrack();
+    if (step_.is_infeasible() && ++idle_ > IDLE_TURNS_MAX) return finish(Status::stuck);
     const Id shallowest = store_.take_shallowest();
     if (shallowest == NONE) return finish(Status::stuck);
     explore(shallowest, shallow, true);
@@ -115,7 +115,7 @@ Id Search::take_deepest() {
 }
 
 // Positions the deep end after a turn without progress.
-void Search::go_on_or_back() {
+void Search::advance_or_backtrack() {
   ceiling_ = newest_ == NONE ? config_.event : newest_;
   if (newest_ != NONE || ++failures_ <= FAILURES * luby(jumps_ + 1)) return;
   failures_ = 0;
@@ -142,11 +142,11 @@ void Search::explore(Id id, Window& window, bool entirely) {
 void Search::try_move(Id parent, const Config& config, Move move, Window& window) {
   window.move_to(config.event);
   switch (step_.apply(config, move, window, child_, nullptr)) {
-    case Step::Fate::open:
+    case Step::Progress::open:
       if (store_.add(child_, window, parent, move.what)) newest_ = child_.event;
       break;
-    case Step::Fate::hopeless: break;
-    case Step::Fate::finished:
+    case Step::Progress::dead_end: break;
+    case Step::Progress::finished:
       found_ = true;
       goal_parent_ = parent;
       goal_move_ = move.what;
@@ -157,10 +157,10 @@ void Search::try_move(Id parent, const Config& config, Move move, Window& window
 std::vector<Op> Search::witness(Id parent, std::uint32_t last_move) {
   std::vector<std::uint32_t> path;
   Window window(problem_);
-  Order order(problem_);
+  OrderRecorder order(problem_);
   Config config, next;
   const auto fate = step_.first(config, window, &order);
-  if (fate == Step::Fate::finished) return order.whole();
+  if (fate == Step::Progress::finished) return order.whole();
   path.push_back(last_move);
   for (Id id = parent; store_.parent(id) != NONE; id = store_.parent(id)) path.push_back(store_.move(id));
   for (auto what = path.rbegin(); what != path.rend(); ++what) {
@@ -177,12 +177,12 @@ std::vector<Op> Search::witness(Id parent, std::uint32_t last_move) {
 }
 
 Result Search::finish(Status status) {
-  if (status == Status::found && step_.is_doomed()) status = Status::contradicted;
+  if (status == Status::found && step_.is_infeasible()) status = Status::contradicted;
   Result result;
   result.status = status;
   result.configurations = store_.size();
   result.event = store_.furthest();
-  result.looked_ahead = step_.has_looked_ahead() || step_.is_doomed();
+  result.looked_ahead = step_.has_looked_ahead() || step_.is_infeasible();
   if (status == Status::found)
     result.order = witness(goal_parent_, goal_move_);
   else

@@ -1,6 +1,6 @@
 // The native general search: just-in-time linearization over integers. It gives the same verdicts as the reference
-// search (`checker/linearizability/search/wing_gong.py`), which has the basic proof. Each additional reduction is proved in its own
-// file:
+// search (`checker/linearizability/search/wing_gong.py`), which has the basic proof. Each additional reduction is
+// proved in its own file:
 //
 //   store         dominance between configurations
 //   step          moves and their results: excuses, dead values and lost values
@@ -51,7 +51,7 @@ class Search {
 
  private:
   Id take_deepest();
-  void go_on_or_back();
+  void advance_or_backtrack();
   // Explores the most promising child of a configuration, or all its remaining children if `entirely` is set or it was
   // explored before.
   void explore(Id id, Window& window, bool entirely);

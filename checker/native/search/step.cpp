@@ -17,13 +17,13 @@ Step::Step(const Problem& problem, Table& table, UsedSets& used, bool look_ahead
       seen_(2 * problem.kinds.size(), 0),
       earliest_(2 * problem.kinds.size(), NONE) {}
 
-Step::Fate Step::first(Config& config, Window& window, Recorder* recorder) {
+Step::Progress Step::first(Config& config, Window& window, Recorder* recorder) {
   config.event = 0;
   config.state = 0;
   config.used = UsedSets::EMPTY;
   config.pending.assign(problem_.words, 0);
   config.excused.assign(problem_.words, 0);
-  if (problem_.end == 0) return Fate::finished;
+  if (problem_.end == 0) return Progress::finished;
   arrive(config, window, recorder);
   return settle(config, window, recorder);
 }
@@ -98,17 +98,17 @@ void Step::moves(const Config& config, const Window& window, std::vector<Move>& 
   } else {
     std::sort(found.begin() + sorted_from, found.end(), [](const Move& a, const Move& b) { return a.what < b.what; });
   }
-  if (reachability_.is_on()) leave_out_the_hopeless(config, window, found);
+  if (reachability_.is_on()) prune_dead_ends(config, window, found);
 }
 
-void Step::leave_out_the_hopeless(const Config& config, const Window& window, std::vector<Move>& found) {
+void Step::prune_dead_ends(const Config& config, const Window& window, std::vector<Move>& found) {
   reachability_.note(config, window);
-  const auto hopeless =
-      std::erase_if(found, [&](const Move& move) { return reachability_.is_hopeless(config, window, move); });
-  if (hopeless > 0) has_looked_ahead_ = true;
+  const auto dead_end =
+      std::erase_if(found, [&](const Move& move) { return reachability_.is_dead_end(config, window, move); });
+  if (dead_end > 0) has_looked_ahead_ = true;
 }
 
-Step::Fate Step::apply(const Config& from, Move move, Window& window, Config& to, Recorder* recorder) {
+Step::Progress Step::apply(const Config& from, Move move, Window& window, Config& to, Recorder* recorder) {
   to = from;
   State unseen = ILLEGAL;  // the value that an excused overwrite would have produced
   if (move.what == Move::EXCUSE) {
@@ -135,31 +135,31 @@ Step::Fate Step::apply(const Config& from, Move move, Window& window, Config& to
     to.state = move.after;
     if (to.state != from.state) take_observers(to, window, recorder);
   }
-  const Fate fate = settle(to, window, recorder);
-  if (fate != Fate::open || !lost_values_) return fate;
+  const Progress fate = settle(to, window, recorder);
+  if (fate != Progress::open || !lost_values_) return fate;
   if ((to.state != from.state && is_lost(from.state, to, window)) ||
       (unseen != ILLEGAL && unseen != to.state && is_lost(unseen, to, window))) {
     has_looked_ahead_ = true;
-    return Fate::hopeless;
+    return Progress::dead_end;
   }
   return fate;
 }
 
 // Advances to the next return of an operation that has not taken effect and is not an excused write of a dead value.
-Step::Fate Step::settle(Config& config, Window& window, Recorder* recorder) {
+Step::Progress Step::settle(Config& config, Window& window, Recorder* recorder) {
   while (true) {
     const std::uint32_t slot = problem_.slot[config.event];
     if (has(config.pending.data(), slot)) {
-      if (!dead_values_) return Fate::open;
-      let_go_of_the_dead(config, window);
+      if (!dead_values_) return Progress::open;
+      excuse_dead_writes(config, window);
       const State target = problem_.targets[problem_.classes[config.event]];
-      if (!has(config.excused.data(), slot) || !is_dead(target, config.event)) return Fate::open;
+      if (!has(config.excused.data(), slot) || !is_dead(target, config.event)) return Progress::open;
       drop(config.pending.data(), slot);
       drop(config.excused.data(), slot);
       if (recorder != nullptr) recorder->excuse(config.event);
     }
     window.forward();
-    if (++config.event == problem_.end) return Fate::finished;
+    if (++config.event == problem_.end) return Progress::finished;
     arrive(config, window, recorder);
   }
 }
@@ -218,7 +218,7 @@ bool Step::is_dead(State state, Event event) const {
 }
 
 // Records all overwrites to dead states as excused, whether they were excused or have taken effect.
-void Step::let_go_of_the_dead(Config& config, const Window& window) {
+void Step::excuse_dead_writes(Config& config, const Window& window) {
   note_needs(config, window);
   const auto settled = [&](std::uint32_t word) {
     return window.excusable()[word] & (~config.pending[word] | config.excused[word]);

@@ -64,30 +64,30 @@ class Step {
  public:
   Step(const Problem& problem, Table& table, UsedSets& used, bool look_ahead, Reachability::Ask may_become = nullptr);
 
-  enum class Fate { open, hopeless, finished };
+  enum class Progress { open, dead_end, finished };
 
   // Computes the initial configuration. `window` must be at event 0.
-  Fate first(Config& config, Window& window, Recorder* recorder);
+  Progress first(Config& config, Window& window, Recorder* recorder);
 
   // Lists the moves from `config` that are worth trying, the most promising first. Moves that are known to fail are
   // left out, so the first is a good choice for the deep end.
   void moves(const Config& config, const Window& window, std::vector<Move>& found);
 
   // Applies `move`, and moves `window` from the event of `from` to that of `to`.
-  Fate apply(const Config& from, Move move, Window& window, Config& to, Recorder* recorder);
+  Progress apply(const Config& from, Move move, Window& window, Config& to, Recorder* recorder);
 
   // Whether it is known that no configuration leads to the end.
-  [[nodiscard]] bool is_doomed() const { return reachability_.is_doomed(); }
+  [[nodiscard]] bool is_infeasible() const { return reachability_.is_infeasible(); }
 
   // Whether look-ahead pruned any configuration.
   [[nodiscard]] bool has_looked_ahead() const { return has_looked_ahead_; }
 
  private:
-  Fate settle(Config& config, Window& window, Recorder* recorder);
+  Progress settle(Config& config, Window& window, Recorder* recorder);
   void arrive(Config& config, const Window& window, Recorder* recorder);
   void take_observers(Config& config, const Window& window, Recorder* recorder);
-  void let_go_of_the_dead(Config& config, const Window& window);
-  void leave_out_the_hopeless(const Config& config, const Window& window, std::vector<Move>& found);
+  void excuse_dead_writes(Config& config, const Window& window);
+  void prune_dead_ends(const Config& config, const Window& window, std::vector<Move>& found);
   [[nodiscard]] bool is_dead(State state, Event event) const;
   void note_needs(const Config& config, const Window& window);
   [[nodiscard]] bool is_needed_now(State state) const;

@@ -14,9 +14,9 @@ namespace gong::search {
 // A sparse table that is filled on demand. Rows are allocated in pages, because a history may have thousands of states
 // and thousands of classes, of which only a few are tried in each state.
 template <typename Item, Item NOT_KNOWN>
-class Lazy {
+class LazyTable {
  public:
-  explicit Lazy(std::size_t columns = 0) : columns_(columns) {}
+  explicit LazyTable(std::size_t columns = 0) : columns_(columns) {}
 
   Item& at(std::size_t row, std::size_t column) {
     if (row >= rows_.size()) rows_.resize(row + row / 2 + 1);
@@ -60,7 +60,7 @@ class Table {
  private:
   const Problem& problem_;
   Ask ask_;
-  Lazy<State, NOT_ASKED> known_;
+  LazyTable<State, NOT_ASKED> known_;
 };
 
 }  // namespace gong::search

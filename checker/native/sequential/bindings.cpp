@@ -62,8 +62,8 @@ nb::tuple search_orders(const nb::object& lowered, bool looks_ahead, const nb::c
   for (const auto& edge : result.cycle)
     cycle.emplace_back(edge.before, edge.after, static_cast<int>(edge.why),
                        edge.about == NONE ? -1 : static_cast<std::int64_t>(edge.about));
-  const auto lost = result.without_source == NONE ? -1 : static_cast<std::int64_t>(result.without_source);
-  return nb::make_tuple(status, result.order, result.fronts, result.states, cycle, lost, result.looked_ahead,
+  const auto without_source = result.without_source == NONE ? -1 : static_cast<std::int64_t>(result.without_source);
+  return nb::make_tuple(status, result.order, result.fronts, result.states, cycle, without_source, result.looked_ahead,
                         result.configurations);
 }
 

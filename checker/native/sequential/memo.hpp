@@ -4,8 +4,8 @@
 // A failed configuration dominates another that has the same store and fronts, and no earlier position, since the
 // failed one could have committed the same operations. The other must also have used all optional operations that the
 // failed one used, and no additional one that another optional operation needs (see "dominance" in
-// `checker/sequential/search.py`). If issuers can have identical remaining operations, the row holds their sorted suffixes
-// instead of positions. Such issuers are then interchangeable, and only rows with equal suffixes are compared.
+// `checker/sequential/search.py`). If issuers can have identical remaining operations, the row holds their sorted
+// suffixes instead of positions. Such issuers are then interchangeable, and only rows with equal suffixes are compared.
 #pragma once
 
 #include <algorithm>

@@ -113,7 +113,7 @@ bool Clocks::merge(Op before, Op after) {
   return is_fine && contradiction_ == NONE;
 }
 
-bool Clocks::add(Op before, Op after, Why why, Op about) {
+bool Clocks::add(Op before, Op after, EdgeKind why, Op about) {
   if (this->before(after, problem_.chain_of[before]) > problem_.place_of[before]) return true;
   edges_.push_back({before, after, why, about});
   return merge(before, after);
@@ -157,41 +157,42 @@ bool Clocks::saturate(const Poll& poll) {
 
 bool Clocks::look_at(Op read) {
   const Value needed = problem_.needed(read);
-  const bool is_destroyed = destroyers_before(read, needed);
+  const bool is_destroyed = overwriters_before(read, needed);
   has_optional_ = can_be_optional(read, needed);
   const bool is_initial = needed == problem_.first_value[problem_.in.parts[read]];
   is_open_ = has_optional_ || (is_initial && !is_destroyed);
   if (!candidates_of(read, needed)) {
     without_source_ = read;
-    close_circle(read, needed);
+    close_cycle(read, needed);
     return false;
   }
   if (!is_open_ && !bound_by_candidates(read)) return false;
-  return has_optional_ || bound_destroyers(read, needed);
+  return has_optional_ || bound_overwriters(read, needed);
 }
 
-// For the explanation: if the read's value has only one maker, adds the edges that this implies, to close a cycle.
-void Clocks::close_circle(Op read, Value needed) {
-  std::vector<Op> makers;
-  for (const auto& [chain, places] : problem_.uses[needed].makers)
-    for (const Place place : places) makers.push_back(at(chain, place));
+// For the explanation: if the read's value has only one writer, adds the edges that this implies, to close a cycle.
+void Clocks::close_cycle(Op read, Value needed) {
+  std::vector<Op> writers;
+  for (const auto& [chain, places] : problem_.uses[needed].writers)
+    for (const Place place : places) writers.push_back(at(chain, place));
   const bool is_initial = needed == problem_.first_value[problem_.in.parts[read]];
-  if (makers.size() + (is_initial ? 1 : 0) != 1) return;
-  if (!is_initial && !add(makers[0], read, Why::made)) return;
-  for (const Op destroyer : last_destroyers_) {
-    if (is_initial ? !add(read, destroyer, Why::found) : !add(destroyer, makers[0], Why::hidden, read)) return;
+  if (writers.size() + (is_initial ? 1 : 0) != 1) return;
+  if (!is_initial && !add(writers[0], read, EdgeKind::made)) return;
+  for (const Op overwriter : last_overwriters_) {
+    if (is_initial ? !add(read, overwriter, EdgeKind::found) : !add(overwriter, writers[0], EdgeKind::hidden, read))
+      return;
   }
 }
 
-// Finds the last destroyer in each chain that precedes the read. Returns whether there is any.
-bool Clocks::destroyers_before(Op read, Value needed) {
-  last_destroyers_.clear();
-  for (const auto& [chain, places] : problem_.destroyers[problem_.in.parts[read]]) {
+// Finds the last overwriter in each chain that precedes the read. Returns whether there is any.
+bool Clocks::overwriters_before(Op read, Value needed) {
+  last_overwriters_.clear();
+  for (const auto& [chain, places] : problem_.overwriters[problem_.in.parts[read]]) {
     auto last = first_from(places, before(read, chain));
     while (last > 0 && problem_.made(at(chain, places[last - 1])) == needed) --last;
-    if (last > 0) last_destroyers_.push_back(at(chain, places[last - 1]));
+    if (last > 0) last_overwriters_.push_back(at(chain, places[last - 1]));
   }
-  return !last_destroyers_.empty();
+  return !last_overwriters_.empty();
 }
 
 // Finds the first and last candidate in each chain. Returns false if there is no candidate at all.
@@ -201,9 +202,9 @@ bool Clocks::candidates_of(Op read, Value needed) {
   candidate_count_ = 0;
   const Chain own = problem_.chain_of[read];
   const Place place = problem_.place_of[read];
-  for (const auto& [chain, places] : problem_.uses[needed].makers) {
-    Place too_early = 0;  // a maker that precedes one of the destroyers is not a candidate
-    for (const Op destroyer : last_destroyers_) too_early = std::max(too_early, before(destroyer, chain));
+  for (const auto& [chain, places] : problem_.uses[needed].writers) {
+    Place too_early = 0;  // a writer that precedes one of the overwriters is not a candidate
+    for (const Op overwriter : last_overwriters_) too_early = std::max(too_early, before(overwriter, chain));
     const auto first = places.begin() + static_cast<std::ptrdiff_t>(first_from(places, too_early));
     const auto end = std::partition_point(first, places.end(), [&, c = chain](Place at_place) {
       return c == own ? at_place < place : before(at(c, at_place), own) <= place;
@@ -223,40 +224,40 @@ bool Clocks::bound_by_candidates(Op read) {
     for (const Op candidate : first_candidates_)
       bound = std::min(
           bound, problem_.chain_of[candidate] == chain ? problem_.place_of[candidate] + 1 : before(candidate, chain));
-    if (bound > before(read, chain) && !add(at(chain, bound - 1), read, Why::common)) return false;
+    if (bound > before(read, chain) && !add(at(chain, bound - 1), read, EdgeKind::common)) return false;
   }
   return true;
 }
 
 bool Clocks::bound_by_source(Op read) {
   const Op source = first_candidates_.front();
-  if (!add(source, read, Why::made)) return false;
-  for (const Op destroyer : last_destroyers_)
-    if (!add(destroyer, source, Why::hidden, read)) return false;
+  if (!add(source, read, EdgeKind::made)) return false;
+  for (const Op overwriter : last_overwriters_)
+    if (!add(overwriter, source, EdgeKind::hidden, read)) return false;
   return true;
 }
 
-bool Clocks::bound_destroyers(Op read, Value needed) {
-  for (const auto& [chain, places] : problem_.destroyers[problem_.in.parts[read]]) {
+bool Clocks::bound_overwriters(Op read, Value needed) {
+  for (const auto& [chain, places] : problem_.overwriters[problem_.in.parts[read]]) {
     auto first = std::partition_point(places.begin(), places.end(), [&, c = chain](Place place) {
-      const Op destroyer = at(c, place);
+      const Op overwriter = at(c, place);
       for (const Op candidate : last_candidates_)
-        if (candidate != destroyer && before(destroyer, problem_.chain_of[candidate]) <= problem_.place_of[candidate])
+        if (candidate != overwriter && before(overwriter, problem_.chain_of[candidate]) <= problem_.place_of[candidate])
           return true;
-      return std::find(last_candidates_.begin(), last_candidates_.end(), destroyer) != last_candidates_.end();
+      return std::find(last_candidates_.begin(), last_candidates_.end(), overwriter) != last_candidates_.end();
     });
     while (first != places.end() && (problem_.made(at(chain, *first)) == needed || at(chain, *first) == read ||
                                      (chain == problem_.chain_of[read] && *first < problem_.place_of[read])))
       ++first;
-    if (first != places.end() && !add(read, at(chain, *first), Why::found)) return false;
+    if (first != places.end() && !add(read, at(chain, *first), EdgeKind::found)) return false;
   }
   return true;
 }
 
 bool Clocks::can_be_optional(Op read, Value needed) const {
   const Input& in = problem_.in;
-  const auto& makers = problem_.uses[needed].optional_makers;
-  return std::any_of(makers.begin(), makers.end(), [&](std::uint32_t one) {
+  const auto& writers = problem_.uses[needed].optional_writers;
+  return std::any_of(writers.begin(), writers.end(), [&](std::uint32_t one) {
     return in.optional_chains[one] != problem_.chain_of[read] || in.opens[one] <= problem_.place_of[read];
   });
 }

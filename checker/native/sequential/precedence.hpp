@@ -2,14 +2,15 @@
 // the number of that chain's operations that precede the operation. The bounds start from issue order and, if it
 // applies, real time, and are tightened using the results. This is called saturation, and Biswas and Enea (2019) decide
 // several weaker consistency models with it alone. Let r be a read that needs the value v. A *candidate* is an
-// operation that may have written the v that r observed. A *destroyer* certainly leaves a value other than v. Three
+// operation that may have written the v that r observed. An *overwriter* certainly leaves a value other than v. Three
 // rules are applied until nothing changes:
 //
-// - A candidate is eliminated if it must come after r, or before a destroyer that must come before r. If no candidate
+// - A candidate is eliminated if it must come after r, or before an overwriter that must come before r. If no candidate
 //   remains, there is no order.
 // - Whatever precedes every candidate also precedes r. If there is only one candidate, it precedes r, and the
-//   destroyers that precede r also precede the candidate.
-// - A destroyer that must follow all candidates also follows r, because no destroyer can lie between the last candidate
+//   overwriters that precede r also precede the candidate.
+// - An overwriter that must follow all candidates also follows r, because no overwriter can lie between the last
+// candidate
 //   and r.
 //
 // These rules hold in every order of the whole history, so a search need only consider orders that respect the bounds.
@@ -24,24 +25,24 @@
 namespace gong::sequential {
 
 // Why the operation `before` of an edge precedes the operation `after`.
-enum class Why : std::uint8_t {
+enum class EdgeKind : std::uint8_t {
   issued = 0,     // one issuer issued both, in this order
   returned = 1,   // `before` returned before `after` was called
   made = 2,       // only `before` can have written the value that `after` observed
   hidden = 3,     // otherwise `before` would overwrite `after` before `about` observed it
-  found = 4,      // `after` destroys the value that `before` observed, and follows all its makers
-  common = 5,     // every possible maker of the value that `after` observed is or follows `before`
+  found = 4,      // `after` destroys the value that `before` observed, and follows all its writers
+  common = 5,     // every possible writer of the value that `after` observed is or follows `before`
   missed = 6,     // `before` missed the value that only `after` wrote, and cannot follow it, because either
                   // `about` observed the value after the miss, or nothing can have destroyed it before the miss
-  gone = 7,       // `before` observed a value that `after` missed, and `after` follows its only maker, `about`
+  gone = 7,       // `before` observed a value that `after` missed, and `after` follows its only writer, `about`
   destroyed = 8,  // only `before` can have destroyed the value that `about` wrote and `after` missed
   only_then = 9,  // only `after` can have destroyed the value that `before` wrote and `about` missed
-  cleared = 10,   // every possible destroyer of the value that `after` missed is or follows `before`
+  cleared = 10,   // every possible overwriter of the value that `after` missed is or follows `before`
 };
 
 struct Edge {
   Op before, after;
-  Why why;
+  EdgeKind why;
   Op about;  // the third operation that some reasons mention
 };
 
@@ -51,10 +52,10 @@ struct Change {
   std::uint32_t before;
 };
 
-// A miss that follows the maker of the value that it did not find, and the destroyers that may come between the two.
+// A miss that follows the writer of the value that it did not find, and the overwriters that may come between the two.
 struct Room {
-  Op maker, miss;
-  std::vector<Op> destroyers;  // at least one of them must come between
+  Op writer, miss;
+  std::vector<Op> overwriters;  // at least one of them must come between
 };
 
 class Clocks {
@@ -82,7 +83,7 @@ class Clocks {
   // During a search, adds the constraint that `before` precedes `after`, which is beyond the fronts. Changes are logged
   // in `trail`. Returns false if the configuration then has no continuation.
   bool add_for_now(Op before, Op after, const std::vector<Place>& fronts, std::vector<Change>& trail);
-  // Finds the misses that need a destroyer, where all possible destroyers are known but none is certain. The list is
+  // Finds the misses that need an overwriter, where all possible overwriters are known but none is certain. The list is
   // incomplete if it would be too large, or if `poll` stops it. Call this once, after saturation.
   [[nodiscard]] std::vector<Room> rooms(const Poll& poll);
   // The evidence after a contradiction: either a cycle of operations that must each precede the next, or one operation
@@ -93,22 +94,22 @@ class Clocks {
  private:
   [[nodiscard]] Op at(Chain chain, Place place) const { return problem_.in.chains[chain][place]; }
   void bound_by_time(Op op);
-  bool add(Op before, Op after, Why why, Op about = NONE);
+  bool add(Op before, Op after, EdgeKind why, Op about = NONE);
   bool merge(Op before, Op after);
   bool pull(Op op);
   bool propagate();
   bool look_at(Op read);
   bool look_at_miss(Op miss);
-  [[nodiscard]] Op maker_missed(Op miss, bool& is_only) const;
-  [[nodiscard]] bool is_apart(Op miss, Op maker) const;
-  bool find_room(Op miss, Op maker, std::size_t at_most);
-  bool bound_by_room(Op miss, Op maker);
-  void close_circle(Op read, Value needed);
-  bool destroyers_before(Op read, Value needed);
+  [[nodiscard]] Op writer_missed(Op miss, bool& is_only) const;
+  [[nodiscard]] bool is_apart(Op miss, Op writer) const;
+  bool find_room(Op miss, Op writer, std::size_t at_most);
+  bool bound_by_room(Op miss, Op writer);
+  void close_cycle(Op read, Value needed);
+  bool overwriters_before(Op read, Value needed);
   bool candidates_of(Op read, Value needed);
   bool bound_by_candidates(Op read);
   bool bound_by_source(Op read);
-  bool bound_destroyers(Op read, Value needed);
+  bool bound_overwriters(Op read, Value needed);
   [[nodiscard]] bool can_be_optional(Op read, Value needed) const;
 
   const Problem& problem_;
@@ -125,7 +126,7 @@ class Clocks {
   std::vector<std::vector<Rank>> earliest_return_;  // by chain and place: the earliest return from there on
 
   // Scratch space for the read that is being examined.
-  std::vector<Op> last_destroyers_;
+  std::vector<Op> last_overwriters_;
   std::vector<Op> first_candidates_, last_candidates_;  // at most one per chain
   std::size_t candidate_count_ = 0;
   // For the miss that is being examined: the operations that can have destroyed the value before it.

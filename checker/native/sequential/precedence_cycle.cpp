@@ -22,11 +22,11 @@ std::vector<Edge> Clocks::cycle() const {
     const Place place = problem_.place_of[op];
     const auto [first, end] = derived.equal_range(op);
     std::for_each(first, end, [&](const auto& entry) { reach(entry.second); });
-    if (place + 1 < own.size()) reach({op, own[place + 1], Why::issued, NONE});
+    if (place + 1 < own.size()) reach({op, own[place + 1], EdgeKind::issued, NONE});
     for (const auto& ops : in.keeps_time ? in.chains : std::vector<std::vector<Op>>{}) {
       const auto later =
           std::partition_point(ops.begin(), ops.end(), [&](Op other) { return in.calls[other] <= in.returns[op]; });
-      if (later != ops.end()) reach({op, *later, Why::returned, NONE});
+      if (later != ops.end()) reach({op, *later, EdgeKind::returned, NONE});
     }
   }
   std::vector<Edge> found;

@@ -8,7 +8,7 @@ namespace gong::sequential {
 
 namespace {
 
-void stand(std::vector<Stand>& stands, Chain chain, Place place) {
+void stand(std::vector<ChainPositions>& stands, Chain chain, Place place) {
   if (stands.empty() || stands.back().chain != chain) stands.push_back({chain, {}});
   stands.back().places.push_back(place);
 }
@@ -56,7 +56,7 @@ void Problem::number_values() {
 
 void Problem::find_uses() {
   uses.resize(first_value.back());
-  destroyers.resize(in.part_count);
+  overwriters.resize(in.part_count);
   changers.resize(in.part_count);
   is_certain = is_known;
   for (Chain chain = 0; chain < chain_count(); ++chain)
@@ -65,17 +65,17 @@ void Problem::find_uses() {
       if (kind(op) != Kind::observer) stand(changers[in.parts[op]], chain, place);
       if (!is_known[in.parts[op]]) continue;
       if (needed(op) != NONE) stand(uses[needed(op)].needers, chain, place);
-      if (made(op) != NONE) stand(uses[made(op)].makers, chain, place);
+      if (made(op) != NONE) stand(uses[made(op)].writers, chain, place);
       if (missed(op) != NONE) stand(uses[missed(op)].missers, chain, place);
-      if (is_destroyer(op))
-        stand(destroyers[in.parts[op]], chain, place);
+      if (is_overwriter(op))
+        stand(overwriters[in.parts[op]], chain, place);
       else if (kind(op) != Kind::observer)
         is_certain[in.parts[op]] = 0;
     }
   for (const Op op : in.optional) is_certain[in.parts[op]] = 0;
   for (std::uint32_t one = 0; one < in.optional.size(); ++one)
     if (is_known[in.parts[in.optional[one]]] && made(in.optional[one]) != NONE)
-      uses[made(in.optional[one])].optional_makers.push_back(one);
+      uses[made(in.optional[one])].optional_writers.push_back(one);
 }
 
 // Gives equal numbers to equal suffixes of chains: those with the same classes in the same order, and no optional

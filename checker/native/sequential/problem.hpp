@@ -1,5 +1,6 @@
 // The operations of several objects and issuers as integers, and the indexes that are built before the search.
-// `checker/sequential/problem.py` defines required and optional operations. A *chain* is one issuer's required operations.
+// `checker/sequential/problem.py` defines required and optional operations. A *chain* is one issuer's required
+// operations.
 #pragma once
 
 #include <cstdint>
@@ -48,7 +49,7 @@ struct Input {
   std::vector<State> targets;           // by class: the state after it, where that is known beforehand
   std::vector<State> not_in;            // by class: a state in which it is illegal, or ANYWHERE
   std::vector<std::uint8_t> sure;       // by class: its result is known, so it is illegal elsewhere
-  // Optional operations: see `Optional` in problem.py.
+  // Optional operations: see `OptionalOperation` in problem.py.
   std::vector<Op> optional;
   std::vector<Chain> optional_chains;
   std::vector<Place> opens, closes;
@@ -58,17 +59,17 @@ struct Input {
 };
 
 // The places in one chain of some set of operations.
-struct Stand {
+struct ChainPositions {
   Chain chain;
   std::vector<Place> places;  // in ascending order
 };
 
 // The operations that depend on a value, and those that write it.
 struct Uses {
-  std::vector<Stand> needers;  // required, and legal in no other state
-  std::vector<Stand> makers;   // required ones that can lead to it
-  std::vector<Stand> missers;  // required, and illegal in this state
-  std::vector<std::uint32_t> optional_makers;
+  std::vector<ChainPositions> needers;  // required, and legal in no other state
+  std::vector<ChainPositions> writers;  // required ones that can lead to it
+  std::vector<ChainPositions> missers;  // required, and illegal in this state
+  std::vector<std::uint32_t> optional_writers;
 };
 
 class Problem {
@@ -79,12 +80,12 @@ class Problem {
   std::vector<Chain> chain_of;  // by operation; for an optional one, the chain that it is attached to
   std::vector<Place> place_of;  // by operation; for an optional one, the place where it opens
   std::vector<std::uint8_t> is_optional;
-  std::vector<Value> first_value;              // by part
-  std::vector<Uses> uses;                      // by value
-  std::vector<std::uint8_t> is_known;          // by part: whether the resulting state of every mutator is known
-  std::vector<std::vector<Stand>> destroyers;  // by part: certain to replace any other value
-  std::vector<std::vector<Stand>> changers;    // by part: all operations that are not observers
-  std::vector<std::uint8_t> is_certain;        // by part: whether every mutator is a required destroyer
+  std::vector<Value> first_value;      // by part
+  std::vector<Uses> uses;              // by value
+  std::vector<std::uint8_t> is_known;  // by part: whether the resulting state of every mutator is known
+  std::vector<std::vector<ChainPositions>> overwriters;  // by part: certain to replace any other value
+  std::vector<std::vector<ChainPositions>> changers;     // by part: all operations that are not observers
+  std::vector<std::uint8_t> is_certain;                  // by part: whether every mutator is a required overwriter
   // Optional operations of a chain, by where they close: [chain] -> (closes, which), sorted.
   std::vector<std::vector<std::pair<Place, std::uint32_t>>> closing;
   // By chain and place: a number that identifies the remaining operations. Empty if real time applies.
@@ -112,7 +113,7 @@ class Problem {
   }
   // The value that the operation may write, or NONE.
   [[nodiscard]] Value made(Op op) const { return kind(op) == Kind::observer ? NONE : value(in.parts[op], target(op)); }
-  [[nodiscard]] bool is_destroyer(Op op) const {
+  [[nodiscard]] bool is_overwriter(Op op) const {
     return kind(op) == Kind::overwrite ||
            (kind(op) == Kind::other && is_sure(op) && only_in(op) >= 0 && target(op) >= 0);
   }

@@ -54,7 +54,7 @@ Result find_order(const Input& input, const Ask& ask, const Poll& poll, bool loo
   for (const Rank slack : slacks(input)) others.emplace_back(slack, nullptr);
   for (std::size_t effort = EFFORT_FIRST;; effort *= EFFORT_GROWTH) {
     Result result = any.run(effort);
-    if (result.status != Status::tired) return result;
+    if (result.status != Status::step_limit) return result;
     for (auto next = others.begin(); next != others.end();) {
       auto& [slack, search] = *next;
       if (!search) search = std::make_unique<Search>(with_slack(input, slack), ask, poll, looks_ahead);

@@ -57,9 +57,9 @@ Result Search::run(std::size_t effort) {
   in_vain_ = 0;
   while (!walk_.is_complete()) {
     if (poll_()) return finish(Status::stopped);
-    if (in_vain_ >= effort) return finish(Status::tired);
+    if (in_vain_ >= effort) return finish(Status::step_limit);
     Frame& frame = frames_.back();
-    walk_.take_back(frame.mark);
+    walk_.undo_to(frame.mark);
     if (frame.next == moves_.size()) {
       if (!backtrack()) return finish(Status::stuck);
       continue;
@@ -79,7 +79,7 @@ bool Search::visit() {
   rank(found_);
   frames_.push_back({walk_.mark(), moves_.size(), moves_.size()});
   for (std::size_t i = 0; i < found_.size(); ++i)
-    if (!is_a_twin(found_[i], i)) moves_.push_back(found_[i]);
+    if (!is_symmetric(found_[i], i)) moves_.push_back(found_[i]);
   return !found_.empty() || walk_.is_complete();
 }
 
@@ -90,19 +90,19 @@ bool Search::backtrack() {
   frames_.pop_back();
   if (frames_.empty()) return false;
   ++in_vain_;
-  if (++failures_ >= failures_max_) begin_again();
+  if (++failures_ >= failures_max_) restart();
   return true;
 }
 
 // Backtracks some distance, and continues with a new random move order. Most wrong choices are recent, but not all.
-void Search::begin_again() {
+void Search::restart() {
   const std::size_t way = luby(++turns_);
   const std::size_t back = WAY_BACK * way;
   failures_ = 0;
   failures_max_ = FAILURES * way;
   chance_ = std::min<std::uint32_t>(CHANCE << turns_ % CHANCES, static_cast<std::uint32_t>(ranks_.size()));
   const std::size_t kept = frames_.size() > back ? frames_.size() - back - 1 : 0;
-  walk_.take_back(frames_[kept].mark);
+  walk_.undo_to(frames_[kept].mark);
   moves_.resize(frames_[kept].moves);
   frames_.resize(kept);
   visit();
@@ -145,7 +145,7 @@ Search::Wanted Search::find_wanted() {
       const Value needed = problem_.needed(op);
       const bool is_barred = walk_.is_barred(op);
       if (!is_barred && (needed == NONE || needed == now)) return {.chain = chain};
-      const Op nearest = is_barred ? find_destroyer(op) : find_maker(needed);
+      const Op nearest = is_barred ? find_overwriter(op) : find_writer(needed);
       if (nearest == NONE) return {.value = needed};
       next = problem_.chain_of[nearest];
       if (problem_.place_of[nearest] <= walk_.front(next)) return {.value = needed, .op = nearest};
@@ -170,22 +170,22 @@ Chain Search::earliest_stuck() const {
   return found;
 }
 
-// The earliest remaining maker of the value, or NONE.
-Op Search::find_maker(Value value) const {
+// The earliest remaining writer of the value, or NONE.
+Op Search::find_writer(Value value) const {
   Op nearest = NONE;
-  for (const auto& [chain, places] : problem_.uses[value].makers) {
+  for (const auto& [chain, places] : problem_.uses[value].writers) {
     const auto first = first_from(places, walk_.position(chain));
     if (first == places.size()) continue;
-    const Op maker = problem_.in.chains[chain][places[first]];
-    if (nearest == NONE || ranks_[maker] < ranks_[nearest]) nearest = maker;
+    const Op writer = problem_.in.chains[chain][places[first]];
+    if (nearest == NONE || ranks_[writer] < ranks_[nearest]) nearest = writer;
   }
   return nearest;
 }
 
-// The earliest remaining destroyer of the missed value that need not follow the miss, or NONE.
-Op Search::find_destroyer(Op miss) const {
+// The earliest remaining overwriter of the missed value that need not follow the miss, or NONE.
+Op Search::find_overwriter(Op miss) const {
   Op nearest = NONE;
-  for (const auto& [chain, places] : problem_.destroyers[problem_.in.parts[miss]]) {
+  for (const auto& [chain, places] : problem_.overwriters[problem_.in.parts[miss]]) {
     auto next = first_from(places, walk_.position(chain));
     while (next < places.size() && problem_.made(problem_.in.chains[chain][places[next]]) == problem_.missed(miss))
       ++next;
@@ -199,7 +199,7 @@ Op Search::find_destroyer(Op miss) const {
 
 // Whether one of the first `count` moves is interchangeable with this one: an equal operation of an issuer with
 // identical remaining operations, or an equal unconstrained optional operation.
-bool Search::is_a_twin(const Move& move, std::size_t count) const {
+bool Search::is_symmetric(const Move& move, std::size_t count) const {
   const auto& suffixes = problem_.suffixes;
   const Chain chain = problem_.chain_of[move.op];
   for (std::size_t i = 0; i < count; ++i) {

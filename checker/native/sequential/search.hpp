@@ -20,7 +20,7 @@
 
 namespace gong::sequential {
 
-enum class Status { found, stuck, stopped, tired };
+enum class Status { found, stuck, stopped, step_limit };
 
 struct Result {
   Status status;
@@ -28,7 +28,7 @@ struct Result {
   std::vector<Place> fronts;  // otherwise: how far the furthest order came, by chain
   std::vector<State> states;  // the state of each object at that point
   std::vector<Edge> cycle;    // stuck before the search: a cycle of ordering constraints
-  Op without_source = NONE;   // or an operation that observed a value that has no possible maker
+  Op without_source = NONE;   // or an operation that observed a value that has no possible writer
   bool looked_ahead = false;  // stuck: whether look-ahead pruned any configuration
   std::size_t configurations = 0;
 };
@@ -37,7 +37,7 @@ class Search {
  public:
   Search(Input input, Ask ask, Poll poll, bool looks_ahead);
 
-  // Resumes the search. Returns the status `tired` after `effort` configurations have failed without progress.
+  // Resumes the search. Returns the status `step_limit` after `effort` configurations have failed without progress.
   Result run(std::size_t effort);
 
  private:
@@ -46,7 +46,7 @@ class Search {
     std::size_t moves, next;  // indices in `moves_`: this frame's first move, and the next one to try
   };
 
-  // The preferred next move: any move that advances a chain, any maker of a value, or one specific operation.
+  // The preferred next move: any move that advances a chain, any writer of a value, or one specific operation.
   struct Wanted {
     Chain chain = NONE;
     Value value = NONE;
@@ -56,13 +56,13 @@ class Search {
   bool begin();
   bool visit();
   bool backtrack();
-  void begin_again();
+  void restart();
   void rank(std::vector<Move>& moves);
   Wanted find_wanted();
   [[nodiscard]] Chain earliest_stuck() const;
-  [[nodiscard]] Op find_maker(Value value) const;
-  [[nodiscard]] Op find_destroyer(Op miss) const;
-  [[nodiscard]] bool is_a_twin(const Move& move, std::size_t count) const;
+  [[nodiscard]] Op find_writer(Value value) const;
+  [[nodiscard]] Op find_overwriter(Op miss) const;
+  [[nodiscard]] bool is_symmetric(const Move& move, std::size_t count) const;
   void note();
   Result finish(Status status);
 

@@ -23,12 +23,12 @@ inline std::uint64_t mixed(const std::uint32_t* words, std::size_t count, std::u
   return seed;
 }
 
-class Store {
+class CombinedStates {
  public:
   using Id = std::uint32_t;
 
   // Creates a store of `leaves` numbers, all initially 0.
-  explicit Store(std::size_t leaves) {
+  explicit CombinedStates(std::size_t leaves) {
     for (std::size_t reach = ARITY; reach < leaves; reach *= ARITY) ++height_;
     levels_.resize(height_);
     Id node = 0;

@@ -41,7 +41,7 @@ bool Walk::begin(const Poll& poll) {
   return finish();
 }
 
-void Walk::take_back(std::size_t mark) {
+void Walk::undo_to(std::size_t mark) {
   while (trail_.size() > mark) {
     *trail_.back().cell = trail_.back().before;
     trail_.pop_back();

@@ -22,20 +22,20 @@
 // continuation may place them later.
 //
 // LOST. If an object's state is not v, an operation beyond its front needs v, and no operation can write v before it,
-// then there is no continuation. This is checked when the state changes away from v, when a maker of v is committed,
+// then there is no continuation. This is checked when the state changes away from v, when a writer of v is committed,
 // and when an operation that needs v is no longer excused.
 //
-// BRING BACK. If an operation beyond a front needs v, and only one operation can still write v, then that maker is no
+// BRING BACK. If an operation beyond a front needs v, and only one operation can still write v, then that writer is no
 // longer excused, because it must be observed.
 //
-// KEEP. Suppose that v has just been written, and that a read beyond a front needs v and has no other possible maker.
-// Then every destroyer of v follows that read in every continuation. So does every operation beyond a front that is
+// KEEP. Suppose that v has just been written, and that a read beyond a front needs v and has no other possible writer.
+// Then every overwriter of v follows that read in every continuation. So does every operation beyond a front that is
 // illegal in v (a *miss*, such as a compare-and-set that found another value). These constraints tighten the bounds, as
 // in saturation, and are undone with the move.
 //
-// ROOM. Suppose that a miss of v follows the only maker of v, which is still beyond a front. A destroyer of v must come
-// between the two. If no such destroyer remains, there is no continuation. If exactly one remains, it is no longer
-// excused, because it must follow the maker.
+// ROOM. Suppose that a miss of v follows the only writer of v, which is still beyond a front. An overwriter of v must
+// come between the two. If no such overwriter remains, there is no continuation. If exactly one remains, it is no
+// longer excused, because it must follow the writer.
 //
 // DEADLOCK. Relax the problem so that every value remains available once it is written, and advance every chain as far
 // as possible. A miss of the current value may proceed once its object can have changed. If a chain is blocked even
@@ -74,7 +74,7 @@ class Walk {
   void moves(std::vector<Move>& found);
 
   [[nodiscard]] std::size_t mark() const { return trail_.size(); }
-  void take_back(std::size_t mark);
+  void undo_to(std::size_t mark);
 
   [[nodiscard]] bool is_complete() const;
   // All included operations in order, including the excused ones.
@@ -83,7 +83,7 @@ class Walk {
   [[nodiscard]] Place position(Chain chain) const { return positions_[chain]; }
   [[nodiscard]] Place front(Chain chain) const { return fronts_[chain]; }
   [[nodiscard]] State state(Part part) const { return static_cast<State>(states_[part] >> 1); }
-  [[nodiscard]] Store::Id store() const { return store_; }
+  [[nodiscard]] CombinedStates::Id store() const { return store_; }
   [[nodiscard]] const std::vector<std::uint32_t>& used() const { return used_; }
   // Whether all that must come before the operation is done or excused.
   [[nodiscard]] bool is_reached(Op op) const;
@@ -128,26 +128,26 @@ class Walk {
   bool keep_values();
   [[nodiscard]] bool is_lost(Value value) const;
   bool keep(Value value);
-  [[nodiscard]] Op last_bound_to(Value value, const Stand& readers) const;
+  [[nodiscard]] Op last_bound_to(Value value, const ChainPositions& readers) const;
   template <typename PassedOver>
-  bool keep_before_first_of(Op reader, const std::vector<Stand>& stands, PassedOver is_passed_over);
+  bool keep_before_first_of(Op reader, const std::vector<ChainPositions>& stands, PassedOver is_passed_over);
   void find_rooms(const Poll& poll);
-  void doubt_rooms(Op destroyer);
+  void doubt_rooms(Op overwriter);
   bool keep_rooms();
   bool keep_room(const Room& room);
-  void bring_back_makers(Value value);
-  [[nodiscard]] Op only_maker(Value value, Chain chain, Place place) const;
+  void bring_back_writers(Value value);
+  [[nodiscard]] Op only_writer(Value value, Chain chain, Place place) const;
   bool is_deadlocked();
   [[nodiscard]] Place enough(Chain chain) const;
   bool ask_for(Op op);
   bool can_follow(Op op, Chain chain);
   void make_possible(Op op);
-  [[nodiscard]] bool can_be_made(Value value, Chain chain, Place place) const;
+  [[nodiscard]] bool can_be_written(Value value, Chain chain, Place place) const;
 
   const Problem& problem_;
   Clocks& clocks_;
   Table& table_;
-  Store stores_;
+  CombinedStates stores_;
   std::vector<Change> trail_;
 
   std::vector<Cell> positions_, fronts_;
@@ -163,7 +163,7 @@ class Walk {
   std::vector<std::pair<Chain, Place>> commits_;
   std::vector<Value> in_doubt_;  // values that may be lost
   std::vector<Room> rooms_;
-  std::vector<std::vector<std::uint32_t>> rooms_of_;  // by operation: the rooms in which it is a destroyer
+  std::vector<std::vector<std::uint32_t>> rooms_of_;  // by operation: the rooms in which it is an overwriter
   std::vector<std::uint32_t> rooms_in_doubt_;
   std::vector<Part> value_parts_;  // by value
   std::vector<Local> locals_;

@@ -18,7 +18,7 @@ bool Walk::keep_values() {
     const Value value = in_doubt_.back();
     in_doubt_.pop_back();
     if (is_lost(value)) return false;
-    bring_back_makers(value);
+    bring_back_writers(value);
   }
   return true;
 }
@@ -33,7 +33,7 @@ bool Walk::keep(Value value) {
       return problem_.made(other) == value ||
              (problem_.chain_of[other] == readers.chain && problem_.place_of[other] <= problem_.place_of[last]);
     };
-    if (!keep_before_first_of(last, problem_.destroyers[value_parts_[value]], is_passed_over) ||
+    if (!keep_before_first_of(last, problem_.overwriters[value_parts_[value]], is_passed_over) ||
         !keep_before_first_of(last, uses.missers, [](Op) { return false; })) {
       has_looked_ahead_ = true;
       return false;
@@ -42,18 +42,18 @@ bool Walk::keep(Value value) {
   return true;
 }
 
-// The last of one chain's reads that is beyond the front and has no remaining maker of the value, or NONE.
-Op Walk::last_bound_to(Value value, const Stand& readers) const {
+// The last of one chain's reads that is beyond the front and has no remaining writer of the value, or NONE.
+Op Walk::last_bound_to(Value value, const ChainPositions& readers) const {
   Op last = NONE;
   for (auto next = first_from(readers.places, fronts_[readers.chain]);
-       next < readers.places.size() && !can_be_made(value, readers.chain, readers.places[next]); ++next)
+       next < readers.places.size() && !can_be_written(value, readers.chain, readers.places[next]); ++next)
     last = at(readers.chain, readers.places[next]);
   return last;
 }
 
 // Constrains the first operation of `stands` beyond each front to follow the reader.
 template <typename PassedOver>
-bool Walk::keep_before_first_of(Op reader, const std::vector<Stand>& stands, PassedOver is_passed_over) {
+bool Walk::keep_before_first_of(Op reader, const std::vector<ChainPositions>& stands, PassedOver is_passed_over) {
   for (const auto& [chain, places] : stands) {
     auto next = first_from(places, fronts_[chain]);
     while (next < places.size() && is_passed_over(at(chain, places[next]))) ++next;
@@ -63,30 +63,30 @@ bool Walk::keep_before_first_of(Op reader, const std::vector<Stand>& stands, Pas
   return true;
 }
 
-void Walk::bring_back_makers(Value value) {
+void Walk::bring_back_writers(Value value) {
   const Part part = value_parts_[value];
   if (!problem_.is_known[part] || problem_.value(part, state(part)) == value) return;
   for (const auto& [chain, places] : problem_.uses[value].needers) {
     const auto first = first_from(places, fronts_[chain]);
     if (first == places.size()) continue;
-    const Op maker = only_maker(value, chain, places[first]);
-    if (maker != NONE) cut(problem_.chain_of[maker], problem_.place_of[maker]);
+    const Op writer = only_writer(value, chain, places[first]);
+    if (writer != NONE) cut(problem_.chain_of[writer], problem_.place_of[writer]);
   }
 }
 
 // The only operation that can write the value before this place in this chain, or NONE.
-Op Walk::only_maker(Value value, Chain chain, Place place) const {
+Op Walk::only_writer(Value value, Chain chain, Place place) const {
   const Input& in = problem_.in;
   const Uses& uses = problem_.uses[value];
   Op found = NONE;
-  for (const auto& [other, places] : uses.makers)
+  for (const auto& [other, places] : uses.writers)
     for (auto next = first_from(places, positions_[other]); next < places.size(); ++next) {
-      const Op maker = at(other, places[next]);
-      if (other == chain ? places[next] >= place : clocks_.before(maker, chain) > place) break;
+      const Op writer = at(other, places[next]);
+      if (other == chain ? places[next] >= place : clocks_.before(writer, chain) > place) break;
       if (found != NONE) return NONE;
-      found = maker;
+      found = writer;
     }
-  const bool has_optional = std::any_of(uses.optional_makers.begin(), uses.optional_makers.end(), [&](auto one) {
+  const bool has_optional = std::any_of(uses.optional_writers.begin(), uses.optional_writers.end(), [&](auto one) {
     return !(is_in_[one / 32] >> one % 32 & 1) && positions_[in.optional_chains[one]] < in.closes[one];
   });
   return has_optional ? NONE : found;
@@ -151,13 +151,13 @@ bool Walk::ask_for(Op op) {
   for (Chain other = 0; before != nullptr && other < fronts_.size(); ++other)
     if (other != problem_.chain_of[op]) ask(other, before[other]);
   const Value needed = problem_.needed(op);
-  const auto ask_first_of = [&](const std::vector<Stand>& stands) {
+  const auto ask_first_of = [&](const std::vector<ChainPositions>& stands) {
     for (const auto& [chain, places] : stands) {
       const auto next = first_from(places, reach_[chain]);
       if (next < places.size()) ask(chain, places[next] + 1);
     }
   };
-  if (needed != NONE && possible_[needed] != possible_now_) ask_first_of(problem_.uses[needed].makers);
+  if (needed != NONE && possible_[needed] != possible_now_) ask_first_of(problem_.uses[needed].writers);
   const Part part = problem_.in.parts[op];
   if (is_barred(op) && changeable_[part] != possible_now_) ask_first_of(problem_.changers[part]);
   return is_new;

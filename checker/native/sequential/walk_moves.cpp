@@ -94,23 +94,23 @@ bool Walk::is_lost(Value value) const {
   const Part part = value_parts_[value];
   if (!problem_.is_known[part] || problem_.value(part, state(part)) == value) return false;
   for (const auto& [chain, places] : problem_.uses[value].needers) {
-    // Checking the first in each chain is enough: a maker that can precede it can also precede the others.
+    // Checking the first in each chain is enough: a writer that can precede it can also precede the others.
     const auto first = first_from(places, fronts_[chain]);
-    if (first < places.size() && !can_be_made(value, chain, places[first])) return true;
+    if (first < places.size() && !can_be_written(value, chain, places[first])) return true;
   }
   return false;
 }
 
 // Whether a remaining operation can write the value before this place in this chain.
-bool Walk::can_be_made(Value value, Chain chain, Place place) const {
+bool Walk::can_be_written(Value value, Chain chain, Place place) const {
   const Input& in = problem_.in;
   const Uses& uses = problem_.uses[value];
-  for (const auto& [other, places] : uses.makers) {
+  for (const auto& [other, places] : uses.writers) {
     const auto first = first_from(places, positions_[other]);
     if (first == places.size()) continue;
     if (other == chain ? places[first] < place : clocks_.before(at(other, places[first]), chain) <= place) return true;
   }
-  return std::any_of(uses.optional_makers.begin(), uses.optional_makers.end(), [&](auto one) {
+  return std::any_of(uses.optional_writers.begin(), uses.optional_writers.end(), [&](auto one) {
     const Chain own = in.optional_chains[one];
     return !(is_in_[one / 32] >> one % 32 & 1) && positions_[own] < in.closes[one] &&
            (own != chain || in.opens[one] <= place);

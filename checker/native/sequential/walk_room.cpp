@@ -1,4 +1,4 @@
-// The rule ROOM of `sequential/walk.hpp`: a destroyer must remain that can come between a maker and a miss.
+// The rule ROOM of `sequential/walk.hpp`: an overwriter must remain that can come between a writer and a miss.
 #include "sequential/walk.hpp"
 
 namespace gong::sequential {
@@ -8,12 +8,12 @@ void Walk::find_rooms(const Poll& poll) {
   rooms_ = clocks_.rooms(poll);
   rooms_of_.resize(problem_.in.parts.size());
   for (std::uint32_t number = 0; number < rooms_.size(); ++number)
-    for (const Op destroyer : rooms_[number].destroyers) rooms_of_[destroyer].push_back(number);
+    for (const Op overwriter : rooms_[number].overwriters) rooms_of_[overwriter].push_back(number);
 }
 
-void Walk::doubt_rooms(Op destroyer) {
+void Walk::doubt_rooms(Op overwriter) {
   if (rooms_.empty()) return;
-  const auto& rooms = rooms_of_[destroyer];
+  const auto& rooms = rooms_of_[overwriter];
   rooms_in_doubt_.insert(rooms_in_doubt_.end(), rooms.begin(), rooms.end());
 }
 
@@ -23,20 +23,20 @@ bool Walk::keep_rooms() {
   return true;
 }
 
-// Returns false if no destroyer remains. If only one remains, it loses its excuse, because it must follow the maker.
+// Returns false if no overwriter remains. If only one remains, it loses its excuse, because it must follow the writer.
 bool Walk::keep_room(const Room& room) {
-  if (problem_.place_of[room.maker] < fronts_[problem_.chain_of[room.maker]]) return true;
+  if (problem_.place_of[room.writer] < fronts_[problem_.chain_of[room.writer]]) return true;
   Op last = NONE;
-  for (const Op destroyer : room.destroyers) {
-    if (problem_.place_of[destroyer] < positions_[problem_.chain_of[destroyer]]) continue;
-    if (clocks_.before(room.maker, problem_.chain_of[destroyer]) > problem_.place_of[destroyer]) continue;
-    if (clocks_.before(destroyer, problem_.chain_of[room.miss]) > problem_.place_of[room.miss]) continue;
+  for (const Op overwriter : room.overwriters) {
+    if (problem_.place_of[overwriter] < positions_[problem_.chain_of[overwriter]]) continue;
+    if (clocks_.before(room.writer, problem_.chain_of[overwriter]) > problem_.place_of[overwriter]) continue;
+    if (clocks_.before(overwriter, problem_.chain_of[room.miss]) > problem_.place_of[room.miss]) continue;
     if (last != NONE) return true;
-    last = destroyer;
+    last = overwriter;
   }
   if (last == NONE) return false;
   cut(problem_.chain_of[last], problem_.place_of[last]);
-  return clocks_.add_for_now(room.maker, last, fronts_, trail_) &&
+  return clocks_.add_for_now(room.writer, last, fronts_, trail_) &&
          clocks_.add_for_now(last, room.miss, fronts_, trail_);
 }
 

@@ -75,21 +75,21 @@ class Pieces {
 struct TextDiveRules {
   Pieces& pieces;
 
-  [[nodiscard]] Value after(const Act& act, Value text) const {
-    return act.kind == Act::WRITE ? act.effect : pieces.longer(text, act.effect);
+  [[nodiscard]] Value after(const Transition& act, Value text) const {
+    return act.kind == Transition::WRITE ? act.effect : pieces.longer(text, act.effect);
   }
-  static bool leads_on(Value, Value to, const Act&) { return to != UNSEEN; }
-  static bool leads_on_to_lost(Value) { return false; }
+  static bool leads_on(Value, Value to, const Transition&) { return to != UNSEEN; }
+  static bool leads_on_to_crashed(Value) { return false; }
 };
 
 // The items of `ops` are the numbers of strings and pieces.
 std::optional<Order> dive_text(const Object& object, const std::vector<Op>& ops, Pieces& pieces, const Poll& is_over) {
-  const auto act_of = [&](Id number) -> Act {
+  const auto act_of = [&](Id number) -> Transition {
     const Op& op = ops[number];
     const auto item = static_cast<Value>(op.item);
-    if (op.role == Role::look) return {Act::LOOK, Act::ALL, item};
-    if (op.role == Role::append) return {Act::APPEND, 0, 0, item};
-    return {Act::WRITE, 0, 0, op.item == NOTHING ? 0 : pieces.longer(0, item)};
+    if (op.role == Role::look) return {Transition::LOOK, Transition::ALL, item};
+    if (op.role == Role::append) return {Transition::APPEND, 0, 0, item};
+    return {Transition::WRITE, 0, 0, op.item == NOTHING ? 0 : pieces.longer(0, item)};
   };
   return dive(object, 0, TextDiveRules{pieces}, act_of, is_over);
 }
@@ -125,9 +125,9 @@ Swept sweep_text(const History& history, const Object& object, const Poll& is_ov
     ops.push_back(op);
     numbers.push_back(number);
   }
-  const auto search = [&](const Poll& is_tired) { return exact::search_text(ops, pieces.texts, {}, is_tired); };
+  const auto search = [&](const Poll& should_stop) { return exact::search_text(ops, pieces.texts, {}, should_stop); };
   // Distinct pieces have an engine that never backtracks, so the search gets very few steps for them.
-  Swept swept = while_easy(engine, object, is_over, search, pieces.are_distinct ? 2 : 100);
+  Swept swept = search_bounded(engine, object, is_over, search, pieces.are_distinct ? 2 : 100);
   for (Id& op : swept.order) op = numbers[op];
   if (swept.culprit != NONE) swept.culprit = numbers[swept.culprit];
   return swept;

@@ -44,14 +44,14 @@ constexpr std::size_t VALUES_MAX = 31;
 constexpr Id TAKERS = VALUES_MAX, UNKNOWN = NONE - 1;
 
 // Operations of unknown outcome, in groups of equal ones that are used in the order of their calls.
-class Lost {
+class CrashedOperations {
  public:
   static constexpr Id GROUPS = VALUES_MAX + 1;
   using Used = std::array<std::uint16_t, GROUPS>;
 
   // `group_of(op)` returns GROUPS or more for an operation that must not be used.
   template <typename Group>
-  Lost(const Object& object, Group group_of) {
+  CrashedOperations(const Object& object, Group group_of) {
     for (const Id op : object.events) {
       const Id group = object.ops[op].end == NEVER ? group_of(object.ops[op]) : NONE;
       if (group < GROUPS && groups_[group].size() < UINT16_MAX) groups_[group].emplace_back(object.ops[op].call, op);
@@ -78,7 +78,7 @@ struct Ranked {
   int cost = 0;         // lower is more promising
   int spent = 0;        // the part of the cost that is permanent
   std::size_t key = 0;  // equal for configurations that differ only in `used`; a collision only loses one
-  Lost::Used used{};
+  CrashedOperations::Used used{};
 };
 
 // The rules define what a step means. It is usually a value and the operations to use for it.
@@ -117,8 +117,8 @@ class Beam {
     for (Id event = 0, furthest = 0; event < rules_.size();) {
       if (event % STRETCH == 0) saved_.push_back({beam_, trail_.size()});
       level_ = levels_[event / STRETCH];
-      if (level_ == 0) tired_at_ = std::min(most, steps_ + STEPS_MIN + most / 20);
-      if (is_tired()) return {engine, Status::tired, {}, rules_.name(furthest)};
+      if (level_ == 0) steps_max_ = std::min(most, steps_ + STEPS_MIN + most / 20);
+      if (should_stop()) return {engine, Status::step_limit, {}, rules_.name(furthest)};
       const State best = beam_[0].state;
       if (advance(event)) {
         ++event;
@@ -126,12 +126,12 @@ class Beam {
       }
       if (level_ == 0 || event <= furthest) ++level_;  // otherwise this is a new point of failure, so keep the level
       furthest = std::max(furthest, event);
-      if (level_ > LEVEL_MAX || is_tired()) return {engine, Status::tired, {}, rules_.name(furthest)};
+      if (level_ > LEVEL_MAX || should_stop()) return {engine, Status::step_limit, {}, rules_.name(furthest)};
       Id stretch = widen(event, 1U << level_, 1);
       if constexpr (requires { &Rules::cause; })
         for (Id depth = 1; depth < level_; ++depth)
           stretch = std::min(stretch, widen(rules_.cause(best, depth), level_, level_));
-      event = go_back(stretch);
+      event = backtrack(stretch);
     }
     return {engine, Status::found, order()};
   }
@@ -158,14 +158,14 @@ class Beam {
   static constexpr std::size_t STEPS = 400, STEPS_MIN = 1'000'000;
 
   [[nodiscard]] std::size_t width() const { return std::size_t{rules_.width} << level_; }
-  [[nodiscard]] bool is_tired() const { return steps_ > tired_at_ || is_over_(); }
+  [[nodiscard]] bool should_stop() const { return steps_ > steps_max_ || is_over_(); }
 
   bool advance(Id event) {
     rules_.turn_to(event);
     open_.swap(beam_);
     beam_.clear();
     int limit = std::numeric_limits<int>::max();
-    for (Id depth = 0; depth < Rules::DEPTH && !open_.empty() && !is_tired(); ++depth) {
+    for (Id depth = 0; depth < Rules::DEPTH && !open_.empty() && !should_stop(); ++depth) {
       for (const Node& node : open_) {
         beam_.push_back(node);
         if (!rules_.pass(beam_.back().state, nullptr)) beam_.pop_back();
@@ -253,7 +253,7 @@ class Beam {
     return first;
   }
 
-  Id go_back(Id kept) {
+  Id backtrack(Id kept) {
     beam_ = std::move(saved_[kept].beam);
     trail_.resize(saved_[kept].trail);
     saved_.resize(kept);
@@ -288,7 +288,7 @@ class Beam {
   std::vector<Id> heads_, alike_;  // hash chains through `best_`, by the low bits of the key
   std::vector<Footprint> trail_;
   std::vector<Saved> saved_;
-  std::size_t steps_ = 0, tired_at_ = 0;
+  std::size_t steps_ = 0, steps_max_ = 0;
   std::vector<Id> levels_;  // by stretch: how many times the width is doubled there
   Id level_ = 0;
 };

@@ -21,7 +21,7 @@ class Sums {
 
   struct State : Ranked {
     Bits done = 0;
-    Amount sum = 0, lost = 0;
+    Amount sum = 0, crashed = 0;
     Id next = 1;  // the first entry of `seen_` that is greater than `sum`
   };
 
@@ -29,7 +29,7 @@ class Sums {
       : amounts_(amounts),
         sums_(sums),
         timeline_(timeline_of(object, [](const Op&) { return true; })),
-        lost_(object, [](const Op& op) { return Id(op.item); }),
+        crashed_(object, [](const Op& op) { return Id(op.item); }),
         room_(object.horizon() + 1, NEVER) {
     Amount returned = 0;
     for (Rank now = 0; now < object.horizon(); ++now) {
@@ -75,11 +75,11 @@ class Sums {
     for (Item item = 0; item < std::ssize(amounts_); ++item) {
       const auto is_free = [&](Id op) { return !(state.done & bit_of(timeline_, op)); };
       free_[item] = item == own ? 0 : std::ranges::count_if(adds_[item], is_free);
-      spare_[item] = item == own ? 0 : lost_.left(item, state.used, returning_.end, LOST_MAX);
+      spare_[item] = item == own ? 0 : crashed_.left(item, state.used, returning_.end, CRASHED_MAX);
     }
     turns_ = 0;
-    for (Amount lost = 0; lost <= LOST_MAX && (lost <= 1 || into.empty()); ++lost)
-      make(0, {rise, lost, room_[returning_.end] - state.lost}, 0, into);
+    for (Amount crashed = 0; crashed <= CRASHED_MAX && (crashed <= 1 || into.empty()); ++crashed)
+      make(0, {rise, crashed, room_[returning_.end] - state.crashed}, 0, into);
   }
 
   void take(State& state, const Step& step, Placed* placed) const {
@@ -97,9 +97,9 @@ class Sums {
         state.done |= bit_of(timeline_, op);
         add(timeline_.name(op));
       }
-      state.spent += LOST * left;
-      state.lost += amounts_[item] * left;
-      while (left > 0) add(lost_.use(item, state.used).second);
+      state.spent += CRASHED * left;
+      state.crashed += amounts_[item] * left;
+      while (left > 0) add(crashed_.use(item, state.used).second);
     }
     state.next += state.sum == seen_[state.next].sum;
     rank(state, may_pass(state));
@@ -117,24 +117,24 @@ class Sums {
   // What remains on the way to the next sum: the increase, the number of adds with unknown outcome to use, and the most
   // that those may contribute.
   struct Rest {
-    Amount rise, lost, room;
+    Amount rise, crashed, room;
   };
 
-  static constexpr Amount LOST_MAX = 6;
+  static constexpr Amount CRASHED_MAX = 6;
   static constexpr Id TURNS_MAX = 2'000;
-  static constexpr int LOST = 8, ADD = 1, SEEN = 2, LATE = 1;  // costs, tuned by experiment
+  static constexpr int CRASHED = 8, ADD = 1, SEEN = 2, LATE = 1;  // costs, tuned by experiment
 
   static Step step_of(Counts counts) { return {0, static_cast<Id>(counts >> 32), static_cast<Id>(counts)}; }
 
   void make(std::size_t item, Rest rest, Counts counts, std::vector<Step>& into) {
-    if (rest.rise == 0 && rest.lost == 0) into.push_back(step_of(counts));
+    if (rest.rise == 0 && rest.crashed == 0) into.push_back(step_of(counts));
     if (rest.rise == 0 || item == amounts_.size()) return;
     const Amount amount = amounts_[item], fit = rest.rise / amount;
-    const Amount most = std::min(fit, free_[item] + std::min({spare_[item], rest.lost, rest.room / amount}));
+    const Amount most = std::min(fit, free_[item] + std::min({spare_[item], rest.crashed, rest.room / amount}));
     for (Amount count = most; count >= (item + 1 == amounts_.size() ? fit : 0); --count) {
       if (++turns_ > TURNS_MAX) return;
-      const Amount lost = std::max<Amount>(0, count - free_[item]);
-      make(item + 1, {rest.rise - count * amount, rest.lost - lost, rest.room - lost * amount},
+      const Amount crashed = std::max<Amount>(0, count - free_[item]);
+      make(item + 1, {rest.rise - count * amount, rest.crashed - crashed, rest.room - crashed * amount},
            counts | static_cast<Counts>(count) << 8 * item, into);
     }
   }
@@ -151,7 +151,7 @@ class Sums {
 
   const std::vector<Amount>&amounts_, &sums_;
   const Timeline timeline_;
-  const Lost lost_;
+  const CrashedOperations crashed_;
   std::vector<Amount> room_;  // by time: the most that adds with unknown outcome can have contributed
   Placed reads_;              // with their sums as their times
   std::vector<Seen> seen_{{0, -1}};
@@ -168,10 +168,11 @@ class Sums {
 
 Swept sweep_sums(const Object& object, const std::vector<Amount>& amounts, const std::vector<Amount>& sums,
                  const Poll& is_over) {
-  Swept swept = while_easy(
+  Swept swept = search_bounded(
       "counter", object, is_over,
-      [&](const Poll& is_tired) { return exact::search_sum(object.ops, amounts, sums, 0, SIZE_MAX, is_tired); }, 20);
-  if (swept.status != Status::tired || amounts.size() > AMOUNTS_MAX) return swept;
+      [&](const Poll& should_stop) { return exact::search_sum(object.ops, amounts, sums, 0, SIZE_MAX, should_stop); },
+      20);
+  if (swept.status != Status::step_limit || amounts.size() > AMOUNTS_MAX) return swept;
   Sums rules(object, amounts, sums);
   return Beam(rules, is_over).run("counter");
 }

@@ -24,7 +24,7 @@ class Queue {
   explicit Queue(const Object& object)
       : inserts_(timeline_of(object, [](const Op& op) { return op.role == Role::insert; })),
         takes_(timeline_of(object, [](const Op& op) { return op.role != Role::insert; })),
-        lost_(object, [](const Op& op) { return op.item == ANYTHING ? TAKERS : Id(op.item); }),
+        crashed_(object, [](const Op& op) { return op.item == ANYTHING ? TAKERS : Id(op.item); }),
         values_(static_cast<Item>(object.words.size())) {}
 
   [[nodiscard]] Id size() const { return takes_.size(); }
@@ -60,7 +60,7 @@ class Queue {
       Id insert = NONE;
       if (state.front == NOTHING) {
         insert = inserts[item] != NONE ? inserts[item] : UNKNOWN;
-        if (insert == UNKNOWN && !lost_.has(item, state.used, insert_by)) continue;
+        if (insert == UNKNOWN && !crashed_.has(item, state.used, insert_by)) continue;
       } else if (state.front != item) {
         continue;
       }
@@ -68,7 +68,7 @@ class Queue {
         into.push_back({item, insert, NONE});
       else if (takes[item] != NONE)
         into.push_back({item, insert, takes[item]});
-      else if (insert != UNKNOWN && lost_.has(TAKERS, state.used, returning.end))
+      else if (insert != UNKNOWN && crashed_.has(TAKERS, state.used, returning.end))
         into.push_back({item, insert, UNKNOWN});
     }
   }
@@ -103,7 +103,7 @@ class Queue {
  private:
   using Firsts = std::array<Id, VALUES_MAX>;
 
-  static constexpr int LOST = 24, INSERT = 2, TAKE = 1, SEEN = 2, LATE = 1;  // costs, tuned by experiment
+  static constexpr int CRASHED = 24, INSERT = 2, TAKE = 1, SEEN = 2, LATE = 1;  // costs, tuned by experiment
 
   // For each item, the most urgent remaining operation that has been called.
   [[nodiscard]] Firsts firsts(const Timeline& timeline, Id event, Bits done) const {
@@ -123,8 +123,8 @@ class Queue {
 
   std::pair<Rank, Id> use(State& state, const Timeline& timeline, Id op, Id group, Bits& done) const {
     if (op == UNKNOWN) {
-      state.spent += LOST;
-      return lost_.use(group, state.used);
+      state.spent += CRASHED;
+      return crashed_.use(group, state.used);
     }
     done |= bit_of(timeline, op);
     return {timeline.op(op).call, timeline.name(op)};
@@ -163,7 +163,7 @@ class Queue {
   }
 
   const Timeline inserts_, takes_;
-  const Lost lost_;
+  const CrashedOperations crashed_;
   const Item values_;
   // The current return, and the observers in flight at that time.
   Id event_ = 0;

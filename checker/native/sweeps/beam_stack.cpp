@@ -20,9 +20,9 @@ constexpr Rank TIME = Rank{1} << 34, STEP = Rank{1} << 20;
 
 // Whether more than eight operations per value are in flight on average. Almost any guess can then be repaired.
 bool is_crowded(const Object& object) {
-  Rank lives = 0;
-  for (const Op& op : object.ops) lives += op.end == NEVER ? 0 : op.end - op.call;
-  return lives > 8 * std::ssize(object.words) * object.horizon();
+  Rank lifetimes = 0;
+  for (const Op& op : object.ops) lifetimes += op.end == NEVER ? 0 : op.end - op.call;
+  return lifetimes > 8 * std::ssize(object.words) * object.horizon();
 }
 
 class Stack {
@@ -39,7 +39,7 @@ class Stack {
 
   explicit Stack(const Object& object)
       : timeline_(timeline_of(object, [](const Op&) { return true; })),
-        lost_(object, [](const Op& op) { return op.item == ANYTHING ? TAKERS : Id(op.item); }),
+        crashed_(object, [](const Op& op) { return op.item == ANYTHING ? TAKERS : Id(op.item); }),
         values_(static_cast<Item>(object.words.size())) {
     if (is_crowded(object)) width = 2;
   }
@@ -97,7 +97,8 @@ class Stack {
     std::array<Rank, VALUES_MAX> called;
     std::fill_n(called.begin(), values_, -1);
     const bool is_easy = returning.role == Role::take && state.top != NONE && cells_[state.top].item == returning.item;
-    const bool has_taker = !is_easy && returning.role != Role::insert && lost_.has(TAKERS, state.used, returning.end);
+    const bool has_taker =
+        !is_easy && returning.role != Role::insert && crashed_.has(TAKERS, state.used, returning.end);
     each_in_sight(state, [&](const Cell& cell, Id depth) {
       if (cell.call < called[cell.item] || (is_easy && cell.item != returning.item)) return;
       called[cell.item] = cell.call;
@@ -116,7 +117,7 @@ class Stack {
       else if (returning.role != Role::take && is_looked_for(state, op.item))
         into.push_back({op.item, number, NONE});
     }
-    if (!is_there && called[returning.item] < 0 && lost_.has(returning.item, state.used, returning.end))
+    if (!is_there && called[returning.item] < 0 && crashed_.has(returning.item, state.used, returning.end))
       offer(returning.item, UNKNOWN, 0);
   }
 
@@ -172,7 +173,7 @@ class Stack {
     if (end > called) return NONE;
     // While they are merged, use only the operations with unknown outcome that both configurations have left.
     Fork& fork = forks_.emplace_back(Fork{{{own, 0}, {other, rival.spent - state.spent}}});
-    for (Id group = 0; group < Lost::GROUPS; ++group) {
+    for (Id group = 0; group < CrashedOperations::GROUPS; ++group) {
       const auto most = std::max(state.used[group], rival.used[group]);
       fork[0].unused[group] = most - std::exchange(state.used[group], most);
       fork[1].unused[group] = most - rival.used[group];
@@ -201,12 +202,12 @@ class Stack {
   struct Branch {
     Id top;
     int spent;  // relative to the configuration that was not suspended
-    Lost::Used unused{};
+    CrashedOperations::Used unused{};
   };
   using Fork = std::array<Branch, 2>;
 
-  static constexpr std::size_t CELLS_MAX = 8'000'000;                     // 256 MB
-  static constexpr int LOST = 24, PUSH = 2, POP = 1, SEEN = 1, LATE = 1;  // costs, tuned by experiment
+  static constexpr std::size_t CELLS_MAX = 8'000'000;                        // 256 MB
+  static constexpr int CRASHED = 24, PUSH = 2, POP = 1, SEEN = 1, LATE = 1;  // costs, tuned by experiment
 
   Rank tick(State& state) const {
     return state.moment = std::max(state.moment, (timeline_.op(event_).end - 1) * TIME) + STEP;
@@ -214,8 +215,8 @@ class Stack {
 
   std::pair<Rank, Id> use(State& state, Id op, Id group) const {
     if (op == UNKNOWN) {
-      state.spent += LOST;
-      return lost_.use(group, state.used);
+      state.spent += CRASHED;
+      return crashed_.use(group, state.used);
     }
     state.done |= bit_of(timeline_, op);
     return {timeline_.op(op).call, timeline_.name(op)};
@@ -276,7 +277,7 @@ class Stack {
     state.top = branch.top;
     put_back(state);
     state.spent += branch.spent;
-    for (Id group = 0; group < Lost::GROUPS; ++group) state.used[group] -= branch.unused[group];
+    for (Id group = 0; group < CrashedOperations::GROUPS; ++group) state.used[group] -= branch.unused[group];
     observe_empty(state, nullptr);
     rank(state, (state.done | pushes_) & own_);
   }
@@ -320,7 +321,7 @@ class Stack {
   }
 
   const Timeline timeline_;
-  const Lost lost_;
+  const CrashedOperations crashed_;
   const Item values_;
   std::vector<Cell> cells_, above_;
   std::vector<Fork> forks_;
@@ -337,8 +338,8 @@ Swept sweep_equal_stack(const Object& object, const Poll& is_over) {
   // Try the exact search first only if there are no operations with unknown outcome. Each of those multiplies its work,
   // whereas they help the beam to repair its guesses.
   if (!is_crowded(object) && std::ranges::none_of(object.ops, [](const Op& op) { return op.end == NEVER; })) {
-    const auto search = [&](const Poll& is_tired) { return exact::search_stack(object.ops, {}, is_tired); };
-    if (Swept swept = while_easy("equal-items", object, is_over, search, 200); swept.status != Status::tired)
+    const auto search = [&](const Poll& should_stop) { return exact::search_stack(object.ops, {}, should_stop); };
+    if (Swept swept = search_bounded("equal-items", object, is_over, search, 200); swept.status != Status::step_limit)
       return swept;
   }
   Stack rules(object);

@@ -28,7 +28,7 @@ void bind(nb::module_& m) {
   m.def("sweep", [](nb::handle view, Id narrow_above, int way, nb::handle watch) {
     const History history = history_of(view);
     Watch watching(watch);
-    return sweep(history, narrow_above, static_cast<Way>(way), watching.poll());
+    return sweep(history, narrow_above, static_cast<Strategy>(way), watching.poll());
   });
 }
 

@@ -8,7 +8,7 @@ namespace gong::sweeps {
 namespace {
 
 // For each gap, the index in `ascending` of the greatest item that is certainly present, or -1 if there is none.
-Levels ceiling_of(const std::vector<const Life*>& ascending, Rank gaps) {
+Levels ceiling_of(const std::vector<const Lifetime*>& ascending, Rank gaps) {
   std::vector<Levels::Level> levels(gaps, -1);
   for (std::size_t place = 0; place < ascending.size(); ++place)
     levels[ascending[place]->insert.end] = static_cast<Levels::Level>(place);
@@ -23,11 +23,11 @@ Levels ceiling_of(const std::vector<const Life*>& ascending, Rank gaps) {
 
 }  // namespace
 
-std::optional<Order> arrange_heap(const Contents& contents) {
-  std::vector<const Life*> ascending;
-  for (const Life& life : contents.lives) ascending.push_back(&life);
+std::optional<Order> arrange_priority_queue(const Contents& contents) {
+  std::vector<const Lifetime*> ascending;
+  for (const Lifetime& lifetime : contents.lifetimes) ascending.push_back(&lifetime);
   std::sort(ascending.begin(), ascending.end(),
-            [](const Life* one, const Life* other) { return one->word < other->word; });
+            [](const Lifetime* one, const Lifetime* other) { return one->word < other->word; });
   const Levels ceiling = ceiling_of(ascending, contents.gaps);
   const auto count = static_cast<Levels::Level>(ascending.size());
   // The order within a gap: operations on existing items in descending order, then those that found the queue empty,
@@ -36,18 +36,18 @@ std::optional<Order> arrange_heap(const Contents& contents) {
   std::vector<std::pair<Rank, Id>> placed, fronts;
   for (const auto& [gap, op] : contents.empties) placed.emplace_back(moment(gap, 0), op);
   for (Levels::Level own = 0; own < count; ++own) {
-    const Life& life = *ascending[own];
-    const Rank polled = ceiling.first(life.take.call, life.take.end, own);
+    const Lifetime& lifetime = *ascending[own];
+    const Rank polled = ceiling.first(lifetime.take.call, lifetime.take.end, own);
     if (polled == NEVER) return std::nullopt;
     fronts.clear();
-    for (const Span& peek : life.peeks) {
+    for (const Span& peek : lifetime.peeks) {
       fronts.emplace_back(ceiling.last(peek.call, std::min(peek.end, polled + 1), own), peek.op);
       if (fronts.back().first == NEVER) return std::nullopt;
     }
-    fronts.emplace_back(polled, life.take.op);
-    Rank inserted = life.insert.end - 1;
+    fronts.emplace_back(polled, lifetime.take.op);
+    Rank inserted = lifetime.insert.end - 1;
     for (const auto& [gap, _] : fronts) inserted = std::min(inserted, gap);
-    placed.emplace_back(moment(inserted, own + 1), life.insert.op);
+    placed.emplace_back(moment(inserted, own + 1), lifetime.insert.op);
     for (const auto& [gap, op] : fronts) placed.emplace_back(moment(gap, gap == inserted ? own + 1 : -own - 1), op);
   }
   return by_moment(std::move(placed));

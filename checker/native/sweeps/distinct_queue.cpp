@@ -37,7 +37,7 @@ class Row {
 };
 
 // Orders the entries by repeatedly removing the most urgent one that no other entry must precede.
-std::optional<std::vector<Id>> in_line(const std::vector<Entry>& entries) {
+std::optional<std::vector<Id>> topological_order(const std::vector<Entry>& entries) {
   std::vector<bool> is_gone(entries.size());
   Row insert_calls(entries, &Entry::insert_call, is_gone);
   Row insert_ends(entries, &Entry::insert_end, is_gone);
@@ -70,26 +70,26 @@ std::optional<std::vector<Id>> in_line(const std::vector<Entry>& entries) {
 
 std::optional<Order> arrange_queue(const Contents& contents) {
   std::vector<Entry> entries;
-  for (const Life& life : contents.lives) {
-    Rank front_end = life.take.end;
-    for (const Span& peek : life.peeks) front_end = std::min(front_end, peek.end);
-    entries.push_back({2 * life.insert.call, 2 * life.insert.end, 2 * life.take.call, 2 * front_end});
+  for (const Lifetime& lifetime : contents.lifetimes) {
+    Rank front_end = lifetime.take.end;
+    for (const Span& peek : lifetime.peeks) front_end = std::min(front_end, peek.end);
+    entries.push_back({2 * lifetime.insert.call, 2 * lifetime.insert.end, 2 * lifetime.take.call, 2 * front_end});
   }
   for (const auto& [gap, _] : contents.empties) entries.push_back({2 * gap + 1, 2 * gap + 1, 2 * gap + 1, 2 * gap + 1});
-  const auto line = in_line(entries);
+  const auto line = topological_order(entries);
   if (!line) return std::nullopt;
   std::vector<std::pair<Rank, Id>> placed;  // each operation goes as early as its place in the line allows
   Rank inserted = 0, fronted = 0;
   for (const Id entry : *line) {
-    if (entry >= contents.lives.size()) {
-      placed.push_back(contents.empties[entry - contents.lives.size()]);
+    if (entry >= contents.lifetimes.size()) {
+      placed.push_back(contents.empties[entry - contents.lifetimes.size()]);
       inserted = fronted = placed.back().first;
       continue;
     }
-    const Life& life = contents.lives[entry];
-    placed.emplace_back(inserted = std::max(inserted, life.insert.call), life.insert.op);
-    for (const Span& peek : life.peeks) placed.emplace_back(fronted = std::max(fronted, peek.call), peek.op);
-    placed.emplace_back(fronted = std::max(fronted, life.take.call), life.take.op);
+    const Lifetime& lifetime = contents.lifetimes[entry];
+    placed.emplace_back(inserted = std::max(inserted, lifetime.insert.call), lifetime.insert.op);
+    for (const Span& peek : lifetime.peeks) placed.emplace_back(fronted = std::max(fronted, peek.call), peek.op);
+    placed.emplace_back(fronted = std::max(fronted, lifetime.take.call), lifetime.take.op);
   }
   return by_moment(std::move(placed));
 }

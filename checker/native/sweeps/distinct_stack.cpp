@@ -1,4 +1,5 @@
-// Orders the distinct items of a stack by removing them one by one, as in `checker/linearizability/specialized/collections/stack.py`.
+// Orders the distinct items of a stack by removing them one by one, as in
+// `checker/linearizability/specialized/collections/stack.py`.
 #include <numeric>
 
 #include "sweeps/lifetimes.hpp"
@@ -46,34 +47,35 @@ class Line {
   Levels is_unused_;
 };
 
-Levels cover_of(const std::vector<const Life*>& lives, Rank gaps) {
+Levels cover_of(const std::vector<const Lifetime*>& lifetimes, Rank gaps) {
   std::vector<Levels::Level> levels(gaps, 0);
-  for (const Life* life : lives) {
-    ++levels[life->insert.end];
-    --levels[life->take.call];
+  for (const Lifetime* lifetime : lifetimes) {
+    ++levels[lifetime->insert.end];
+    --levels[lifetime->take.call];
   }
   std::partial_sum(levels.begin(), levels.end(), levels.begin());
   return Levels(levels);
 }
 
 // Whether the span contains a gap that no other item covers.
-bool is_free(const Span& span, const Life& life, const Levels& cover) {
-  const Rank begin = std::max(span.call, life.insert.end), end = std::min(span.end, life.take.call);
+bool is_free(const Span& span, const Lifetime& lifetime, const Levels& cover) {
+  const Rank begin = std::max(span.call, lifetime.insert.end), end = std::min(span.end, lifetime.take.call);
   return cover.first(span.call, span.end) != NEVER || cover.first(begin, end, 1) != NEVER;
 }
 
-bool peel(const Life& life, Levels& cover, Line& line) {
-  const auto has_gap = [&](const Span& span) { return is_free(span, life, cover); };
-  if (!has_gap(life.insert) || !has_gap(life.take) || !std::all_of(life.peeks.begin(), life.peeks.end(), has_gap))
+bool peel(const Lifetime& lifetime, Levels& cover, Line& line) {
+  const auto has_gap = [&](const Span& span) { return is_free(span, lifetime, cover); };
+  if (!has_gap(lifetime.insert) || !has_gap(lifetime.take) ||
+      !std::all_of(lifetime.peeks.begin(), lifetime.peeks.end(), has_gap))
     return false;
-  cover.lower(life.insert.end, life.take.call);
-  Id place = line.before(life.insert.end);
-  const Rank pushed = cover.first(std::max(life.insert.call, line.gap_at(place)), life.insert.end);
-  const Rank popped = cover.first(life.take.call, life.take.end);
-  place = line.put_after(place, pushed, life.insert.op);
-  for (const Span& peek : life.peeks)
+  cover.lower(lifetime.insert.end, lifetime.take.call);
+  Id place = line.before(lifetime.insert.end);
+  const Rank pushed = cover.first(std::max(lifetime.insert.call, line.gap_at(place)), lifetime.insert.end);
+  const Rank popped = cover.first(lifetime.take.call, lifetime.take.end);
+  place = line.put_after(place, pushed, lifetime.insert.op);
+  for (const Span& peek : lifetime.peeks)
     place = line.put_after(place, cover.first(std::max(peek.call, pushed), peek.end), peek.op);
-  line.put_after(place, popped, life.take.op);
+  line.put_after(place, popped, lifetime.take.op);
   return true;
 }
 
@@ -82,23 +84,23 @@ bool peel(const Life& life, Levels& cover, Line& line) {
 std::optional<Order> arrange_stack(const Contents& contents, const Poll& is_over) {
   Line line(contents.gaps);
   for (const auto& [gap, op] : contents.empties) line.put_after(line.before(gap + 1), gap, op);
-  std::vector<const Life*> left;
-  for (const Life& life : contents.lives)
-    if (life.covers()) left.push_back(&life);
+  std::vector<const Lifetime*> left;
+  for (const Lifetime& lifetime : contents.lifetimes)
+    if (lifetime.covers()) left.push_back(&lifetime);
   Levels cover = cover_of(left, contents.gaps);
-  std::stable_sort(left.begin(), left.end(), [](const Life* one, const Life* other) {
+  std::stable_sort(left.begin(), left.end(), [](const Lifetime* one, const Lifetime* other) {
     return one->take.call - one->insert.end > other->take.call - other->insert.end;
   });
   while (!left.empty()) {
-    const auto is_peeled = [&](const Life* life) { return !is_over() && peel(*life, cover, line); };
+    const auto is_peeled = [&](const Lifetime* lifetime) { return !is_over() && peel(*lifetime, cover, line); };
     if (std::erase_if(left, is_peeled) == 0) return std::nullopt;
   }
-  for (const Life& life : contents.lives) {
-    if (life.covers()) continue;
-    const Rank gap = life.take.call;  // the item is pushed and popped in the same gap
-    Id place = line.put_after(line.before(gap + 1), gap, life.insert.op);
-    for (const Span& peek : life.peeks) place = line.put_after(place, gap, peek.op);
-    line.put_after(place, gap, life.take.op);
+  for (const Lifetime& lifetime : contents.lifetimes) {
+    if (lifetime.covers()) continue;
+    const Rank gap = lifetime.take.call;  // the item is pushed and popped in the same gap
+    Id place = line.put_after(line.before(gap + 1), gap, lifetime.insert.op);
+    for (const Span& peek : lifetime.peeks) place = line.put_after(place, gap, peek.op);
+    line.put_after(place, gap, lifetime.take.op);
   }
   return line.order();
 }

@@ -21,7 +21,7 @@ constexpr Value UNSEEN = std::numeric_limits<Value>::max();
 
 // An operation's precondition and effect. It is possible if the bits `looked_at` of the state equal `wanted`, except
 // that a MISS is possible if they do not.
-struct Act {
+struct Transition {
   enum Kind : std::uint8_t { LOOK, MISS, SWAP, APPEND, WRITE };
   static constexpr Value ALL = ~Value{0};
 
@@ -29,18 +29,18 @@ struct Act {
   Value looked_at = 0, wanted = 0;
   Value effect = 0;  // interpreted by the rules
 
-  bool operator==(const Act&) const = default;
+  bool operator==(const Transition&) const = default;
 };
 
 // `Rules` define these methods:
 // - `after(act, value)`: the state after a change.
 // - `leads_on(from, to, due)`: whether a change may be useful although no operation in flight waits for its result.
 //   `due` is the returning operation.
-// - `leads_on_to_lost(to)`: whether the state may enable an operation with unknown outcome.
+// - `leads_on_to_crashed(to)`: whether the state may enable an operation with unknown outcome.
 template <typename Rules>
 class Dive {
  public:
-  Dive(const Object& object, std::vector<Act> acts, Value initial, Rules& rules)
+  Dive(const Object& object, std::vector<Transition> acts, Value initial, Rules& rules)
       : object_(object), acts_(std::move(acts)), rules_(rules), bits_(object.size()), is_used_(object.size()) {
     state_.value = initial;
     choices_.push_back({state_});
@@ -49,9 +49,9 @@ class Dive {
   std::optional<Order> run(const Poll& is_over) {
     if (!give_places()) return std::nullopt;
     trail_.reserve(object_.size());
-    for (std::size_t dead_ends = 0; !go_on(); ++dead_ends) {
-      const bool is_tired = dead_ends > DEAD_ENDS_MIN + DEAD_ENDS * static_cast<std::size_t>(furthest_);
-      if (is_tired || is_over() || !(go_back() || allow_more())) return std::nullopt;
+    for (std::size_t dead_ends = 0; !advance(); ++dead_ends) {
+      const bool should_stop = dead_ends > DEAD_ENDS_MIN + DEAD_ENDS * static_cast<std::size_t>(furthest_);
+      if (should_stop || is_over() || !(backtrack() || allow_more())) return std::nullopt;
     }
     return order();
   }
@@ -64,14 +64,14 @@ class Dive {
     Rank now = 0;
     Value value = 0;
     Places done = 0, covered = 0;
-    Id lost = 0;  // how many operations with unknown outcome were used
+    Id crashed = 0;  // how many operations with unknown outcome were used
   };
   struct Choice {
     State state;
     Id trail = 0;
     Places options = 0;  // the options that have not been tried
-    Id lost_tried = LOST_MAX;
-    std::uint64_t lost_effects = 0;  // one hash bit for each effect that was tried
+    Id crashed_tried = CRASHED_MAX;
+    std::uint64_t crashed_effects = 0;  // one hash bit for each effect that was tried
   };
   struct Footprint {
     Id op;
@@ -82,7 +82,7 @@ class Dive {
   static constexpr Places HIDE = 1 << PLACES;  // the option of hiding the returning operation
   static constexpr Rank BACK = 24;             // how many calls and returns to backtrack; doubles with each attempt
   static constexpr Id ATTEMPTS_MAX = 4;
-  static constexpr Id LOST_MAX = 64;  // only this many of the latest unknown outcomes are tried
+  static constexpr Id CRASHED_MAX = 64;  // only this many of the latest unknown outcomes are tried
   static constexpr std::size_t DEAD_ENDS = 2,
                                DEAD_ENDS_MIN = 2'000;  // `DEAD_ENDS` is the limit per call or return
   static constexpr std::size_t CHOICES_MAX = 256;
@@ -92,7 +92,7 @@ class Dive {
     Places free = HIDE - 1;
     for (const Id op : object_.events) {
       if (object_.ops[op].end == NEVER) {
-        lost_.push_back(op);
+        crashed_.push_back(op);
         continue;
       }
       bits_[op] = static_cast<std::uint16_t>(bits_[op] ? bits_[op] : free & -free);
@@ -123,15 +123,16 @@ class Dive {
 #pragma GCC unroll 1  // so that the loop is vectorized
     for (Id place = 0; place < PLACES; ++place)
       found |= BITS[place] & -static_cast<Places>((value & looked_at_[place]) == wanted_[place]);
-    return (found ^ all_[Act::MISS]) & ~state_.done;
+    return (found ^ all_[Transition::MISS]) & ~state_.done;
   }
 
   // Advances to the end of the history and returns true, or to a dead end and returns false.
-  bool go_on() {
+  bool advance() {
     for (State& s = state_; s.now < object_.horizon();) {
       const Id op = object_.events[s.now];
       if (object_.ops[op].end == s.now) {
-        const Places own = bits_[op], able = possible(s.value), seen = able & (all_[Act::LOOK] | all_[Act::MISS]);
+        const Places own = bits_[op], able = possible(s.value),
+                     seen = able & (all_[Transition::LOOK] | all_[Transition::MISS]);
         for (Places rest = seen; rest; rest &= rest - 1) trail_.push_back({holder(rest), false});
         s.done |= seen;
         if (!(s.done & own)) {
@@ -150,19 +151,19 @@ class Dive {
   // Whether this state has not been visited recently. A hash collision only loses a path.
   bool is_new() {
     const State& s = state_;
-    const std::uint64_t time = static_cast<std::uint64_t>(s.now) << 32 | (allowed_ << 16 ^ s.lost);
+    const std::uint64_t time = static_cast<std::uint64_t>(s.now) << 32 | (allowed_ << 16 ^ s.crashed);
     const std::uint64_t key = mixed(mixed(time) ^ (std::uint64_t{s.value} << 32 | s.done << PLACES | s.covered));
     return std::exchange(visited_[key % visited_.size()], key) != key;
   }
 
   bool choose(Id due, Places able) {
-    const Places own = bits_[due], unconditional = able & (all_[Act::APPEND] | all_[Act::WRITE]);
-    Places options = (able & all_[Act::SWAP]) | (unconditional & own) | (state_.covered & own ? HIDE : 0);
+    const Places own = bits_[due], unconditional = able & (all_[Transition::APPEND] | all_[Transition::WRITE]);
+    Places options = (able & all_[Transition::SWAP]) | (unconditional & own) | (state_.covered & own ? HIDE : 0);
     // A swap covers nothing, so a write may have to precede it even if the swap is already possible.
     for (Places rest = unconditional & ~own; rest; rest &= rest - 1)
-      if (is_of_use(after(holder(rest)), able & ~all_[Act::SWAP], due)) options |= rest & -rest;
+      if (is_of_use(after(holder(rest)), able & ~all_[Transition::SWAP], due)) options |= rest & -rest;
     if (choices_.size() == CHOICES_MAX) choices_.erase(choices_.begin(), choices_.begin() + CHOICES_MAX / 2);
-    choices_.push_back({state_, static_cast<Id>(trail_.size()), options, state_.lost < allowed_ ? 0 : LOST_MAX});
+    choices_.push_back({state_, static_cast<Id>(trail_.size()), options, state_.crashed < allowed_ ? 0 : CRASHED_MAX});
     return take_next(choices_.back());
   }
 
@@ -170,9 +171,9 @@ class Dive {
 
   // Whether the value helps an operation that is not in `able`.
   [[nodiscard]] bool is_of_use(Value value, Places able, Id due) const {
-    return (possible(value) & ~able & (all_[Act::LOOK] | all_[Act::MISS] | all_[Act::SWAP])) ||
+    return (possible(value) & ~able & (all_[Transition::LOOK] | all_[Transition::MISS] | all_[Transition::SWAP])) ||
            rules_.leads_on(state_.value, value, acts_[due]) ||
-           (state_.lost < allowed_ && rules_.leads_on_to_lost(value));
+           (state_.crashed < allowed_ && rules_.leads_on_to_crashed(value));
   }
 
   // Takes the next option. The returning operation itself goes first, unless it leads to a state that is never
@@ -187,7 +188,7 @@ class Dive {
       state_.done |= own;
       return true;
     }
-    if (!choice.options) return take_lost(choice, due);
+    if (!choice.options) return take_crashed(choice, due);
     const Id op = is_own ? due : best_of(others, acts_[due]);
     for (Places rest = others; rest; rest &= rest - 1)  // skip the equal operations that return later
       if (acts_[holder(rest)] == acts_[op]) choice.options ^= rest & -rest;
@@ -197,7 +198,7 @@ class Dive {
   }
 
   // The option whose result is closest to the state that `due` wants. Ties go to the earliest return.
-  [[nodiscard]] Id best_of(Places options, const Act& due) const {
+  [[nodiscard]] Id best_of(Places options, const Transition& due) const {
     const auto rank = [&](Id op) {
       return std::pair(std::popcount((after(op) & due.looked_at) ^ due.wanted), object_.ops[op].end);
     };
@@ -208,19 +209,19 @@ class Dive {
   }
 
   // Tries operations with unknown outcome, the latest first, because it is the most likely to have just taken effect.
-  bool take_lost(Choice& choice, Id due) {
-    if (choice.lost_tried == LOST_MAX) return false;
-    const auto end = std::ranges::lower_bound(lost_, state_.now, {}, [&](Id op) { return object_.ops[op].call; });
+  bool take_crashed(Choice& choice, Id due) {
+    if (choice.crashed_tried == CRASHED_MAX) return false;
+    const auto end = std::ranges::lower_bound(crashed_, state_.now, {}, [&](Id op) { return object_.ops[op].call; });
     const Places able = possible(state_.value);
-    while (choice.lost_tried < std::min<Id>(LOST_MAX, end - lost_.begin())) {
-      const Id op = *(end - ++choice.lost_tried);
+    while (choice.crashed_tried < std::min<Id>(CRASHED_MAX, end - crashed_.begin())) {
+      const Id op = *(end - ++choice.crashed_tried);
       if (is_used_[op] || (state_.value & acts_[op].looked_at) != acts_[op].wanted) continue;
       const Value value = after(op);
       const std::uint64_t effect = std::uint64_t{1} << mixed(std::uint64_t{value} << 8 | acts_[op].kind) % 64;
-      if (value == state_.value || choice.lost_effects & effect || !is_of_use(value, able, due)) continue;
-      choice.lost_effects |= effect;
+      if (value == state_.value || choice.crashed_effects & effect || !is_of_use(value, able, due)) continue;
+      choice.crashed_effects |= effect;
       is_used_[op] = true;
-      ++state_.lost;
+      ++state_.crashed;
       apply(op);
       return true;
     }
@@ -231,7 +232,7 @@ class Dive {
     trail_.push_back({op, false});
     state_.value = after(op);
     state_.done |= bits_[op];
-    if (acts_[op].kind == Act::WRITE) state_.covered = all_[Act::WRITE] | all_[Act::APPEND];
+    if (acts_[op].kind == Transition::WRITE) state_.covered = all_[Transition::WRITE] | all_[Transition::APPEND];
   }
 
   void return_to(const Choice& choice) {
@@ -241,7 +242,7 @@ class Dive {
   }
 
   // Backtracks to the last choice that has another option, and takes that option.
-  bool go_back() {
+  bool backtrack() {
     if (state_.now > furthest_) {
       furthest_ = state_.now;
       attempts_ = 0;
@@ -271,21 +272,21 @@ class Dive {
         order.insert(order.begin() + last_write++, op);
         continue;
       }
-      if (acts_[op].kind == Act::WRITE) last_write = order.size();
+      if (acts_[op].kind == Transition::WRITE) last_write = order.size();
       order.push_back(op);
     }
     return order;
   }
 
   const Object& object_;
-  const std::vector<Act> acts_;
+  const std::vector<Transition> acts_;
   Rules& rules_;
   std::vector<std::uint16_t> bits_;  // by operation: the bit of its place, or 0 if it never returned
-  std::vector<Id> lost_;             // the operations with unknown outcome, by call
-  std::vector<bool> is_used_;        // by operation; only those in `lost_` are ever set
+  std::vector<Id> crashed_;          // the operations with unknown outcome, by call
+  std::vector<bool> is_used_;        // by operation; only those in `crashed_` are ever set
 
   // The operations in flight, by kind and by place. The extra last place absorbs the operations that have no place.
-  std::array<Places, Act::WRITE + 1> all_{};
+  std::array<Places, Transition::WRITE + 1> all_{};
   std::array<Id, PLACES + 1> holders_{};
   std::array<Value, PLACES + 1> looked_at_{}, wanted_{};
 
@@ -301,8 +302,8 @@ class Dive {
 // Returns an order if the dive finds one. `act_of(op)` gives an operation's precondition and effect.
 template <typename Rules, typename ActOf>
 std::optional<Order> dive(const Object& object, Value initial, Rules rules, ActOf act_of, const Poll& is_over) {
-  if (object.way == Way::beam) return std::nullopt;
-  std::vector<Act> acts(object.size());
+  if (object.way == Strategy::beam) return std::nullopt;
+  std::vector<Transition> acts(object.size());
   for (Id op = 0; op < object.size(); ++op) acts[op] = act_of(op);
   return Dive<Rules>(object, std::move(acts), initial, rules).run(is_over);
 }

@@ -43,10 +43,10 @@ Rank is_in_turn_until(const Object& object) {
   const std::size_t items = object.words.size();
   std::vector<Id> inserted(items), asked(items), taken(items);
   std::vector<std::vector<Id>> ahead(items);  // by item: `inserted` at each call of an insert
-  Id lost = 0;
+  Id crashed = 0;
   for (Rank now = 0; now < object.horizon(); ++now) {
     const Op& op = object.ops[object.events[now]];
-    lost += op.item == ANYTHING;
+    crashed += op.item == ANYTHING;
     if (op.item < 0 || op.role == Role::look) continue;
     std::vector<Id>& counts = ahead[op.item];
     if (op.role == Role::insert && now == op.call) {
@@ -57,7 +57,7 @@ Rank is_in_turn_until(const Object& object) {
       const std::size_t first = items * taken[op.item]++;
       if (first == counts.size()) return now;
       for (std::size_t other = 0; other < items; ++other)
-        if (counts[first + other] > asked[other] + lost) return now;
+        if (counts[first + other] > asked[other] + crashed) return now;
     }
   }
   return NEVER;
@@ -65,14 +65,15 @@ Rank is_in_turn_until(const Object& object) {
 
 }  // namespace
 
-Swept sweep_equal_heap(const Object& object, const Poll& is_over) {
+Swept sweep_equal_priority_queue(const Object& object, const Poll& is_over) {
   std::vector<Word> ascending = object.words;
   std::ranges::sort(ascending);
   std::vector<Item> priorities;
   for (const Word word : object.words)
     priorities.push_back(static_cast<Item>(std::ranges::lower_bound(ascending, word) - ascending.begin()));
-  return while_easy("equal-items", object, is_over,
-                    [&](const Poll& is_tired) { return exact::search_heap(object.ops, priorities, {}, is_tired); });
+  return search_bounded("equal-items", object, is_over, [&](const Poll& should_stop) {
+    return exact::search_priority_queue(object.ops, priorities, {}, should_stop);
+  });
 }
 
 Swept count_items(Model model, const Object& object) {

@@ -22,9 +22,9 @@ constexpr Rank ARRANGING_EFFORT = 10, ARRANGING_EFFORT_MIN = 1'000'000;
 constexpr Rank BEGINNING = 256;
 
 // The contents of a collection while an order is played.
-class Shelf {
+class Collection {
  public:
-  explicit Shelf(Model model) : model_(model) {}
+  explicit Collection(Model model) : model_(model) {}
 
   void insert(Word word, Item item) {
     model_ == Model::stack ? items_.emplace_front(word, item) : items_.emplace_back(word, item);
@@ -54,7 +54,7 @@ class Items {
   Status run() {
     const Status status = gather();
     if (status != Status::found) return status;
-    bounds_.assign(object_.words.size(), call_of_taker(0));
+    bounds_.assign(object_.words.size(), call_of_crashed_take(0));
     return search(takers_.empty() ? object_.horizon() : BEGINNING, 0);
   }
 
@@ -64,7 +64,7 @@ class Items {
   static constexpr Id DEPTH_MAX = 1'000;
 
   Status gather() {
-    std::vector<Life> lives(object_.words.size());
+    std::vector<Lifetime> lifetimes(object_.words.size());
     std::vector<Item> inserted;
     bool is_taken_twice = false;
     for (Rank now = 0; now < object_.horizon(); ++now) {
@@ -77,26 +77,26 @@ class Items {
       } else if (op.role == Role::look) {
         peeks_[op.item].push_back(span);
       } else if (op.role == Role::take) {
-        is_taken_twice |= std::exchange(lives[op.item].take, span).op != NONE;
+        is_taken_twice |= std::exchange(lifetimes[op.item].take, span).op != NONE;
       } else {
-        if (std::exchange(lives[op.item].insert, span).op != NONE) return Status::declined;
+        if (std::exchange(lifetimes[op.item].insert, span).op != NONE) return Status::declined;
         inserted.push_back(op.item);
       }
     }
-    if (is_taken_twice || inserted.size() < lives.size()) return Status::stuck;
+    if (is_taken_twice || inserted.size() < lifetimes.size()) return Status::stuck;
     for (const Item item : inserted) {
-      Life& life = lives[item];
-      if (life.insert.end == NEVER && life.take.op == NONE && peeks_[item].empty()) continue;
-      life.item = item;
-      life.word = object_.words[item];
-      if (!tighten(life, peeks_[item])) return Status::stuck;
-      lives_.push_back(life);
+      Lifetime& lifetime = lifetimes[item];
+      if (lifetime.insert.end == NEVER && lifetime.take.op == NONE && peeks_[item].empty()) continue;
+      lifetime.item = item;
+      lifetime.word = object_.words[item];
+      if (!tighten(lifetime, peeks_[item])) return Status::stuck;
+      lifetimes_.push_back(lifetime);
     }
     return Status::found;
   }
 
-  static bool tighten(Life& life, std::vector<Span>& peeks) {
-    Span &insert = life.insert, &take = life.take;
+  static bool tighten(Lifetime& lifetime, std::vector<Span>& peeks) {
+    Span &insert = lifetime.insert, &take = lifetime.take;
     if (take.op == NONE) take.end = NEVER;
     insert.end = std::min(insert.end, take.end);
     take.call = std::max(take.call, insert.call);
@@ -105,12 +105,12 @@ class Items {
       take.call = std::max(take.call, peek.call);
       peek = {peek.op, std::max(peek.call, insert.call), std::min(peek.end, take.end)};
     }
-    life.peeks = peeks;
+    lifetime.peeks = peeks;
     return insert.call < insert.end && take.call < take.end;
   }
 
   // The call of the take with unknown outcome that has this number, or the end of the history if there is none.
-  [[nodiscard]] Rank call_of_taker(std::size_t number) const {
+  [[nodiscard]] Rank call_of_crashed_take(std::size_t number) const {
     return number < takers_.size() ? takers_[number].call : object_.horizon();
   }
 
@@ -118,13 +118,13 @@ class Items {
   Status search(Rank until, Id depth) {
     std::vector<Item> in_the_way;
     for (;; until *= 8) {
-      if (left_ < 0 || depth == DEPTH_MAX || is_over_()) return Status::tired;
+      if (left_ < 0 || depth == DEPTH_MAX || is_over_()) return Status::step_limit;
       const std::optional<Order> relaxed = arrange(until);
       if (!relaxed) return Status::stuck;
       if (!play(*relaxed, in_the_way)) break;
       if (until >= object_.horizon()) return Status::found;
     }
-    const Rank call = call_of_taker(in_the_way.size() - 1);
+    const Rank call = call_of_crashed_take(in_the_way.size() - 1);
     for (auto item = in_the_way.rbegin(); item != in_the_way.rend(); ++item) {
       const Rank before = std::exchange(bounds_[*item], call);
       const Status status = search(until, depth + 1);
@@ -139,26 +139,27 @@ class Items {
   std::optional<Order> arrange(Rank until) {
     Contents contents;
     Rank last = std::min(until, object_.horizon());
-    for (const Life& life : lives_) {
-      if (life.insert.call >= until) break;
-      contents.lives.push_back(life);
-      last = std::max(last, (life.take.op == NONE ? life.insert : life.take).end);
-      for (const Span& peek : life.peeks) last = std::max(last, peek.end);
+    for (const Lifetime& lifetime : lifetimes_) {
+      if (lifetime.insert.call >= until) break;
+      contents.lifetimes.push_back(lifetime);
+      last = std::max(last, (lifetime.take.op == NONE ? lifetime.insert : lifetime.take).end);
+      for (const Span& peek : lifetime.peeks) last = std::max(last, peek.end);
     }
     contents.gaps = last + 3;
-    left_ -= static_cast<Rank>(contents.lives.size()) * 4 + last / 8 + 1;
-    for (Life& life : contents.lives)
-      if (life.take.op == NONE) life.take = {NONE, std::clamp(bounds_[life.item], life.take.call, last + 1), last + 2};
+    left_ -= static_cast<Rank>(contents.lifetimes.size()) * 4 + last / 8 + 1;
+    for (Lifetime& lifetime : contents.lifetimes)
+      if (lifetime.take.op == NONE)
+        lifetime.take = {NONE, std::clamp(bounds_[lifetime.item], lifetime.take.call, last + 1), last + 2};
     if (!place_empties(contents, until)) return std::nullopt;
     if (model_ == Model::queue) return arrange_queue(contents);
-    return model_ == Model::stack ? arrange_stack(contents, is_over_) : arrange_heap(contents);
+    return model_ == Model::stack ? arrange_stack(contents, is_over_) : arrange_priority_queue(contents);
   }
 
   bool place_empties(Contents& contents, Rank until) const {
     std::vector<Rank> covered_until(std::min(until, contents.gaps) + 1, 0);  // by the gap at which the cover begins
-    for (const Life& life : contents.lives)
-      if (life.insert.end < until)
-        covered_until[life.insert.end] = std::max(covered_until[life.insert.end], life.take.call);
+    for (const Lifetime& lifetime : contents.lifetimes)
+      if (lifetime.insert.end < until)
+        covered_until[lifetime.insert.end] = std::max(covered_until[lifetime.insert.end], lifetime.take.call);
     Rank gap = 0, seen = 0;
     for (const Span& empty : empties_) {
       if (empty.end >= until) continue;
@@ -176,19 +177,19 @@ class Items {
     std::vector<Rank> latest(relaxed.size() + 1, object_.horizon());  // the latest time at which each can take effect
     for (std::size_t at = relaxed.size(); at-- > 0;)
       latest[at] = std::min(latest[at + 1], object_.ops[relaxed[at]].end);
-    Shelf shelf(model_);
+    Collection collection(model_);
     order.clear();
     in_the_way.clear();
     for (std::size_t at = 0; at < relaxed.size(); ++at) {
       const Op& op = object_.ops[relaxed[at]];
-      if (op.role == Role::insert) shelf.insert(object_.words[op.item], op.item);
-      for (; op.role != Role::insert && shelf.next() != op.item; shelf.take()) {
-        if (shelf.next() == NOTHING) throw std::logic_error("an item is arranged before its insert");
-        in_the_way.push_back(shelf.next());
-        if (call_of_taker(in_the_way.size() - 1) > latest[at]) return false;
+      if (op.role == Role::insert) collection.insert(object_.words[op.item], op.item);
+      for (; op.role != Role::insert && collection.next() != op.item; collection.take()) {
+        if (collection.next() == NOTHING) throw std::logic_error("an item is arranged before its insert");
+        in_the_way.push_back(collection.next());
+        if (call_of_crashed_take(in_the_way.size() - 1) > latest[at]) return false;
         order.push_back(takers_[in_the_way.size() - 1].op);
       }
-      if (op.role == Role::take && op.item != NOTHING) shelf.take();
+      if (op.role == Role::take && op.item != NOTHING) collection.take();
       order.push_back(relaxed[at]);
     }
     return true;
@@ -198,7 +199,7 @@ class Items {
   const Object& object_;
   const Poll& is_over_;
   std::vector<std::vector<Span>> peeks_;  // by item
-  std::vector<Life> lives_;
+  std::vector<Lifetime> lifetimes_;
   std::vector<Span> empties_, takers_;  // by call
   std::vector<Rank> bounds_;            // by item
   Rank left_;

@@ -1,5 +1,6 @@
 // Queues, stacks and priority queues with distinct items. The terms and proofs are in
-// `checker/linearizability/specialized/collections/lifetimes.py`. A *gap* is the moment immediately after a time, and has the same number.
+// `checker/linearizability/specialized/collections/lifetimes.py`. A *gap* is the moment immediately after a time, and
+// has the same number.
 #pragma once
 
 #include "sweeps/sweeps.hpp"
@@ -12,7 +13,7 @@ struct Span {
   Rank call = 0, end = 0;
 };
 
-struct Life {
+struct Lifetime {
   Item item = NOTHING;
   Word word = kNull;
   Span insert, take;
@@ -23,7 +24,7 @@ struct Life {
 };
 
 struct Contents {
-  std::vector<Life> lives;                   // by the calls of their inserts
+  std::vector<Lifetime> lifetimes;           // by the calls of their inserts
   std::vector<std::pair<Rank, Id>> empties;  // the operations that found it empty, each at an uncovered gap; by gap
   Rank gaps = 0;                             // every time is less than this
 };
@@ -31,6 +32,6 @@ struct Contents {
 // These return an order in which hypothetical takes appear as NONE, or nothing if there is no order.
 std::optional<Order> arrange_queue(const Contents& contents);
 std::optional<Order> arrange_stack(const Contents& contents, const Poll& is_over);
-std::optional<Order> arrange_heap(const Contents& contents);
+std::optional<Order> arrange_priority_queue(const Contents& contents);
 
 }  // namespace gong::sweeps

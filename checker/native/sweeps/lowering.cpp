@@ -18,10 +18,10 @@ class Lowering {
     verb_ = history_.verb(index);
     if (verb_ == Verb::unknown) return false;
     value_ = history_.value(index);
-    is_lost_ = history_.outcome(index) == Outcome::unknown;
-    output_ = is_lost_ ? kNull : history_.output(index);
+    is_crashed_ = history_.outcome(index) == Outcome::unknown;
+    output_ = is_crashed_ ? kNull : history_.output(index);
     const bool only_looks = verb_ == Verb::read || verb_ == Verb::peek || verb_ == Verb::contains;
-    if (is_lost_ && only_looks) return true;
+    if (is_crashed_ && only_looks) return true;
     switch (history_.model) {
       case Model::set: return of_set();
       case Model::mutex: return of_toggle(history_.session(index));
@@ -74,7 +74,7 @@ class Lowering {
     if (history_.model == Model::heap && word != kNull && tag_of(word) != Tag::number) return false;
     if (verb_ == Verb::insert) return word != kNull && is_done() && add_word(Role::insert, word);
     const Role role = verb_ == Verb::take ? Role::take : Role::look;
-    return word == kNull ? add(role, is_lost_ ? ANYTHING : NOTHING) : add_word(role, word);
+    return word == kNull ? add(role, is_crashed_ ? ANYTHING : NOTHING) : add_word(role, word);
   }
 
   bool of_set() {
@@ -92,8 +92,8 @@ class Lowering {
 
   bool of_counter() {
     if (verb_ == Verb::read) return tag_of(output_) == Tag::number && add_word(Role::look, output_);
-    const bool tells_sum = tag_of(output_) == Tag::number && output_ != value_;
-    return tag_of(value_) == Tag::number && is_done() && !tells_sum && add_word(Role::insert, value_);
+    const bool returns_sum = tag_of(output_) == Tag::number && output_ != value_;
+    return tag_of(value_) == Tag::number && is_done() && !returns_sum && add_word(Role::insert, value_);
   }
 
   bool of_list() {
@@ -117,7 +117,7 @@ class Lowering {
     if (tag_of(value_) != Tag::pair || tag_of(output_) != Tag::constant) return false;
     if (!is_done()) return add_word(Role::miss, history_.first(value_));
     if (history_.first(value_) != history_.second(value_)) return add_list(Role::take, value_);
-    return is_lost_ || add_word(Role::look, history_.first(value_));
+    return is_crashed_ || add_word(Role::look, history_.first(value_));
   }
 
   [[nodiscard]] bool is_done() const { return output_ != kFalse; }
@@ -130,7 +130,7 @@ class Lowering {
   }
 
   bool add(Role role, Item item) {
-    const Rank end = is_lost_ ? NEVER : history_.returns[index_];
+    const Rank end = is_crashed_ ? NEVER : history_.returns[index_];
     object_.ops.push_back({role, item, history_.calls[index_], end});
     object_.indices.push_back(index_);
     return true;
@@ -155,7 +155,7 @@ class Lowering {
   Id index_ = 0;
   Verb verb_ = Verb::read;
   Word value_ = kNull, output_ = kNull;
-  bool is_lost_ = false;
+  bool is_crashed_ = false;
 };
 
 }  // namespace

@@ -25,7 +25,7 @@ class Register {
   explicit Register(const Object& object)
       : object_(object),
         timeline_(timeline_of(object, [](const Op&) { return true; })),
-        lost_(object, [this](const Op& op) { return group_of(change_of(op)); }) {
+        crashed_(object, [this](const Op& op) { return group_of(change_of(op)); }) {
     const auto null = std::find(object.words.begin(), object.words.end(), kNull);
     if (null != object.words.end()) initial_ = static_cast<Item>(null - object.words.begin());
   }
@@ -73,16 +73,16 @@ class Register {
     if (state.served & own_) return;
     offered[0] = offered[1] = offered[0] | 1U << value_of(state);
     for (Id group = 0; group < changes_.size(); ++group)
-      if (lost_.has(group, state.used, now_)) offer(changes_[group], NONE, group);
+      if (crashed_.has(group, state.used, now_)) offer(changes_[group], NONE, group);
   }
 
   void take(State& state, const Step& step, Placed* placed) {
     observe(state, placed);
-    const bool is_lost = step.first == NONE;
-    const Id op = is_lost ? lost_.use(step.second, state.used).second : timeline_.name(step.first);
+    const bool is_crashed = step.first == NONE;
+    const Id op = is_crashed ? crashed_.use(step.second, state.used).second : timeline_.name(step.first);
     const bool is_write = object_.ops[op].role == Role::overwrite;
-    if (is_lost) state.spent += LOST + is_write;
-    if (!is_lost) state.written |= bit_of(timeline_, step.first);
+    if (is_crashed) state.spent += CRASHED + is_write;
+    if (!is_crashed) state.written |= bit_of(timeline_, step.first);
     state.served |= state.written | (is_write ? writes_ : 0);
     state.value = step.item;
     if (placed) placed->emplace_back(moment_ += 2, op);
@@ -96,7 +96,7 @@ class Register {
  private:
   using Change = std::pair<Item, Item>;  // (from, to); a write is from ANYTHING
 
-  static constexpr int LOST = 12, WRITE = 3, LATE = 2;  // costs, tuned by experiment
+  static constexpr int CRASHED = 12, WRITE = 3, LATE = 2;  // costs, tuned by experiment
 
   [[nodiscard]] Change change_of(const Op& op) const {
     if (op.role == Role::overwrite) return {ANYTHING, op.item};
@@ -105,7 +105,7 @@ class Register {
 
   Id group_of(Change change) {
     const auto group = static_cast<Id>(std::ranges::find(changes_, change) - changes_.begin());
-    if (group == changes_.size() && group < Lost::GROUPS) changes_.push_back(change);
+    if (group == changes_.size() && group < CrashedOperations::GROUPS) changes_.push_back(change);
     return group;
   }
 
@@ -153,7 +153,7 @@ class Register {
   const Timeline timeline_;
   const std::vector<Id> numbers_ = numbered();  // by operation: its number in the timeline
   std::vector<Change> changes_;                 // by group
-  const Lost lost_;
+  const CrashedOperations crashed_;
   Item initial_ = AT_FIRST;
   // The current return, and the operations in flight at that time.
   Id event_ = 0;
@@ -168,19 +168,20 @@ class Register {
 struct RegisterDiveRules {
   std::vector<bool> is_swapped;  // by value: whether a cas with unknown outcome may have replaced it
 
-  static Value after(const Act& act, Value) { return act.effect; }
-  static bool leads_on(Value, Value, const Act&) { return false; }
-  [[nodiscard]] bool leads_on_to_lost(Value to) const { return is_swapped[to]; }
+  static Value after(const Transition& act, Value) { return act.effect; }
+  static bool leads_on(Value, Value, const Transition&) { return false; }
+  [[nodiscard]] bool leads_on_to_crashed(Value to) const { return is_swapped[to]; }
 };
 
 std::optional<Order> dive_register(const Object& object, const Poll& is_over) {
-  const auto act_of = [&](Id number) -> Act {
+  const auto act_of = [&](Id number) -> Transition {
     const Op& op = object.ops[number];
     const auto item = static_cast<Value>(op.item);
-    if (op.role == Role::overwrite) return {Act::WRITE, 0, 0, item};
-    if (op.role != Role::take) return {op.role == Role::look ? Act::LOOK : Act::MISS, Act::ALL, item};
+    if (op.role == Role::overwrite) return {Transition::WRITE, 0, 0, item};
+    if (op.role != Role::take)
+      return {op.role == Role::look ? Transition::LOOK : Transition::MISS, Transition::ALL, item};
     const std::span<const Item> pair = object.lists[op.item];
-    return {Act::SWAP, Act::ALL, static_cast<Value>(pair[0]), static_cast<Value>(pair[1])};
+    return {Transition::SWAP, Transition::ALL, static_cast<Value>(pair[0]), static_cast<Value>(pair[1])};
   };
   RegisterDiveRules rules{std::vector<bool>(object.words.size())};
   for (const Op& op : object.ops)
@@ -193,7 +194,7 @@ std::optional<Order> dive_register(const Object& object, const Poll& is_over) {
 
 Swept sweep_register(const Object& object, const Poll& is_over) {
   if (auto order = dive_register(object, is_over)) return {"native", Status::found, std::move(*order)};
-  if (object.way == Way::dive || !is_for_beam(object)) return {"", Status::declined};
+  if (object.way == Strategy::dive || !is_for_beam(object)) return {"", Status::declined};
   Register rules(object);
   return Beam(rules, is_over).run("native");
 }

@@ -1,11 +1,11 @@
 // The sweep for sets with `read`, where each element is added and removed at most once.
 //
 // An operation that saw an element comes between its add and its remove. An operation that missed it comes before the
-// add or after the remove, and usually the times decide which (`checker/linearizability/specialized/set/reads.py`). An operation takes
-// effect when it returns, or when a returning operation needs it. An operation with a choice goes before the add,
-// unless that takes a choice away from another operation. Otherwise it waits for the remove. If the remove comes too
-// late, the sweep runs another round with the forced choices resolved. When no more choices are forced, some of the
-// waiting operations *insist* on going before the add.
+// add or after the remove, and usually the times decide which (`checker/linearizability/specialized/set/reads.py`). An
+// operation takes effect when it returns, or when a returning operation needs it. An operation with a choice goes
+// before the add, unless that takes a choice away from another operation. Otherwise it waits for the remove. If the
+// remove comes too late, the sweep runs another round with the forced choices resolved. When no more choices are
+// forced, some of the waiting operations *insist* on going before the add.
 #include "sweeps/dive.hpp"
 
 namespace gong::sweeps {
@@ -276,25 +276,26 @@ bool settle_choices(const Object& object, Precedences& known, const Order& order
 
 // The state has a bit for each element that is there.
 struct SetDiveRules {
-  static Value after(const Act& act, Value content) { return content ^ act.looked_at; }
-  static bool leads_on(Value from, Value to, const Act& due) {
+  static Value after(const Transition& act, Value content) { return content ^ act.looked_at; }
+  static bool leads_on(Value from, Value to, const Transition& due) {
     return (from ^ to) & (from ^ due.wanted) & due.looked_at;
   }
-  static bool leads_on_to_lost(Value) { return false; }
+  static bool leads_on_to_crashed(Value) { return false; }
 };
 
 std::optional<Order> dive_set(const Object& object, const Poll& is_over) {
   if (object.words.size() >= std::numeric_limits<Value>::digits) return std::nullopt;
-  const auto act_of = [&](Id number) -> Act {
+  const auto act_of = [&](Id number) -> Transition {
     const Op& op = object.ops[number];
     if (op.role == Role::read) {
       Value content = 0;
       for (const Item item : object.lists[op.item]) content |= content >> item & 1 ? UNSEEN : Value{1} << item;
-      return {Act::LOOK, Act::ALL, content};
+      return {Transition::LOOK, Transition::ALL, content};
     }
     const Value bit = Value{1} << op.item;
     const bool changes = op.role == Role::insert || op.role == Role::take;
-    return {changes ? Act::SWAP : Act::LOOK, bit, op.role == Role::look || op.role == Role::take ? bit : 0};
+    return {changes ? Transition::SWAP : Transition::LOOK, bit,
+            op.role == Role::look || op.role == Role::take ? bit : 0};
   };
   return dive(object, 0, SetDiveRules{}, act_of, is_over);
 }
@@ -318,8 +319,9 @@ Swept sweep_few_elements(const Object& object, const Poll& is_over) {
     op.item = numbers.at(static_cast<Word>(content), static_cast<Item>(contents.size()));
     if (numbers.size() > contents.size()) contents.push_back(content);
   }
-  return while_easy("few-elements", object, is_over,
-                    [&](const Poll& is_tired) { return exact::search_set(ops, contents, 0, count, is_tired); });
+  return search_bounded("few-elements", object, is_over, [&](const Poll& should_stop) {
+    return exact::search_set(ops, contents, 0, count, should_stop);
+  });
 }
 
 Swept sweep_set(const Object& object, const Poll& is_over) {
@@ -345,7 +347,7 @@ Swept sweep_set(const Object& object, const Poll& is_over) {
       if (mixed(++tosses) % 2 && std::erase(known.insisting[add], observer) == 0)
         known.insisting[add].push_back(observer);
   }
-  return {"set", Status::tired};
+  return {"set", Status::step_limit};
 }
 
 }  // namespace gong::sweeps

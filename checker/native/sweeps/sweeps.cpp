@@ -36,11 +36,11 @@ Swept sweep_or_search(const History& history, const Object& object, const Poll& 
     case Model::set: swept = sweep_few_elements(object, is_over); break;
     case Model::queue: swept = sweep_equal_queue(object, is_over); break;
     case Model::stack: swept = sweep_equal_stack(object, is_over); break;
-    case Model::heap: swept = sweep_equal_heap(object, is_over); break;
+    case Model::heap: swept = sweep_equal_priority_queue(object, is_over); break;
     default: break;
   }
   // Narrowing this down to suspects would take many more searches.
-  if (swept.status == Status::stuck) swept.status = Status::tired;
+  if (swept.status == Status::stuck) swept.status = Status::step_limit;
   return swept;
 }
 
@@ -70,18 +70,18 @@ bool fits_timeline(const Object& object) {
   return entries <= TIMELINE_MAX;
 }
 
-Swept while_easy(const char* engine, const Object& object, const Poll& is_over,
-                 const std::function<exact::Result(const Poll&)>& search, std::size_t easy) {
+Swept search_bounded(const char* engine, const Object& object, const Poll& is_over,
+                     const std::function<exact::Result(const Poll&)>& search, std::size_t easy) {
   if (!fits_timeline(object)) return {engine, Status::declined};
-  if (object.way != Way::any) return {engine, Status::tired};
+  if (object.way != Strategy::any) return {engine, Status::step_limit};
   const std::size_t most = EASY_MIN + easy * object.size();
   std::size_t turns = 0;
   exact::Result result = search([&] { return ++turns > most || is_over(); });
-  if (result.status == Status::stopped) result.status = Status::tired;
+  if (result.status == Status::stopped) result.status = Status::step_limit;
   return {engine, result.status, std::move(result.order), result.culprit};
 }
 
-std::optional<Findings> sweep(const History& history, Id narrow_above, Way way, const Poll& is_over) {
+std::optional<Findings> sweep(const History& history, Id narrow_above, Strategy way, const Poll& is_over) {
   if (history.model == Model::unknown || history.initial != kNull) return std::nullopt;
   const KeyGroups objects(history);
   if (!std::ranges::all_of(objects.keys(), [&](Word key) { return history.is_scalar(key); })) return std::nullopt;

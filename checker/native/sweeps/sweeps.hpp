@@ -53,7 +53,7 @@ class ItemLists {
 };
 
 // Objects with repeated values get a dive, an exact search and a beam in turn. `dive` and `beam` select just one.
-enum class Way : std::uint8_t { any, dive, beam };
+enum class Strategy : std::uint8_t { any, dive, beam };
 
 // The operations of one key that may matter. Their calls and returns are the times 0, 1, 2, …
 struct Object {
@@ -62,7 +62,7 @@ struct Object {
   std::vector<Id> events;   // by time: the operation that is called or returns
   std::vector<Word> words;  // by item
   ItemLists lists;          // by the item of a read of the whole object, or of a cas
-  Way way = Way::any;
+  Strategy way = Strategy::any;
 
   [[nodiscard]] Id size() const { return static_cast<Id>(ops.size()); }
   [[nodiscard]] Rank horizon() const { return static_cast<Rank>(events.size()); }
@@ -94,8 +94,8 @@ Order by_moment(std::vector<std::pair<Time, Id>> placed) {
 bool fits_timeline(const Object& object);
 
 // Runs an exact search for at most `easy` steps per operation. Without backtracking, a search needs one or two.
-Swept while_easy(const char* engine, const Object& object, const Poll& is_over,
-                 const std::function<exact::Result(const Poll&)>& search, std::size_t easy = 40);
+Swept search_bounded(const char* engine, const Object& object, const Poll& is_over,
+                     const std::function<exact::Result(const Poll&)>& search, std::size_t easy = 40);
 
 // Returns nothing if the time is up, or if an operation is not plain. Python then interprets or rejects it.
 std::optional<Object> lower(const History& history, std::span<const Id> members, const Poll& is_over);
@@ -110,8 +110,8 @@ Swept sweep_list(const Object& object);
 // Returns `stuck` if counting the equal items shows that there is no order, and otherwise `declined`.
 Swept count_items(Model model, const Object& object);
 
-// These search until they reach their step limit, and then return `tired`.
-Swept sweep_equal_heap(const Object& object, const Poll& is_over);
+// These search until they reach their step limit, and then return `step_limit`.
+Swept sweep_equal_priority_queue(const Object& object, const Poll& is_over);
 Swept sweep_equal_queue(const Object& object, const Poll& is_over);
 Swept sweep_equal_stack(const Object& object, const Poll& is_over);
 Swept sweep_few_elements(const Object& object, const Poll& is_over);
@@ -139,6 +139,6 @@ struct Findings {
 
 // Returns nothing if the history is not plain. Only objects with more than `narrow_above` operations get a culprit or
 // suspects, and the sweep stops at the first such object that is stuck.
-std::optional<Findings> sweep(const History& history, Id narrow_above, Way way, const Poll& is_over);
+std::optional<Findings> sweep(const History& history, Id narrow_above, Strategy way, const Poll& is_over);
 
 }  // namespace gong::sweeps

@@ -73,7 +73,7 @@ constexpr unsigned kWanted[] = {kWw, kWr, kRw, kRw, kRw};
 constexpr std::size_t kStartsMax = 32, kVisitsMax = 50'000;
 
 // Keeps the vertices that share their component with another one.
-std::vector<Id> tangled(const Components& found, std::span<const Id> vertices) {
+std::vector<Id> on_cycles(const Components& found, std::span<const Id> vertices) {
   std::vector<Id> kept;
   for (const Id vertex : vertices) {
     const std::size_t second = found.of[vertex] + 1;
@@ -174,14 +174,14 @@ std::vector<Cycles> find_cycles(const Graph& graph, std::span<const Id> roots, i
   const unsigned allowed = mildest < kGSingle ? ~kExcluded[mildest] : ~0U;
   const Components whole = components({graph, allowed}, roots, poll);
   if (whole.is_acyclic) return found;
-  const std::vector<Id> all = tangled(whole, roots);
+  const std::vector<Id> all = on_cycles(whole, roots);
   std::vector<CycleClass> worst(graph.size, kNoCycle);
   for (int ordering = 0; ordering < 3; ++ordering) {
     const unsigned kinds = allowed & (kData | kOrderingKinds[ordering]);
     const Components parts = ordering == 2 ? whole : components({graph, kinds, false, &whole.of}, all, poll);
     std::vector<CycleClass> bound(graph.size, kNoCycle);
     for (const Id vertex : all) bound[parts.of[vertex]] = std::min(bound[parts.of[vertex]], worst[vertex]);
-    std::vector<Id> open = tangled(parts, all);
+    std::vector<Id> open = on_cycles(parts, all);
     for (const CycleClass cycle_class : {kG0, kG1c, kGSingle, kGNonadjacent, kG2}) {
       std::erase_if(open, [&](Id vertex) { return bound[parts.of[vertex]] <= cycle_class; });
       if (open.empty() || cycle_class > mildest) break;

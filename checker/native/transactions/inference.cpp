@@ -50,7 +50,7 @@ void Inferred::add_read_edges(Id key) {
   if (facts.longest != kNobody) readers[key] = parsed_.micros[facts.longest].transaction;
   std::vector<Id> up_to_date;
   for (const Id at : parsed_.accesses(key)) {
-    const Micro& read = parsed_.micros[at];
+    const MicroOperation& read = parsed_.micros[at];
     if (read.is_write()) continue;
     const Id writer = read.version;
     if (writer == read.transaction) continue;
@@ -70,7 +70,7 @@ void Inferred::add_dirty_edges(Id key) {
   if (parsed_.keys[key].is_unreliable) return;
   std::vector<Id> longest;
   for (const Id at : parsed_.accesses(key)) {
-    const Micro& read = parsed_.micros[at];
+    const MicroOperation& read = parsed_.micros[at];
     if (read.is_write()) continue;
     std::size_t length = 0;
     for (const Id append : parsed_.result(read)) {
@@ -127,7 +127,7 @@ void Inferred::add_register_edges(Id key) {
   std::vector<Id> writers, of_initial;
   std::vector<std::pair<Id, Id>> reads;  // each write, and a transaction that read it
   for (const Id at : parsed_.accesses(key)) {
-    const Micro& micro = parsed_.micros[at];
+    const MicroOperation& micro = parsed_.micros[at];
     if (micro.is_write()) {
       if (parsed_.writes[micro.first].is_last && counts(micro.transaction)) writers.push_back(micro.transaction);
     } else if (micro.count == 0) {

@@ -87,7 +87,7 @@ Parsed::Parsed(const Columns& columns, bool is_of_lists, const Poll& poll)
   const bool has_absences = !parse(/*has_absences=*/false, poll);
   if (has_absences) parse(/*has_absences=*/true, poll);
   first_access_.assign(keys.size() + 2, 0);
-  for (const Micro& micro : micros) ++first_access_[micro.key + 2];
+  for (const MicroOperation& micro : micros) ++first_access_[micro.key + 2];
   std::partial_sum(first_access_.begin(), first_access_.end(), first_access_.begin());
   by_key_.resize(micros.size());
   for (Id at = 0; at < std::ssize(micros); ++at) by_key_[first_access_[micros[at].key + 1]++] = at;
@@ -195,7 +195,7 @@ Parsed::Values Parsed::number_writes(Id key) {
   Values values;
   const Id first = keys[key].first_write = static_cast<Id>(writes.size());
   for (const Id at : accesses(key)) {
-    Micro& micro = micros[at];
+    MicroOperation& micro = micros[at];
     if (!micro.is_write()) continue;
     micro.first = static_cast<Id>(writes.size());
     const Id same =
@@ -313,7 +313,7 @@ void Parsed::examine_transactions(Id key) {
   Id transaction = kNobody, next_write = keys[key].first_write;
   bool is_exact = false, has_written = false;
   for (const Id at : accesses(key)) {
-    const Micro& micro = micros[at];
+    const MicroOperation& micro = micros[at];
     if (micro.transaction != transaction) expected.clear(), is_exact = has_written = false;
     transaction = micro.transaction;
     if (micro.is_write()) {
@@ -341,7 +341,7 @@ void Parsed::examine_transactions(Id key) {
 }
 
 void Parsed::note(const char* name, std::initializer_list<Id> reads, Id element, std::vector<Id> writers) {
-  Sightings& sightings = anomalies[name];
+  ReadAnomalies& sightings = anomalies[name];
   if (++sightings.total > kExamplesMax) return;
   std::vector<std::pair<Id, Id>> places;
   for (const Id at : reads) places.emplace_back(micros[at].transaction, at - first_micro_[micros[at].transaction]);

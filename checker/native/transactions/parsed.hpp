@@ -17,7 +17,7 @@ struct Declined {
   std::vector<Id> transactions;
 };
 
-struct Micro {
+struct MicroOperation {
   Id transaction, key;
   Id count;              // of the elements that a read returned, or kNobody for a write
   Id first;              // a write's index in `writes`, or where a read's elements start in `elements`
@@ -39,8 +39,8 @@ struct Key {
   bool is_unreliable = false, is_contradictory = false;
 };
 
-// The total and the examples of one anomaly. An example has the fields of Python's `Sighting`.
-struct Sightings {
+// The total and the examples of one anomaly. An example has the fields of Python's `ReadAnomaly`.
+struct ReadAnomalies {
   std::size_t total = 0;
   std::vector<std::tuple<std::vector<std::pair<Id, Id>>, Id, std::vector<Id>>> examples;
 };
@@ -50,7 +50,7 @@ struct Spelled {
   enum Name : std::uint8_t { kRead, kWrite, kDelete, kPredicate } name;
   std::string_view key;  // or the predicate
   std::string_view value;
-  Id count;  // as in `Micro`
+  Id count;  // as in `MicroOperation`
 };
 
 class Parsed {
@@ -59,7 +59,7 @@ class Parsed {
 
   Id size() const { return static_cast<Id>(committed.size()); }
   bool is_ok(Id transaction) const { return outcome(transaction) == Outcome::ok; }
-  std::span<const Micro> micros_of(Id transaction) const {
+  std::span<const MicroOperation> micros_of(Id transaction) const {
     return {micros.data() + first_micro_[transaction], micros.data() + first_micro_[transaction + 1]};
   }
   // The indices of a key's micro-operations, in order.
@@ -72,9 +72,11 @@ class Parsed {
       for (const Id at : accesses(key)) __builtin_prefetch(&micros[at]);
   }
   // The writes that a read returned.
-  std::span<const Id> result(const Micro& read) const { return std::span(elements_).subspan(read.first, read.count); }
+  std::span<const Id> result(const MicroOperation& read) const {
+    return std::span(elements_).subspan(read.first, read.count);
+  }
   // Calls `visit` with the transaction of each of those writes. For a write, it does nothing.
-  void for_each_writer(const Micro& micro, auto visit) const {
+  void for_each_writer(const MicroOperation& micro, auto visit) const {
     if (micro.count == 1) visit(micro.version);  // this saves two cache misses for each read of a register
     if (micro.count > 1)
       for (const Id write : result(micro)) visit(writer(write));
@@ -87,15 +89,16 @@ class Parsed {
     return {scans_.data() + first_scan_[transaction], scans_.data() + first_scan_[transaction + 1]};
   }
 
-  const bool has_lists;       // a read of a register is stored like a list of at most one element
-  std::vector<Micro> micros;  // without the reads of transactions that are not ok
+  const bool has_lists;                // a read of a register is stored like a list of at most one element
+  std::vector<MicroOperation> micros;  // without the reads of transactions that are not ok
   std::vector<Write> writes;
   std::vector<Key> keys;
   std::vector<std::uint8_t> committed;
   std::size_t known_committed = 0;  // the transactions that are ok, or whose writes were read
-  std::map<std::string, Sightings> anomalies;
-  // This is set if the history has deletes or predicate reads. Each read of nil is then a scan instead of a `Micro`,
-  // and each transaction with an unknown outcome counts as committed, because it may explain why a row is absent.
+  std::map<std::string, ReadAnomalies> anomalies;
+  // This is set if the history has deletes or predicate reads. Each read of nil is then a scan instead of a
+  // `MicroOperation`, and each transaction with an unknown outcome counts as committed, because it may explain why a
+  // row is absent.
   std::optional<Rows> rows;
 
  private:

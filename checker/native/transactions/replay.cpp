@@ -22,7 +22,7 @@ class Replay {
   // Runs a transaction's micro-operations. Its writes stay invisible to others, and lock their keys.
   bool begin(Id transaction) {
     if (table_ && !explains_scans(transaction)) return false;
-    for (const Micro& micro : parsed_.micros_of(transaction)) {
+    for (const MicroOperation& micro : parsed_.micros_of(transaction)) {
       Id& holder = holders_[micro.key];
       if (micro.is_write()) {
         if (holder != kNobody && holder != transaction) return false;
@@ -37,12 +37,12 @@ class Replay {
   }
 
   void commit(Id transaction) {
-    for (const Micro& micro : parsed_.micros_of(transaction))
+    for (const MicroOperation& micro : parsed_.micros_of(transaction))
       if (micro.is_write()) holders_[micro.key] = kNobody, installed_[micro.key] = states_[micro.key].size();
   }
 
   // Whether the appends of ok transactions in a read are a prefix of the final list.
-  bool shows_order(const Micro& read) const {
+  bool shows_order(const MicroOperation& read) const {
     const std::vector<Id>& state = states_[read.key];
     std::size_t length = 0;
     return std::ranges::all_of(parsed_.result(read), [&](Id append) {
@@ -63,7 +63,8 @@ class Replay {
       write_up_to(scan.start);
       std::vector<Id> matching, returned;
       table_->select(scan, [&](Id write) { matching.push_back(write); });
-      for (const Micro& row : micros.subspan(scan.start, scan.rows)) returned.push_back(parsed_.result(row)[0]);
+      for (const MicroOperation& row : micros.subspan(scan.start, scan.rows))
+        returned.push_back(parsed_.result(row)[0]);
       std::ranges::sort(matching), std::ranges::sort(returned);
       if (matching != returned) return false;
     }
@@ -71,7 +72,7 @@ class Replay {
     return true;
   }
 
-  bool explains(const Micro& read) const {
+  bool explains(const MicroOperation& read) const {
     const std::span<const Id> state = states_[read.key], result = parsed_.result(read);
     const std::size_t visible = holders_[read.key] == read.transaction ? state.size() : installed_[read.key];
     if (!parsed_.has_lists) {
@@ -120,7 +121,8 @@ bool replays(const Parsed& parsed, const Times& times, std::span<const Id> order
   for (Id at = 0; at < parsed.size(); ++at)
     if (stages[at] == kBegun || (stages[at] == kWaiting && parsed.is_ok(at))) return false;
   return reads != Reads::uncommitted || !parsed.has_lists ||
-         std::ranges::all_of(parsed.micros, [&](const Micro& m) { return m.is_write() || replay.shows_order(m); });
+         std::ranges::all_of(parsed.micros,
+                             [&](const MicroOperation& m) { return m.is_write() || replay.shows_order(m); });
 }
 
 }  // namespace gong::transactions

@@ -39,7 +39,7 @@ class ScheduleSearch {
       const Miss miss = wanted == kNobody && table_ ? first_miss(order_[executed_]) : Miss{};
       if (table_ && assumptions_.steps >= steps_max) return {};
       if (wanted == kNobody && miss.scan == nullptr) {
-        for (const Micro& micro : micros_at(order_[executed_++], true))
+        for (const MicroOperation& micro : micros_at(order_[executed_++], true))
           if (is_version(micro)) replaced_[micro.first] = install(micro.key, micro.first);
         continue;
       }
@@ -74,17 +74,17 @@ class ScheduleSearch {
   };
 
   // The micro-operations of the transaction that commits, or else begins, at a vertex.
-  std::span<const Micro> micros_at(Id vertex, bool is_commit) const {
+  std::span<const MicroOperation> micros_at(Id vertex, bool is_commit) const {
     const Id at = vertex >> view_.is_split;
     const bool is_there = at < parsed_.size() && parsed_.committed[at] && (!view_.is_split || vertex % 2 == is_commit);
-    return is_there ? parsed_.micros_of(at) : std::span<const Micro>();
+    return is_there ? parsed_.micros_of(at) : std::span<const MicroOperation>();
   }
-  bool is_version(const Micro& micro) const { return micro.is_write() && parsed_.writes[micro.first].is_last; }
+  bool is_version(const MicroOperation& micro) const { return micro.is_write() && parsed_.writes[micro.first].is_last; }
 
   // Returns the present order of two writes if that keeps the vertex from coming next, and otherwise kNobody.
   Assumption obstacle(Id vertex) {
     ++assumptions_.steps;
-    for (const Micro& read : micros_at(vertex, false)) {
+    for (const MicroOperation& read : micros_at(vertex, false)) {
       // The known edges already place the reads of lists and of initial versions.
       if (parsed_.has_lists || read.count != 1 || read.version == read.transaction) continue;
       const Id write = parsed_.result(read)[0];
@@ -93,7 +93,7 @@ class ScheduleSearch {
       while (replaced_[next] != write) next = replaced_[next], ++assumptions_.steps;
       return number({read.key, write, next});
     }
-    for (const Micro& micro : micros_at(vertex, true)) {
+    for (const MicroOperation& micro : micros_at(vertex, true)) {
       const Id other = view_.is_split && is_version(micro) ? current_[micro.key] : kNobody;
       if (other != kNobody && position_[2 * parsed_.writer(other) + 1] > position_[vertex - 1])
         return number({micro.key, other, micro.first});
@@ -236,7 +236,7 @@ class ScheduleSearch {
   // Moves the ancestors to the front of this part of the order.
   void move_ancestors(Id first, Id last) {
     while (executed_ > first)
-      for (const Micro& micro : micros_at(order_[--executed_], true))
+      for (const MicroOperation& micro : micros_at(order_[--executed_], true))
         if (is_version(micro)) install(micro.key, replaced_[micro.first]);
     std::stable_partition(order_.begin() + first, order_.begin() + last + 1,
                           [&](Id vertex) { return is_reached(vertex); });

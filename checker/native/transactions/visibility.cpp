@@ -43,11 +43,11 @@ class Visibility {
       // Going through the shorter of the two transactions keeps one that loads all keys from making this quadratic.
       const auto force_reads = [&](Id visible, Id first) {
         if (parsed_.micros_of(visible).size() > 16 * micros.size()) {
-          for (const Micro& read : micros.subspan(first))
+          for (const MicroOperation& read : micros.subspan(first))
             if (!read.is_write() && has_written(visible, read.key)) force(visible, read);
           return;
         }
-        for (const Micro& other : parsed_.micros_of(visible))
+        for (const MicroOperation& other : parsed_.micros_of(visible))
           for (Id at = last_of(other.key); at >= first && other.is_write(); at = earlier_read[at])
             force(visible, micros[at]);
       };
@@ -65,7 +65,7 @@ class Visibility {
     for (const auto& session : sessions()) {
       poll_();
       for (const Id transaction : session) {
-        for (const Micro& micro : parsed_.micros_of(transaction)) {
+        for (const MicroOperation& micro : parsed_.micros_of(transaction)) {
           if (micro.is_write())
             latest[micro.key] = {session[0], transaction};
           else if (latest[micro.key].first == session[0])
@@ -118,7 +118,7 @@ class Visibility {
   using Clock = std::array<Id, kSessionsPerPass>;
 
   void prefetch_writers(Id reader) const {
-    for (const Micro& micro : parsed_.micros_of(reader)) {
+    for (const MicroOperation& micro : parsed_.micros_of(reader)) {
       if (micro.version == kNobody) continue;
       const auto written = parsed_.micros_of(micro.version);
       prefetch(written.data(), written.size_bytes());
@@ -132,7 +132,7 @@ class Visibility {
     for (Id reader = 0; reader < parsed_.size(); ++reader) {
       if (reader % 1024 == 0) poll_();
       observer[reader] = reader;
-      for (const Micro& micro : parsed_.micros_of(reader))
+      for (const MicroOperation& micro : parsed_.micros_of(reader))
         parsed_.for_each_writer(micro, [&](Id writer) {
           if (std::exchange(observer[writer], reader) != reader) causes_.add({writer, reader, kWr, micro.key});
         });
@@ -161,7 +161,7 @@ class Visibility {
                                       transaction, {}, &Write::transaction);
   }
 
-  void force(Id visible, const Micro& read) {
+  void force(Id visible, const MicroOperation& read) {
     const Forced one{visible, read.version, read.key, read.transaction};
     if (contradicted_ || one.writer == visible || one.writer == one.reader) return;
     if (one.writer == kNobody || (parsed_.has_lists && sorted_.of[visible] > sorted_.of[one.writer]))
@@ -193,7 +193,7 @@ class Visibility {
     for (Id session = 0; session < std::ssize(sessions); ++session) {
       for (const Id at : sessions[session]) {
         session_of[at] = session;
-        for (const Micro& micro : parsed_.micros_of(at))
+        for (const MicroOperation& micro : parsed_.micros_of(at))
           if (micro.is_write()) writes.push_back({micro.key, session, at});
       }
     }
@@ -218,7 +218,7 @@ class Visibility {
         by_session[count++] = {first, next};
       }
       for (const Id at : parsed_.accesses(key)) {
-        const Micro& read = parsed_.micros[at];
+        const MicroOperation& read = parsed_.micros[at];
         if (read.is_write()) continue;
         const Clock &of_reader = clock(read.transaction), &of_writer = clock(read.version);
         for (const auto written : std::span(by_session).first(count)) {

@@ -1,4 +1,5 @@
-// Builds the order of one object from its versions. `checker/linearizability/versioned/order.py` does the same, and explains how.
+// Builds the order of one object from its versions. `checker/linearizability/versioned/order.py` does the same, and
+// explains how.
 #include <algorithm>
 #include <limits>
 #include <map>

@@ -1,6 +1,7 @@
 // Orders the operations of `versioned-kv` and `revisioned-kv` by their versions. See `docs/internals/engines.md`.
 //
-// This engine proves no violation. It leaves every object without a valid order to `checker/linearizability/versioned/engine.py`.
+// This engine proves no violation. It leaves every object without a valid order to
+// `checker/linearizability/versioned/engine.py`.
 #pragma once
 
 #include <cstdint>

@@ -22,9 +22,9 @@ void bind(nb::module_& m) {
   m.def("judge_registers", [](nb::handle view, double seconds) {
     const History history = history_of(view);
     const nb::gil_scoped_release released;
-    if (seconds < 0) return judge(history, Clock::time_point::max());
+    if (seconds < 0) return decide(history, Clock::time_point::max());
     const std::chrono::duration<double> limit(seconds);
-    return judge(history, Clock::now() + std::chrono::duration_cast<Clock::duration>(limit));
+    return decide(history, Clock::now() + std::chrono::duration_cast<Clock::duration>(limit));
   });
 }
 

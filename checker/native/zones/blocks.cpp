@@ -27,8 +27,8 @@ std::size_t producer_count(const History& in) {
 
 }  // namespace
 
-Finding judge(const History& history, Clock::time_point deadline) {
-  Finding finding = Zones(history, deadline).judge();
+Finding decide(const History& history, Clock::time_point deadline) {
+  Finding finding = Zones(history, deadline).decide();
   if (finding.answer == Answer::accepted) require_valid("zones", history, finding.order);
   return finding;
 }
@@ -38,7 +38,7 @@ Zones::Zones(const History& history, Clock::time_point deadline)
   values_.reserve(producer_count(history) + 1);
 }
 
-Finding Zones::judge() {
+Finding Zones::decide() {
   const bool ended = gather() == Step::end || keep() == Step::end || (has_cas_ && link() == Step::end) ||
                      form_blocks() == Step::end || arrange() == Step::end ||
                      (declined_ == nullptr && !misses_.empty() && place_misses() == Step::end);
@@ -141,7 +141,7 @@ Zones::Step Zones::take(std::size_t i, std::int32_t object) {
       take_read(number, value_of(object, in_.output(i)));
       return Step::next;
     case Verb::write:
-      if (is_known && in_.said(i) != Said::done) return decline("an answer is unclear");
+      if (is_known && in_.reply(i) != Reply::done) return decline("an answer is unclear");
       if (!in_.is_comparable(in_.value(i))) return decline("values cannot be compared as words");
       take_producer(number, value_of(object, in_.value(i)));
       return Step::next;
@@ -152,9 +152,9 @@ Zones::Step Zones::take(std::size_t i, std::int32_t object) {
   has_cas_ = true;
   const Word pair[] = {in_.first(in_.value(i)), in_.second(in_.value(i))};
   const std::int32_t old = value_of(object, pair[0]);
-  const Said said = is_known ? in_.said(i) : Said::done;
-  if (said == Said::unclear) return decline("an answer is unclear");
-  if (said == Said::missed) {
+  const Reply reply = is_known ? in_.reply(i) : Reply::done;
+  if (reply == Reply::unclear) return decline("an answer is unclear");
+  if (reply == Reply::missed) {
     misses_.push(Miss{number, old, object, 0});
     return Step::next;
   }

@@ -15,7 +15,7 @@ inline constexpr std::int32_t kNever = INT_MAX;  // the return of an operation t
 class Zones {
  public:
   Zones(const History& history, Clock::time_point deadline);
-  Finding judge();
+  Finding decide();
 
  private:
   // All operations on one value of one object: its write and its reads.

@@ -1,5 +1,6 @@
 // Collects the evidence when there is no order: a few operations whose times and values contradict each other. The
-// comment on each rule lists their roles. `checker/linearizability/excerpts/contradiction.py` confirms and explains the violation.
+// comment on each rule lists their roles. `checker/linearizability/excerpts/contradiction.py` confirms and explains the
+// violation.
 #include <algorithm>
 
 #include "zones/blocks.hpp"

@@ -28,6 +28,6 @@ struct Finding {
 using Clock = std::chrono::steady_clock;
 
 // Returns `stopped` soon after the deadline. An accepted order has been replayed.
-Finding judge(const History& history, Clock::time_point deadline);
+Finding decide(const History& history, Clock::time_point deadline);
 
 }  // namespace gong::zones

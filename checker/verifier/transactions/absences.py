@@ -11,15 +11,15 @@ from functools import cache
 from typing import Final
 
 from gong.checker.limits import watched
-from gong.checker.models.isolation import Base, Level
-from gong.checker.models.predicates import Deleted, Predicate, Table
+from gong.checker.models.isolation import BaseLevel, Level
+from gong.checker.models.predicates import Deleted, Predicate, RowTable
 from gong.checker.values import show, token
 from gong.checker.verifier.transactions.evidence import BadReads, Dependency, MissingRow
 from gong.checker.verifier.transactions.recorded import (
     UNSURE,
     Access,
     PredicateRead,
-    Recorded,
+    RecordedTransactions,
     Unsound,
     require,
 )
@@ -31,32 +31,36 @@ _Events = Sequence[tuple[int, bool]]
 """Each transaction where it begins, with False, and where it commits, with True."""
 
 
-def _own(history: Recorded, index: int, start: int) -> dict[Hashable, Hashable]:
+def _own(history: RecordedTransactions, index: int, start: int) -> dict[Hashable, Hashable]:
     """Return what the first `start` accesses of a transaction left in each key that they wrote."""
     return {a.key: a.values[0] for a in history.accesses[index][:start] if a.is_write}
 
 
-def _lacks(history: Recorded, index: int, scan: PredicateRead, key: Hashable) -> bool:
+def _lacks(history: RecordedTransactions, index: int, scan: PredicateRead, key: Hashable) -> bool:
     """Whether the read has no row for a key that its transaction has not yet written."""
     return key not in dict(scan.rows) and key not in _own(history, index, scan.start)
 
 
-def _removals(history: Recorded, predicate: Predicate, key: Hashable) -> list[Hashable]:
+def _removals(history: RecordedTransactions, predicate: Predicate, key: Hashable) -> list[Hashable]:
     """Return all that was written to the key and does not match, even by failed transactions."""
     return [value for value in history.values_of.get(key, ()) if not predicate.matches(key, value)]
 
 
-def _removers(history: Recorded, reader: int, predicate: Predicate, key: Hashable) -> set[int]:
+def _removers(
+    history: RecordedTransactions, reader: int, predicate: Predicate, key: Hashable
+) -> set[int]:
     """Return the other transactions that remove the row if they commit."""
     versions = (v for v in _removals(history, predicate, key) if history.is_version(key, v))
     return {history.writer[key, value] for value in versions} - {reader}
 
 
-def _installs_match(history: Recorded, writer: int, predicate: Predicate, key: Hashable) -> bool:
+def _installs_match(
+    history: RecordedTransactions, writer: int, predicate: Predicate, key: Hashable
+) -> bool:
     return any(predicate.matches(key, value) for value in history.writes[writer].get(key, [])[-1:])
 
 
-def is_shown_by_scan(history: Recorded, edge: Dependency) -> bool:
+def is_shown_by_scan(history: RecordedTransactions, edge: Dependency) -> bool:
     """Whether only one version explains the absent row, and that version gives the edge."""
     key, reader = token(edge.key), edge.source if edge.kind == "rw" else edge.target
     scan = history.scans.get(reader, {}).get(-1 if edge.scan is None else edge.scan)
@@ -71,7 +75,7 @@ def is_shown_by_scan(history: Recorded, edge: Dependency) -> bool:
 
 
 def ruled_out_by(
-    history: Recorded, missing: MissingRow, *, is_phantom: bool
+    history: RecordedTransactions, missing: MissingRow, *, is_phantom: bool
 ) -> list[tuple[Hashable, int, int]]:
     """Return the combination that `missing` rules out. Only a phantom may cite a predicate read."""
     reader, key, writer = missing.reader, token(missing.key), missing.writer
@@ -99,7 +103,7 @@ def ruled_out_by(
     return [(key, writer, reader), *orders]
 
 
-def verify_bad_row(history: Recorded, evidence: BadReads) -> None:
+def verify_bad_row(history: RecordedTransactions, evidence: BadReads) -> None:
     """Raise `Unsound` unless the cited predicate reads show the anomaly on the cited key."""
     complaint = f"the cited reads do not show {evidence.anomaly}"
     require(len({index for index, _ in evidence.reads}) == 1, complaint)
@@ -126,7 +130,9 @@ def verify_bad_row(history: Recorded, evidence: BadReads) -> None:
     require(is_shown, complaint)
 
 
-def _names_of_miss(history: Recorded, reader: int, predicate: Predicate, key: Hashable) -> set[str]:
+def _names_of_miss(
+    history: RecordedTransactions, reader: int, predicate: Predicate, key: Hashable
+) -> set[str]:
     """Return the anomalies of which one explains why a row of the `init` is absent, if it takes one."""
     if _removers(history, reader, predicate, key):
         return set()
@@ -138,7 +144,9 @@ def _names_of_miss(history: Recorded, reader: int, predicate: Predicate, key: Ha
     return names or {"predicate-read-miss"}
 
 
-def with_versions_of_nil(history: Recorded, level: Level, events: _Events) -> Recorded:
+def with_versions_of_nil(
+    history: RecordedTransactions, level: Level, events: _Events
+) -> RecordedTransactions:
     """Return the history in which each `UNSURE` read saw the last delete before its transaction."""
     resolved = copy(history)
     resolved.accesses = dict(history.accesses)
@@ -148,7 +156,7 @@ def with_versions_of_nil(history: Recorded, level: Level, events: _Events) -> Re
             if isinstance(values[-1], Deleted):
                 latest[key] = values[-1:]
         unsure = [] if is_commit else [a.key for a in history.accesses[index] if UNSURE in a.values]
-        for key in unsure if level.base is not Base.READ_UNCOMMITTED else ():
+        for key in unsure if level.base is not BaseLevel.READ_UNCOMMITTED else ():
             if key not in latest and history.is_initialized(key):
                 raise Unsound(
                     f"transaction {index} reads nil before the key {show(key)} is deleted"
@@ -161,7 +169,7 @@ def with_versions_of_nil(history: Recorded, level: Level, events: _Events) -> Re
     return resolved
 
 
-def verify_scans(history: Recorded, level: Level, events: _Events) -> None:
+def verify_scans(history: RecordedTransactions, level: Level, events: _Events) -> None:
     """Raise `Unsound` unless the schedule explains which keys each predicate read has and lacks.
 
     The values of the rows are verified like those of other reads.
@@ -178,11 +186,11 @@ def verify_scans(history: Recorded, level: Level, events: _Events) -> None:
                 or any(key not in returned and predicate.matches(key, value) for key, value in own)
             ):
                 raise Unsound(f"micro-operation {position} of transaction {index} has wrong rows")
-    if level.base is Base.CONSISTENT_VIEW:
+    if level.base is BaseLevel.CONSISTENT_VIEW:
         require(not history.scans, f"a schedule for {level} cannot explain predicate reads")
     elif level.forbids("G-single"):
         _replay_snapshots(history, events)
-    elif history.init is not None and level.base is not Base.READ_UNCOMMITTED:
+    elif history.init is not None and level.base is not BaseLevel.READ_UNCOMMITTED:
         _replay_removals(history, history.init, events)
 
 
@@ -193,9 +201,9 @@ def _lacking(index: int, position: int, key: Hashable) -> Unsound:
     )
 
 
-def _replay_snapshots(history: Recorded, events: _Events) -> None:
+def _replay_snapshots(history: RecordedTransactions, events: _Events) -> None:
     """A read returns every row that matches when its transaction begins."""
-    table = Table(history.writer)
+    table = RowTable(history.writer)
     for index, is_commit in watched(events):
         if is_commit:
             for key, values in history.writes[index].items():
@@ -208,9 +216,9 @@ def _replay_snapshots(history: Recorded, events: _Events) -> None:
                     raise _lacking(index, position, key)
 
 
-def _replay_removals(history: Recorded, init: int, events: _Events) -> None:
+def _replay_removals(history: RecordedTransactions, init: int, events: _Events) -> None:
     """A read may lack a row of the `init` once an earlier transaction has removed it."""
-    table = Table((key, values[-1]) for key, values in history.writes[init].items())
+    table = RowTable((key, values[-1]) for key, values in history.writes[init].items())
     installed: dict[Hashable, list[Hashable]] = {}
 
     @cache

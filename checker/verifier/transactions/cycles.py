@@ -10,7 +10,7 @@ from gong.checker.models.isolation import (
     CYCLES,
     MISSED_WRITES,
     PHANTOMS,
-    Base,
+    BaseLevel,
     CycleClass,
     KeyRule,
     Level,
@@ -20,14 +20,14 @@ from gong.checker.values import token
 from gong.checker.verifier.transactions.absences import is_shown_by_scan, ruled_out_by
 from gong.checker.verifier.transactions.evidence import Cycles, Dependency
 from gong.checker.verifier.transactions.key_rules import verify_premise
-from gong.checker.verifier.transactions.recorded import Recorded, require
+from gong.checker.verifier.transactions.recorded import RecordedTransactions, require
 
 _Assumption = tuple[Hashable, int, int]
 """A key, and two transactions in the order in which they wrote it."""
 
 
 def verify_cycles(
-    history: Recorded, evidence: Cycles, level: Level, rules: Sequence[KeyRule]
+    history: RecordedTransactions, evidence: Cycles, level: Level, rules: Sequence[KeyRule]
 ) -> None:
     """Raise `Unsound` unless the cycles prove the anomaly, or a more serious one, at this level."""
     require(evidence.anomaly in (*CYCLES, *MISSED_WRITES), f"{evidence.anomaly} is not a cycle")
@@ -73,7 +73,7 @@ def _is_choice(edge: Dependency) -> bool:
 
 
 def _require_anomaly(
-    history: Recorded, cycle: Sequence[Dependency], anomaly: str, number: int
+    history: RecordedTransactions, cycle: Sequence[Dependency], anomaly: str, number: int
 ) -> None:
     """Raise `Unsound` unless the cycle is the anomaly or a more serious one."""
     found_class, ordering = _classify([edge.kind for edge in cycle])
@@ -96,13 +96,15 @@ def _require_anomaly(
     )
 
 
-def _is_visible(history: Recorded, cycle: Sequence[Dependency], base: Base) -> bool:
+def _is_visible(
+    history: RecordedTransactions, cycle: Sequence[Dependency], base: BaseLevel
+) -> bool:
     """Whether the rest of a cycle makes the target of its only `rw` edge visible to that read."""
     path = [edge.kind for edge in cycle if edge.kind != "rw"]
     if any(edge.scan is not None for edge in cycle):
         return False
-    if base is not Base.MONOTONIC_ATOMIC_VIEW:
-        return "ww" not in path and (base is Base.CAUSAL or len(path) == 1)
+    if base is not BaseLevel.MONOTONIC_ATOMIC_VIEW:
+        return "ww" not in path and (base is BaseLevel.CAUSAL or len(path) == 1)
     missed = next(edge for edge in cycle if edge.kind == "rw")
     observed_at = None
     for position, (is_write, key, values) in enumerate(history.accesses[missed.source]):
@@ -117,7 +119,7 @@ def _is_visible(history: Recorded, cycle: Sequence[Dependency], base: Base) -> b
     return False
 
 
-def _is_justified(history: Recorded, edge: Dependency, level: Level) -> bool:
+def _is_justified(history: RecordedTransactions, edge: Dependency, level: Level) -> bool:
     if edge.scan is not None:
         return edge.assumes is None and is_shown_by_scan(history, edge)
     if _is_choice(edge):
@@ -128,7 +130,7 @@ def _is_justified(history: Recorded, edge: Dependency, level: Level) -> bool:
     return _is_shown_by_items(history, edge, level)
 
 
-def _is_shown_by_items(history: Recorded, edge: Dependency, level: Level) -> bool:
+def _is_shown_by_items(history: RecordedTransactions, edge: Dependency, level: Level) -> bool:
     key = token(edge.key)
     reads = list(history.reads(edge.source, key))
     of_source = set(history.writes[edge.source].get(key, ()))

@@ -7,10 +7,10 @@ from gong.checker.limits import watched
 from gong.checker.models.isolation import KeyRule, Level
 from gong.checker.values import token
 from gong.checker.verifier.transactions.evidence import BadReads, Premise
-from gong.checker.verifier.transactions.recorded import Recorded, Unsound, require
+from gong.checker.verifier.transactions.recorded import RecordedTransactions, Unsound, require
 
 
-def _versions(history: Recorded, index: int) -> dict[int, tuple[Hashable, int | None]]:
+def _versions(history: RecordedTransactions, index: int) -> dict[int, tuple[Hashable, int | None]]:
     """Return the key and the writer of each version that a transaction uses, by position.
 
     It uses what it reads with its first access to a key, and its own last write. None stands for the
@@ -26,14 +26,16 @@ def _versions(history: Recorded, index: int) -> dict[int, tuple[Hashable, int | 
     return found
 
 
-def _orders(history: Recorded, rule: KeyRule, first: int, second: int, later: int | None) -> bool:
+def _orders(
+    history: RecordedTransactions, rule: KeyRule, first: int, second: int, later: int | None
+) -> bool:
     """Whether the rule puts the version `later`, which `second` uses, after those of `first`."""
     if rule is KeyRule.WFR:
         return first == second == later
     return history.precedes(first, second, in_process=rule is KeyRule.SEQUENTIAL)
 
 
-def verify_premise(history: Recorded, premise: Premise, level: Level) -> None:
+def verify_premise(history: RecordedTransactions, premise: Premise, level: Level) -> None:
     """Raise `Unsound` unless the order of the two writes follows from the premise's rule."""
     key, earlier, later = token(premise.order.key), premise.order.earlier, premise.order.later
     for index in (earlier, later, premise.first, premise.second):
@@ -48,7 +50,7 @@ def verify_premise(history: Recorded, premise: Premise, level: Level) -> None:
 
 
 def verify_reverted(
-    history: Recorded, evidence: BadReads, level: Level, rules: Sequence[KeyRule]
+    history: RecordedTransactions, evidence: BadReads, level: Level, rules: Sequence[KeyRule]
 ) -> None:
     """Raise `Unsound` unless a rule puts a read of the initial version after a written version."""
     complaint = f"the cited micro-operations do not show {evidence.anomaly}"
@@ -63,7 +65,9 @@ def verify_reverted(
     require(any(_orders(history, rule, first, second, None) for rule in rules), complaint)
 
 
-def verify_rules(history: Recorded, rules: Sequence[KeyRule], order: Sequence[int]) -> None:
+def verify_rules(
+    history: RecordedTransactions, rules: Sequence[KeyRule], order: Sequence[int]
+) -> None:
     """Raise `Unsound` unless the order of the commits in a schedule obeys the rules."""
     if not rules:
         return

@@ -4,11 +4,11 @@ from collections.abc import Callable, Hashable
 from typing import Final
 
 from gong.checker.verifier.transactions.evidence import BadReads
-from gong.checker.verifier.transactions.recorded import UNSURE, Recorded, require
+from gong.checker.verifier.transactions.recorded import UNSURE, RecordedTransactions, require
 from gong.history import Outcome
 
 
-def verify_reads(history: Recorded, evidence: BadReads) -> None:
+def verify_reads(history: RecordedTransactions, evidence: BadReads) -> None:
     """Raise `Unsound` unless the cited reads show the anomaly."""
     for index, position in evidence.reads:
         is_ok = history.outcome(index) is Outcome.OK
@@ -17,7 +17,7 @@ def verify_reads(history: Recorded, evidence: BadReads) -> None:
             is_ok and 0 <= position < len(accesses) and not accesses[position].is_write,
             f"micro-operation {position} of transaction {index} is not a completed read",
         )
-    reads = [Read(history, index, position) for index, position in evidence.reads]
+    reads = [RecordedRead(history, index, position) for index, position in evidence.reads]
     name = evidence.anomaly
     is_shown = (len(reads) == 1 and name in _OF_ONE and _OF_ONE[name](*reads)) or (
         len(reads) == 2 and name in _OF_TWO and _OF_TWO[name](*reads)
@@ -25,10 +25,10 @@ def verify_reads(history: Recorded, evidence: BadReads) -> None:
     require(is_shown, f"the cited reads do not show {name}")
 
 
-class Read:
+class RecordedRead:
     """A read of an ok transaction, with its context."""
 
-    def __init__(self, history: Recorded, index: int, position: int) -> None:
+    def __init__(self, history: RecordedTransactions, index: int, position: int) -> None:
         self._history, self._position = history, position
         self.index = index
         _, self.key, self.values = history.accesses[index][position]
@@ -91,12 +91,12 @@ class Read:
         """Whether the transaction writes the key, and has not done so yet."""
         return UNSURE not in self.values and not self._written and bool(self._writes_of(self.index))
 
-    def is_incompatible_with(self, other: "Read") -> bool:
+    def is_incompatible_with(self, other: "RecordedRead") -> bool:
         """Whether both read one list, and neither result is a prefix of the other."""
         differ = any(a != b for a, b in zip(self.values, other.values, strict=False))
         return self._history.has_lists and self.key == other.key and differ
 
-    def loses_update_with(self, other: "Read") -> bool:
+    def loses_update_with(self, other: "RecordedRead") -> bool:
         """Whether two transactions read the same version of a key, and then both wrote the key."""
         is_same = (self.key, self.values) == (other.key, other.values)
         are_updates = self.precedes_update() and other.precedes_update()
@@ -104,17 +104,17 @@ class Read:
 
 
 _OF_ONE: Final[dict[str, Callable[..., bool]]] = {
-    "garbage-read": Read.has_garbage,
-    "duplicate-elements": Read.has_duplicates,
-    "misordered-appends": Read.is_misordered,
-    "G1a": Read.is_aborted,
-    "dirty-update": Read.shows_dirty_update,
-    "G1b": Read.is_intermediate,
-    "future-read": Read.is_from_the_future,
-    "internal": Read.is_internally_inconsistent,
+    "garbage-read": RecordedRead.has_garbage,
+    "duplicate-elements": RecordedRead.has_duplicates,
+    "misordered-appends": RecordedRead.is_misordered,
+    "G1a": RecordedRead.is_aborted,
+    "dirty-update": RecordedRead.shows_dirty_update,
+    "G1b": RecordedRead.is_intermediate,
+    "future-read": RecordedRead.is_from_the_future,
+    "internal": RecordedRead.is_internally_inconsistent,
 }
 
 _OF_TWO: Final[dict[str, Callable[..., bool]]] = {
-    "incompatible-order": Read.is_incompatible_with,
-    "lost-update": Read.loses_update_with,
+    "incompatible-order": RecordedRead.is_incompatible_with,
+    "lost-update": RecordedRead.loses_update_with,
 }

@@ -6,7 +6,7 @@ from itertools import starmap
 from typing import Any, Final, NamedTuple
 
 from gong.checker.limits import watched
-from gong.checker.models.isolation import Base, Level
+from gong.checker.models.isolation import BaseLevel, Level
 from gong.checker.models.predicates import (
     Deleted,
     Predicate,
@@ -51,7 +51,7 @@ class PredicateRead(NamedTuple):
     """The number of accesses that precede it."""
 
 
-class Recorded:
+class RecordedTransactions:
     """The micro-operations of every transaction, and the writer of every value."""
 
     def __init__(self, operations: Iterable[Operation], *, has_lists: bool) -> None:
@@ -177,7 +177,7 @@ class Recorded:
         """
         outcome = self.outcome(index)
         # Read uncommitted allows dirty reads, so there a read does not prove that the writer committed.
-        may_be_proved = outcome is Outcome.UNKNOWN and level.base is not Base.READ_UNCOMMITTED
+        may_be_proved = outcome is Outcome.UNKNOWN and level.base is not BaseLevel.READ_UNCOMMITTED
         require(
             outcome is Outcome.OK
             or (may_be_proved and (self.has_absences or index in self.observed)),

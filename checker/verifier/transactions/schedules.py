@@ -5,24 +5,24 @@ from collections import Counter, defaultdict
 from collections.abc import Hashable, Iterator, Sequence
 
 from gong.checker.limits import watched
-from gong.checker.models.isolation import VISIBILITY_LEVELS, Base, Level, Ordering
+from gong.checker.models.isolation import VISIBILITY_LEVELS, BaseLevel, Level, Ordering
 from gong.checker.verifier.transactions.absences import verify_scans, with_versions_of_nil
-from gong.checker.verifier.transactions.reads import Read
-from gong.checker.verifier.transactions.recorded import Recorded, Unsound, require
+from gong.checker.verifier.transactions.reads import RecordedRead
+from gong.checker.verifier.transactions.recorded import RecordedTransactions, Unsound, require
 from gong.history import Outcome
 
 _Event = tuple[int, bool]
 """A transaction, and whether it commits here. Otherwise it begins."""
 
 
-def verify_schedule(history: Recorded, level: Level, order: Sequence[int]) -> None:
+def verify_schedule(history: RecordedTransactions, level: Level, order: Sequence[int]) -> None:
     """Raise `Unsound` unless `order`, as `Schedule` defines it, proves the level."""
     events = _events(history, level, order)
     _verify_ordering(history, level.ordering, events)
     if history.has_absences:
         verify_scans(history, level, events)
         history = with_versions_of_nil(history, level, events)
-    if level.base is Base.READ_UNCOMMITTED:
+    if level.base is BaseLevel.READ_UNCOMMITTED:
         _replay_writes(history, order)
     elif level.forbids("G-nonadjacent-item"):
         _replay_snapshots(history, events)
@@ -30,14 +30,14 @@ def verify_schedule(history: Recorded, level: Level, order: Sequence[int]) -> No
         _replay_committed_reads(history, order)
         if level.forbids("lost-update"):
             _verify_updates(history)
-        if level.base is Base.CONSISTENT_VIEW:
+        if level.base is BaseLevel.CONSISTENT_VIEW:
             _verify_views(history, order)
         if level in VISIBILITY_LEVELS:
             _verify_visibility(history, level, order)
 
 
-def _events(history: Recorded, level: Level, order: Sequence[int]) -> list[_Event]:
-    is_split = level.base is Base.SNAPSHOT_ISOLATION
+def _events(history: RecordedTransactions, level: Level, order: Sequence[int]) -> list[_Event]:
+    is_split = level.base is BaseLevel.SNAPSHOT_ISOLATION
     counts = Counter(order)
     for index, count in watched(counts.items()):
         if history.outcome(index) is Outcome.FAILED:
@@ -54,7 +54,7 @@ def _events(history: Recorded, level: Level, order: Sequence[int]) -> list[_Even
     return [(index, last[index] == position) for position, index in enumerate(order)]
 
 
-def _previous_in_process(history: Recorded) -> dict[int, int | None]:
+def _previous_in_process(history: RecordedTransactions) -> dict[int, int | None]:
     """Return, for each transaction, the latest ok transaction that precedes it in its process."""
     previous: dict[int, int | None] = {}
     latest_ok: dict[int | str, int] = {}
@@ -65,7 +65,9 @@ def _previous_in_process(history: Recorded) -> dict[int, int | None]:
     return previous
 
 
-def _verify_ordering(history: Recorded, ordering: Ordering, events: list[_Event]) -> None:
+def _verify_ordering(
+    history: RecordedTransactions, ordering: Ordering, events: list[_Event]
+) -> None:
     if ordering is Ordering.NONE:
         return
     previous = _previous_in_process(history)
@@ -92,7 +94,7 @@ def _unexplained(index: int, position: int) -> Unsound:
 
 
 def _reads(
-    history: Recorded, index: int
+    history: RecordedTransactions, index: int
 ) -> Iterator[tuple[int, Hashable, list[Hashable], list[Hashable]]]:
     """Yield each read's position, key and result, and the transaction's writes to the key so far."""
     own: defaultdict[Hashable, list[Hashable]] = defaultdict(list)
@@ -103,7 +105,7 @@ def _reads(
             yield position, key, values, own[key]
 
 
-def _replay_snapshots(history: Recorded, events: list[_Event]) -> None:
+def _replay_snapshots(history: RecordedTransactions, events: list[_Event]) -> None:
     """Reads see the state at the begin, and two writers of a key never overlap."""
     state: defaultdict[Hashable, list[Hashable]] = defaultdict(list)
     locked: set[Hashable] = set()
@@ -122,7 +124,7 @@ def _replay_snapshots(history: Recorded, events: list[_Event]) -> None:
                 raise _unexplained(index, position)
 
 
-def _replay_committed_reads(history: Recorded, order: Sequence[int]) -> None:
+def _replay_committed_reads(history: RecordedTransactions, order: Sequence[int]) -> None:
     """Reads see the state after some earlier commit, or one of the reader's own earlier writes."""
     state: defaultdict[Hashable, list[Hashable]] = defaultdict(list)
     installed: set[tuple[Hashable, Hashable]] = set()
@@ -137,7 +139,7 @@ def _replay_committed_reads(history: Recorded, order: Sequence[int]) -> None:
             installed.add((key, values[-1]))
 
 
-def _replay_writes(history: Recorded, order: Sequence[int]) -> None:
+def _replay_writes(history: RecordedTransactions, order: Sequence[int]) -> None:
     """Reads may see any write, but they show the scheduled appends in the order of the schedule."""
     scheduled = set(order)
     state: defaultdict[Hashable, list[Hashable]] = defaultdict(list)
@@ -145,7 +147,7 @@ def _replay_writes(history: Recorded, order: Sequence[int]) -> None:
         for key, values in history.writes[index].items():
             state[key] += values
     for index, position, (_, key, values) in history.all_reads():
-        read = Read(history, index, position)
+        read = RecordedRead(history, index, position)
         if read.has_garbage() or read.has_duplicates() or read.is_misordered():
             raise _unexplained(index, position)
         shown = [value for value in values if history.writer[key, value] in scheduled]
@@ -153,7 +155,7 @@ def _replay_writes(history: Recorded, order: Sequence[int]) -> None:
             raise _unexplained(index, position)
 
 
-def _verify_updates(history: Recorded) -> None:
+def _verify_updates(history: RecordedTransactions) -> None:
     updaters: dict[tuple[Hashable, ...], int] = {}
     for index, writes in watched(history.writes.items()):
         for _, key, values, own in _reads(history, index):
@@ -162,7 +164,7 @@ def _verify_updates(history: Recorded) -> None:
                 raise Unsound(f"transaction {index} is part of a lost update")
 
 
-def _verify_views(history: Recorded, order: Sequence[int]) -> None:
+def _verify_views(history: RecordedTransactions, order: Sequence[int]) -> None:
     """No transaction depends, directly or indirectly, on one that overwrote what it read."""
     positions = {index: position for position, index in enumerate(order)}
     latest: dict[Hashable, int | None] = {}
@@ -184,10 +186,10 @@ def _verify_views(history: Recorded, order: Sequence[int]) -> None:
             overwriter[key, writer], latest[key] = index, index
 
 
-def _verify_visibility(history: Recorded, level: Level, order: Sequence[int]) -> None:
+def _verify_visibility(history: RecordedTransactions, level: Level, order: Sequence[int]) -> None:
     """No read returns a version that a transaction visible to it had overwritten."""
     positions = {index: position for position, index in enumerate(order)}
-    is_atomic = level.base is not Base.MONOTONIC_ATOMIC_VIEW
+    is_atomic = level.base is not BaseLevel.MONOTONIC_ATOMIC_VIEW
     previous = _previous_in_process(history)
     writers: defaultdict[Hashable, list[int]] = defaultdict(list)
     causes: dict[int, list[int]] = {}
@@ -200,13 +202,15 @@ def _verify_visibility(history: Recorded, level: Level, order: Sequence[int]) ->
                 by_earlier_steps = set(observed)  # the rows of one read have no order
             version = positions[history.writer[key, values[-1]]] if values else -1
             newer = writers[key][bisect_right(writers[key], version, key=positions.__getitem__) :]
-            is_internal = is_atomic and Read(history, index, position).is_internally_inconsistent()
+            is_internal = (
+                is_atomic and RecordedRead(history, index, position).is_internally_inconsistent()
+            )
             if is_internal or not by_earlier_steps.isdisjoint(newer):
                 raise _unexplained(index, position)
             observed.update(history.writer[key, value] for value in values)
             missed.update(newer)
         causes[index] = [one for one in (*observed, previous[index]) if one is not None]
-        if missed and level.base is Base.CAUSAL:
+        if missed and level.base is BaseLevel.CAUSAL:
             observed = _past(
                 index, causes, positions, since=min(map(positions.__getitem__, missed))
             )

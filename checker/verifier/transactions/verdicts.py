@@ -6,13 +6,20 @@ from typing import Final
 from msgspec import UNSET
 
 from gong.checker.errors import UnsupportedError
-from gong.checker.models.isolation import ANOMALIES, Claim, KeyRule, Level, claim_named, level_named
+from gong.checker.models.isolation import (
+    ANOMALIES,
+    IsolationClaim,
+    KeyRule,
+    Level,
+    claim_named,
+    level_named,
+)
 from gong.checker.verifier.transactions.absences import verify_bad_row
 from gong.checker.verifier.transactions.cycles import verify_cycles
 from gong.checker.verifier.transactions.evidence import BadReads, Cycles, Evidence, Schedule
 from gong.checker.verifier.transactions.key_rules import verify_reverted, verify_rules
 from gong.checker.verifier.transactions.reads import verify_reads
-from gong.checker.verifier.transactions.recorded import Recorded, Unsound, require
+from gong.checker.verifier.transactions.recorded import RecordedTransactions, Unsound, require
 from gong.checker.verifier.transactions.schedules import verify_schedule
 from gong.history import Operation
 
@@ -38,11 +45,11 @@ def flaw_of(
             "the certificate has the wrong kind of evidence for its verdict",
         )
         claim = claim_named(level_name)
-        history = Recorded(operations, has_lists=_HAS_LISTS[model])
+        history = RecordedTransactions(operations, has_lists=_HAS_LISTS[model])
         require(not (claim.rules and history.has_lists), "assumptions apply only to registers")
         if history.has_absences:
             require(not claim.needed_rules, "assumptions do not apply to deletes and predicates")
-            claim = Claim(claim.levels)
+            claim = IsolationClaim(claim.levels)
         if isinstance(evidence, Schedule):
             _verify_schedules(history, (evidence, *(evidence.others or ())), claim)
         else:
@@ -53,7 +60,9 @@ def flaw_of(
     return None
 
 
-def _verify_schedules(history: Recorded, schedules: Sequence[Schedule], claim: Claim) -> None:
+def _verify_schedules(
+    history: RecordedTransactions, schedules: Sequence[Schedule], claim: IsolationClaim
+) -> None:
     proved = [level_named(schedule.level) for schedule in schedules]
     for level in claim.levels:
         require(
@@ -66,7 +75,10 @@ def _verify_schedules(history: Recorded, schedules: Sequence[Schedule], claim: C
 
 
 def _verify_anomaly(
-    history: Recorded, evidence: BadReads | Cycles, level: Level, rules: Sequence[KeyRule]
+    history: RecordedTransactions,
+    evidence: BadReads | Cycles,
+    level: Level,
+    rules: Sequence[KeyRule],
 ) -> None:
     is_forbidden = evidence.anomaly in ANOMALIES and level.forbids(evidence.anomaly)
     require(is_forbidden, f"{level} does not forbid {evidence.anomaly}")

@@ -28,7 +28,7 @@ RENAMED: Final = {
     "checker.linearizability.shrink.recheck": {"Guilty": "Violation"},
     "checker.linearizability.witness": {"flaw": "validate_order"},
     "checker.linearizability.search.coupled_keys": {"Whole": "CoupledKeys"},
-    "checker.linearizability.per_key.parallel": {"spread": "judge_parts"},
+    "checker.linearizability.per_key.parallel": {"spread": "check_in_parallel"},
     "checker.linearizability.search.reachability": {
         "Outlook": "Reachability", "outlook_of": "reachability_of",
     },
@@ -86,8 +86,11 @@ RENAMED: Final = {
     },
     "node.core.multipaxos.snapshots": {"Shelf": "SnapshotStore"},
     "checker.linearizability.search": {
-        name: f"checker.linearizability.search.wing_gong:{name}"
-        for name in ("Failures", "Found", "Stopped", "Stuck", "moves", "search")
+        old: f"checker.linearizability.search.wing_gong:{new}"
+        for old, new in {
+            "Failures": "Failures", "Found": "SearchAccepted", "Stopped": "SearchStopped",
+            "Stuck": "SearchStuck", "moves": "moves", "search": "search",
+        }.items()
     },
     "checker.explain.wording": {
         "FOREVER": "checker.linearizability.specialized.ranks:FOREVER",

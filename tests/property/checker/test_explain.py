@@ -22,22 +22,22 @@ from gong.checker import ILLEGAL, Anomaly, Model, NotLinearizable, check
 from gong.checker.budget import Budget, Meter
 from gong.checker.explain.diagnosis import diagnose
 from gong.checker.explain.findings import (
-    Circle,
     Counted,
+    Cycle,
     Differs,
     Finding,
-    Furthest,
     Incompatible,
-    LaterNeeds,
-    NoPlace,
+    InvalidPrefix,
+    LongestPrefix,
+    NoLinearizationPoint,
     NoSource,
     NotInOrder,
+    OverwritesNeededValue,
     Skipped,
+    SuffixRuleBroken,
     SwappedTwice,
     TakenTooOften,
-    TooLate,
     TooManyHolders,
-    WentOn,
     WronglyRefused,
 )
 from gong.checker.explain.wording import one_of
@@ -50,7 +50,7 @@ from gong.checker.linearizability.shrink import core_explanation
 from gong.checker.linearizability.streaming.checker import StreamingChecker
 from gong.checker.linearizability.streaming.recent import RecentOperations
 from gong.checker.verdict import Counterexample
-from gong.checker.verifier.conditions import Rest
+from gong.checker.verifier.conditions import RemainingHistory
 from gong.checker.verifier.items import Item
 from gong.history import Operation, pair
 from tests.support.checker.anomalies import hold_name, hold_steps
@@ -67,7 +67,7 @@ def scene_of(
     part: Sequence[Operation], model: Model, found: Counterexample, words: str
 ) -> tuple[Scene, Item]:
     """Of the whole history, or of what is left after the steps to the core."""
-    rest = Rest(list(part), model)
+    rest = RemainingHistory(list(part), model)
     if re.search("left out|considered|count as part of", words):
         for step in found.steps[1:]:
             assert rest.take(step) is None
@@ -152,7 +152,7 @@ def test_a_pause_of_the_process_changes_no_explanation(monkeypatch: pytest.Monke
 
 def test_only_one_pause_does_not_count(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(culprit, "time", SimpleNamespace(monotonic=count().__next__))
-    share = culprit.Share(Meter(Budget()), 0.5)
+    share = culprit.SubMeter(Meter(Budget()), 0.5)
     assert [share.is_late(), share.is_late()] == [False, True]
 
 
@@ -180,7 +180,7 @@ def test_the_explanation_of_an_alarm_is_true(name: str, monkeypatch: pytest.Monk
         if rang is None:
             continue
         (alarm,) = stream.alarms
-        rest = Rest(pair(enumerate(events[: rang + 1])).operations, model)
+        rest = RemainingHistory(pair(enumerate(events[: rang + 1])).operations, model)
         culprit = rest.items[alarm.operation]
         items = [i for i in rest.items.values() if i is not culprit and i.end < inf]
         needed = {item.index for item in items if item.end < culprit.end}
@@ -229,9 +229,10 @@ OF_ENGINES = {
     kind
     for kind in get_args(Finding)
     if kind not in OF_DIAGNOSES_ONLY
-    and kind not in {NoPlace, TooLate, Incompatible, Counted}
+    and kind not in {NoLinearizationPoint, InvalidPrefix, Incompatible, Counted}
     and kind is not Differs  # only custom models have it, and they have no engine
-    and kind not in {WentOn, NotInOrder, LaterNeeds, Furthest, NoSource, Circle}
+    and kind
+    not in {SuffixRuleBroken, NotInOrder, OverwritesNeededValue, LongestPrefix, NoSource, Cycle}
 }
 
 
@@ -244,7 +245,7 @@ def test_engine_findings_are_true() -> None:
             made_up = absurd(random.Random(f"{name} {number}"), history)
             for part in (history, made_up):
                 for engine in key_engines(kind.model):
-                    answer = engine.judge(part, kind.model)
+                    answer = engine.decide(part, kind.model)
                     if isinstance(answer, Refuted) and answer.finding is not None:
                         operations = answer.counterexample.operations
                         hold(answer.finding, part, kind.model, operations)
@@ -261,11 +262,13 @@ def test_search_findings_are_true(timeout_s: float, monkeypatch: pytest.MonkeyPa
     found = Counter[type]()
     for name, kind in KINDS.items():
         for part in histories(name, 60 * BUDGET, seed=31):
-            _, answer = general.judge(part, kind.model, Meter(Budget()), NATIVE)
+            _, answer = general.search_key(part, kind.model, Meter(Budget()), NATIVE)
             if isinstance(answer, Refuted) and answer.finding is not None:
                 hold(answer.finding, part, kind.model, answer.counterexample.operations)
                 found[type(answer.finding)] += 1
-    assert set(found) == ({NoPlace} if timeout_s > 0 else {NoPlace, TooLate})
+    assert set(found) == (
+        {NoLinearizationPoint} if timeout_s > 0 else {NoLinearizationPoint, InvalidPrefix}
+    )
 
 
 def bad_histories(name: str, count: int, seed: int) -> Iterator[list[Operation]]:

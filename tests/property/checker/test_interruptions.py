@@ -174,7 +174,7 @@ def answer_of(engine: KeyEngine, part: list[Operation], model: Model) -> bool | 
     """Whether the engine accepts the history, or why it does not say."""
     try:
         with limited(Meter(LIMITS)):
-            found = engine.judge(part, model)
+            found = engine.decide(part, model)
     except LimitReached:
         return "stopped"
     return "declined" if isinstance(found, Declined) else isinstance(found, Accepted)

@@ -19,8 +19,8 @@ from gong.checker.support.shrink_steps import Rule, Step
 from gong.checker.verifier.certificate import (
     Certificate,
     CertificateError,
-    Core,
-    Order,
+    CoreEvidence,
+    OrderEvidence,
     certify,
     decode,
     sealed,
@@ -87,7 +87,7 @@ def test_a_core_is_minimal(name: str) -> None:
         found = verdict.counterexample
         assert found.is_minimal
         certificate = certify(history, verdict, model=name)
-        assert isinstance(certificate.evidence, Core)
+        assert isinstance(certificate.evidence, CoreEvidence)
         for rule in (Rule.OBSERVERS, Rule.VALUES, Rule.IDLE):
             for index in found.core:
                 smaller = replace(
@@ -114,7 +114,7 @@ def test_made_up_evidence_proves_nothing_that_is_false(name: str) -> None:
         steps = [steps[0], *(step for step in steps[1:] if step.rule is not Rule.KEY)]
         indices = [o.index for o in left]
         chosen = tuple(sorted(rng.sample(indices, rng.randrange(len(indices) + 1))))
-        core = Core(
+        core = CoreEvidence(
             operations=chosen,
             steps=tuple(steps),
             is_minimal=True,
@@ -123,7 +123,7 @@ def test_made_up_evidence_proves_nothing_that_is_false(name: str) -> None:
             explanation="",
         )
         rng.shuffle(indices)
-        order = Order(operations=tuple(indices))
+        order = OrderEvidence(operations=tuple(indices))
         is_legal = is_linearizable(work, facts)
         for kind, evidence, is_true in (
             (VerdictKind.NOT_LINEARIZABLE, core, not is_legal),

@@ -2,7 +2,7 @@
 
 from gong.checker import VerdictKind, find_model
 from gong.checker.support.shrink_steps import Rule, Step
-from gong.checker.verifier.certificate import Certificate, Core, digest_of, sealed
+from gong.checker.verifier.certificate import Certificate, CoreEvidence, digest_of, sealed
 from gong.checker.verifier.verify import verify
 from gong.history import Operation
 
@@ -18,7 +18,7 @@ def claim(history: list[Operation], model: str, core: tuple[int, ...], *steps: S
             consistency="linearizable",
             operations=len(history),
             digest=digest_of(history),
-            evidence=Core(
+            evidence=CoreEvidence(
                 operations=core,
                 steps=(KEY, *steps),
                 is_minimal=True,

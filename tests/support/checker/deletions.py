@@ -8,7 +8,7 @@ from msgspec.structs import replace
 
 from gong.checker import ILLEGAL, Model, State, find_model
 from gong.checker.linearizability.shrink.deletions import apply
-from gong.checker.linearizability.shrink.recheck import remembering
+from gong.checker.linearizability.shrink.recheck import model_for_core
 from gong.checker.linearizability.shrink.work import Facts, Work, is_optional
 from gong.checker.support.shrink_steps import Rule, Step
 from gong.history import Operation, Outcome
@@ -105,7 +105,7 @@ def random_history(
 
 def is_linearizable(work: Work, facts: Facts) -> bool:
     """By trying everything; optional operations have the results that they had before any cut."""
-    model, seen = remembering(facts, work.initial), set()
+    model, seen = model_for_core(facts, work.initial), set()
 
     def search(left: tuple[Operation, ...], state: State) -> bool:
         if all(is_optional(o) for o in left):

@@ -2,7 +2,7 @@
 
 from gong.checker import Budget, Model, Verdict, pipeline
 from gong.checker.budget import Meter
-from gong.checker.linearizability.engine import Progress, Stuck, Task
+from gong.checker.linearizability.engine import Progress, SweepHint, Task
 from gong.history import History, Operation
 
 
@@ -22,7 +22,7 @@ def on_columns(
     return pipeline.with_counts(pipeline.shrink(decision, options), history)
 
 
-def with_hint(history: History, model: Model, hint: Stuck, engine: str) -> Verdict | None:
+def with_hint(history: History, model: Model, hint: SweepHint, engine: str) -> Verdict | None:
     """Run one engine as if a sweep had left this hint."""
     task = Task(history=history, model=model, meter=Meter(Budget()), progress=Progress(stuck=hint))
     decision = pipeline.run_plan(task, [engine])

@@ -12,9 +12,9 @@ from msgspec import Struct, structs
 from gong.checker import ILLEGAL, Action, Model, State
 from gong.checker.explain import findings
 from gong.checker.explain.findings import Finding, Mention, Precedence
-from gong.checker.linearizability.shrink.elements import only
+from gong.checker.linearizability.shrink.elements import restrict
 from gong.checker.values import Value, token
-from gong.checker.verifier.conditions import Rest
+from gong.checker.verifier.conditions import RemainingHistory
 from gong.checker.verifier.items import Item
 from gong.history import Operation, Outcome
 from tests.support.checker.brute_force import exhaustive
@@ -116,7 +116,7 @@ def hold_diagnosis(finding: Finding, part: Sequence[Operation], model: Model) ->
                 write, seen = finding.overwrite.operation, model.only_in(by.action)
                 assert write.call < _return(by), finding
                 assert write in told.makers(seen) or token(write.value[1]) == seen, finding
-        case findings.MadeLater(read, _, write) | findings.AppendedLater(read, write):
+        case findings.WrittenLater(read, _, write) | findings.AppendedLater(read, write):
             value = (
                 write.operation.value[1] if write.operation.f == "cas" else write.operation.value
             )
@@ -124,13 +124,13 @@ def hold_diagnosis(finding: Finding, part: Sequence[Operation], model: Model) ->
         case findings.OrdersDisagree() | findings.TooFewAdds() | findings.TooManyAdds():
             _claims(finding, told)
         case (
-            findings.NeverMade()
+            findings.NeverWritten()
             | findings.NeverInserted()
             | findings.AppendedOnce()
-            | findings.NotAddedTo()
+            | findings.MissingAppend()
         ):
             _claims(finding, told)
-        case findings.NotUndone() | findings.ElementLost() | findings.CountWentBack():
+        case findings.NotUndone() | findings.ElementLost() | findings.CounterDecreased():
             _claims(finding, told)
         case findings.SwappedTwice(one, other, value, source):
             assert [token(o.operation.value[0]) for o in (one, other)] == [value, value]
@@ -178,7 +178,7 @@ def _facts_in(fact: object) -> Iterator[object]:
 
 def _has_place(culprit: Operation, told: Told) -> bool:
     """Whether anything explains all that had returned when the culprit did, and the culprit."""
-    rest = Rest(list(told.part), told.model)
+    rest = RemainingHistory(list(told.part), told.model)
     end = rest.items[culprit.index].end
     scene = Scene([o for o in rest.items.values() if o.call < end], rest.initial, rest.after)
     returned = {o.index for o in scene.items if o.end <= end}
@@ -192,8 +192,8 @@ def _claims(finding: Finding, told: Told) -> None:
 
 
 @_claims.register(findings.NeverEmpty)
-@_claims.register(findings.GreaterInside)
-def _(found: findings.NeverEmpty | findings.GreaterInside, told: Told) -> None:
+@_claims.register(findings.GreaterPresent)
+def _(found: findings.NeverEmpty | findings.GreaterPresent, told: Told) -> None:
     moment = found.culprit.operation.call
     for inside in found.cover:
         assert inside.since is None or (inside.since.operation.return_ or 0) <= _return(
@@ -218,7 +218,7 @@ def _is_initial(value: Hashable, told: Told) -> bool:
 
 
 @_claims.register
-def _(found: findings.TooLate, told: Told) -> None:
+def _(found: findings.InvalidPrefix, told: Told) -> None:
     """That the culprit has no place is all of it."""
 
 
@@ -232,8 +232,8 @@ def _(found: findings.Incompatible, told: Told) -> None:
 
 
 @_claims.register
-def _(found: findings.NoPlace, told: Told) -> None:
-    rest = Rest(list(told.part), told.model)
+def _(found: findings.NoLinearizationPoint, told: Told) -> None:
+    rest = RemainingHistory(list(told.part), told.model)
     culprit = rest.items.pop(found.culprit.operation.index)
     items = [item for item in rest.items.values() if item.call < culprit.end]
     returned = {item.index for item in items if item.end < culprit.end}
@@ -283,7 +283,7 @@ def _(found: findings.NoAlternation, told: Told) -> None:
     alone, model = part, told.model
     starts: dict[bool, Value]
     if isinstance(found.thing, findings.Element):
-        alone, model = only(part, model, [found.thing.value])
+        alone, model = restrict(part, model, [found.thing.value])
         starts = {True: [found.thing.value], False: []}
     else:
         starts = {True: "held", False: "free"}
@@ -311,7 +311,7 @@ def _(found: findings.ElementTwice, told: Told) -> None:
 
 
 @_claims.register
-def _(found: findings.SeenInCircle, told: Told) -> None:
+def _(found: findings.SetCycle, told: Told) -> None:
     """Time, and what was seen of single elements, leave no order of these operations."""
     part = [o.operation for o in found.operations]
     assert not exhaustive(part, told.model) or not exhaustive(list(told.part), told.model)
@@ -366,7 +366,7 @@ def _shows_in_order(read: Mention, first: Hashable, then: Hashable) -> None:
 
 
 @_claims.register
-def _(found: findings.NotOfPieces, told: Told) -> None:
+def _(found: findings.NotAConcatenation, told: Told) -> None:
     pieces = "|".join(re.escape(o.value) for o in told.named("put", "append"))
     assert not re.fullmatch(f"({pieces})*", str(found.read.operation.output))
 
@@ -401,7 +401,7 @@ def _last(value: Hashable) -> Hashable:
 
 
 @_claims.register
-def _(found: findings.NeverMade, told: Told) -> None:
+def _(found: findings.NeverWritten, told: Told) -> None:
     assert not told.makers(found.value)
     assert not _is_initial(found.value, told)
 
@@ -417,7 +417,7 @@ def _(found: findings.ReplacedTwice, told: Told) -> None:
 
 
 @_claims.register
-def _(found: findings.MadeInCircle, told: Told) -> None:
+def _(found: findings.WriteCycle, told: Told) -> None:
     circle = [o.operation for o in found.operations]
     for one, following in zip(circle, [*circle[1:], circle[0]], strict=True):
         assert told.makers(token(following.value[0])) == [one]
@@ -436,13 +436,13 @@ def _(found: findings.Replaced | findings.Overwritten, told: Told) -> None:
 
 
 @_claims.register
-def _(found: findings.MadeLater, told: Told) -> None:
+def _(found: findings.WrittenLater, told: Told) -> None:
     assert told.makers(_last(found.value)) == [found.maker.operation]
     assert found.maker.operation.call > _return(found.culprit)
 
 
 @_claims.register
-def _(found: findings.NotAddedTo, told: Told) -> None:
+def _(found: findings.MissingAppend, told: Told) -> None:
     assert _return(found.append) < found.culprit.operation.call
     assert found.append.operation.value not in (found.culprit.operation.output or "")
     if found.ending is not None:
@@ -450,10 +450,10 @@ def _(found: findings.NotAddedTo, told: Told) -> None:
         assert found.culprit.operation.output.endswith(found.ending.operation.value)
 
 
-@_claims.register(findings.Backwards)
-@_claims.register(findings.StretchesOverlap)
-@_claims.register(findings.QueueCircle)
-@_claims.register(findings.NoneBelow)
+@_claims.register(findings.RealTimeInversion)
+@_claims.register(findings.ZonesOverlap)
+@_claims.register(findings.QueueCycle)
+@_claims.register(findings.NoBottomItem)
 @_claims.register(findings.OutOfOrder)
 def _(found: Finding, told: Told) -> None:
     """What they say of values is that these leave no order of the operations that they name."""
@@ -513,7 +513,7 @@ def _(found: findings.TooManyAdds, told: Told) -> None:
 
 
 @_claims.register
-def _(found: findings.CountWentBack, told: Told) -> None:
+def _(found: findings.CounterDecreased, told: Told) -> None:
     read, before = found.read.operation, found.before.operation
     assert _return(found.before) < read.call
     between = [

@@ -7,7 +7,7 @@ from gong.history.columns import Columns
 
 
 def swept_order(
-    columns: Columns, model: Model, way: sweeps.Way = sweeps.Way.ANY
+    columns: Columns, model: Model, way: sweeps.Strategy = sweeps.Strategy.ANY
 ) -> list[int] | None:
     """None where some object is left to others."""
     swept = sweeps.sweep_all(columns, model, Meter(Budget()), way=way)

@@ -16,7 +16,7 @@ from gong.checker import (
     lint,
 )
 from gong.checker.answers import Answer
-from gong.checker.linearizability.variants.counter_sums import are_told
+from gong.checker.linearizability.variants.counter_sums import has_returned_sums
 from gong.checker.models.catalogue import MODELS
 from gong.history import Call, History, Operation, record
 from tests.support.strategies import timeline
@@ -78,7 +78,9 @@ def test_no_response_is_silently_ignored(name: str, f: str) -> None:
         is_refused = (
             re.search(rf"{f} returned .*, expected ", _said(history, name, "auto")) is not None
         )
-        is_used = model.action(history[0]) != model.action(plain[0]) or are_told(history, model)
+        is_used = model.action(history[0]) != model.action(plain[0]) or has_returned_sums(
+            history, model
+        )
         is_named = any("ignores this result" in w for w in lint(History(operations=history), model))
         if type(output) is type(argument) or not says_nothing:
             assert says_nothing != (is_refused or is_used or is_named), output

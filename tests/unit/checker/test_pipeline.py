@@ -17,7 +17,7 @@ from gong.checker.linearizability.specialized.registers.register import Register
 from gong.checker.models.built_in import BUILT_IN, load, record_of
 from gong.checker.models.by_name import MODEL_NAMES
 from gong.checker.models.register import Register
-from gong.checker.models.set import Unsaid
+from gong.checker.models.set import SilentSet
 from gong.harness.cli.check import command
 from gong.history import Operation
 from tests.support.paths import ROOT
@@ -58,7 +58,7 @@ def test_the_documentation_describes_every_engine() -> None:
 
 
 def test_every_model_has_a_plan_and_every_engine_is_used_and_exists() -> None:
-    plans = [record.plan for record in (*BUILT_IN.values(), record_of(Unsaid(frozenset())))]
+    plans = [record.plan for record in (*BUILT_IN.values(), record_of(SilentSet(frozenset())))]
     routed = {name for its in plans for route in its.on_columns for name in route.engines}
     assert routed | {name for its in plans for name in its.first} | {plan.PER_KEY} == set(
         plan.ENGINES
@@ -111,13 +111,13 @@ def test_a_register_violation_is_searched_once(monkeypatch: pytest.MonkeyPatch) 
     assert isinstance(brief, NotLinearizable)
     assert isinstance(by_general_search, NotLinearizable)
     assert brief.counterexample.is_brief
-    sizes, search = [], general.judge
+    sizes, search = [], general.search_key
 
     def counted(part: list[Operation], *rest: object) -> object:
         sizes.append(len(part))
         return search(part, *rest)
 
-    monkeypatch.setattr(general, "judge", counted)
+    monkeypatch.setattr(general, "search_key", counted)
     assert cut_down(history, brief, model) == by_general_search
     assert 0 < max(sizes) < len(history)  # only the candidates of the shrinker
 
@@ -134,7 +134,7 @@ def test_ambiguous_input_is_rejected_before_a_violation_is_shrunk(
 
 def test_an_invalid_order_never_becomes_a_verdict(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(plan, "route_of", lambda *_: ())
-    monkeypatch.setattr(RegisterZones, "judge", lambda *_: Accepted([0, 1, 2]))
+    monkeypatch.setattr(RegisterZones, "decide", lambda *_: Accepted([0, 1, 2]))
     with pytest.raises(AssertionError, match="not a linearization"):
         check(STALE, REGISTER)
 

@@ -4,7 +4,7 @@ from collections.abc import Sequence
 from typing import Final
 
 from gong.checker.linearizability.search.greedy.mentions import Mentions
-from gong.checker.linearizability.search.greedy.prefixes import Prefix, Prefixes
+from gong.checker.linearizability.search.greedy.prefixes import Prefix, PrefixTree
 
 _STEP: Final = 0.5
 """A gap that changes by more than this has changed by an update, and not just by the size of a number."""
@@ -13,7 +13,7 @@ _STEP: Final = 0.5
 class Hints:
     """The hints about one problem. Each holds for some models only."""
 
-    def __init__(self, prefixes: Prefixes, mentions: Mentions) -> None:
+    def __init__(self, prefixes: PrefixTree, mentions: Mentions) -> None:
         self._prefixes, self._mentions = prefixes, mentions
         self._unique = {one for updates in mentions.updates.values() for one in updates}
         self._commuting: dict[tuple[int, int], bool] = {}

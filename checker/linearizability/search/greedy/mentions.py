@@ -12,7 +12,7 @@ from math import inf
 from typing import Final
 
 from gong.checker.limits import watched
-from gong.checker.linearizability.search.greedy.prefixes import Prefix, Prefixes
+from gong.checker.linearizability.search.greedy.prefixes import Prefix, PrefixTree
 from gong.checker.model import Action
 from gong.checker.values import scalars
 
@@ -31,7 +31,7 @@ _NEARBY: Final = 20
 class Mentions:
     """What the results of one history say about its updates. Operations are numbers of a `Problem`."""
 
-    def __init__(self, prefixes: Prefixes) -> None:
+    def __init__(self, prefixes: PrefixTree) -> None:
         operations = prefixes.problem.operations
         self._calls = [one.call for one in operations]
         self._ends = [inf if one.return_ is None else one.return_ for one in operations]
@@ -64,7 +64,7 @@ class Mentions:
         is_known = update in self.readers and other in self.readers
         return is_known and self._rule is not None and self._rule(update, other)
 
-    def _read(self, prefixes: Prefixes) -> list[tuple[int, int]]:
+    def _read(self, prefixes: PrefixTree) -> list[tuple[int, int]]:
         """Note the readers of each update, and return the pairs of updates that are adjacent in some result."""
         sources = {value: updates[0] for value, updates in self.updates.items()}
         pairs: dict[tuple[int, int], None] = {}
@@ -145,7 +145,7 @@ def _split(text: str, known: Container[Hashable], lengths: list[int]) -> list[Ha
 
 
 def _naming(
-    prefixes: Prefixes, pieces: list[dict[_Place, list[Hashable]]], sources: dict[Hashable, int]
+    prefixes: PrefixTree, pieces: list[dict[_Place, list[Hashable]]], sources: dict[Hashable, int]
 ) -> set[_Place]:
     """Return the places in results whose values are those of updates, and not counts that equal one by chance."""
     hits, totals, examples = Counter[_Place](), Counter[_Place](), dict[_Place, int]()
@@ -167,7 +167,7 @@ def _naming(
     return {place for place in frequent if place not in examples or not is_count(examples[place])}
 
 
-def _updates_by_value(prefixes: Prefixes) -> dict[Hashable, list[int]]:
+def _updates_by_value(prefixes: PrefixTree) -> dict[Hashable, list[int]]:
     """A value is unique if each name of an operation has it once. The name with the most values brings them."""
     arguments = [
         (value, action.f, update)

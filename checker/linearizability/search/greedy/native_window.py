@@ -6,19 +6,19 @@ from typing import Final
 
 from gong.checker.errors import ModelError
 from gong.checker.limits import current_meter
-from gong.checker.linearizability.search.greedy.prefixes import Prefix, Prefixes
+from gong.checker.linearizability.search.greedy.prefixes import Prefix, PrefixTree
 from gong.checker.linearizability.search.lowering import (
     NO_STATE,
     NOT_ASKED,
     OBSERVER,
     OTHER,
-    Answer,
     Lowered,
+    NativeResult,
     native_search,
     run,
 )
 from gong.checker.linearizability.search.rounds import Round
-from gong.checker.linearizability.search.table import Table
+from gong.checker.linearizability.search.table import TransitionTable
 from gong.checker.models.starting import starting_in
 
 _FIRST_S: Final = 0.002
@@ -26,7 +26,7 @@ _FIRST_S: Final = 0.002
 
 
 def search_window(
-    prefixes: Prefixes, start: Prefix, last: Prefix, width: int
+    prefixes: PrefixTree, start: Prefix, last: Prefix, width: int
 ) -> Iterator[Prefix | None]:
     """Yield None now and then, and at last a descendant of `start` that gets further than `last`, if one is found.
 
@@ -49,7 +49,7 @@ def search_window(
     classes = {kind: at for at, kind in enumerate(members)}
     observers = [prefixes.families[one] not in prefixes.changing for one in members.values()]
     model = starting_in(problem.table.model, start.state)
-    table = Table(model, [prefixes.actions[one] for one in members.values()], observers)
+    table = TransitionTable(model, [prefixes.actions[one] for one in members.values()], observers)
     lowered = Lowered(
         live_count=len(live),
         classes=[classes[problem.classes[one]] for one in numbers],
@@ -66,7 +66,7 @@ def search_window(
             answer = run(native, table, lowered, meter, end=live.index(goal) + 1)
         except ModelError:
             return  # an observer has changed the state; the other searches deal with the model's exceptions
-        if isinstance(answer, Answer):
+        if isinstance(answer, NativeResult):
             break
         seconds *= 2
         yield None

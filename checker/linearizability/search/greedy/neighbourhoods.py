@@ -12,11 +12,11 @@ from typing import Final, NamedTuple
 from gong.checker.linearizability.search.greedy.hints import Hints
 from gong.checker.linearizability.search.greedy.mentions import Mentions
 from gong.checker.linearizability.search.greedy.native_window import search_window
-from gong.checker.linearizability.search.greedy.prefixes import Prefix, Prefixes
+from gong.checker.linearizability.search.greedy.prefixes import Prefix, PrefixTree
 from gong.checker.values import scalars
 
 
-class Free(Enum):
+class Movable(Enum):
     """Which operations may move."""
 
     NAMED = auto()
@@ -39,21 +39,21 @@ class Guard(Enum):
 class Neighbourhood(NamedTuple):
     """One way to look for a repair."""
 
-    free: Free
+    free: Movable
     guard: Guard
 
 
-_COMPLETE: Final = Neighbourhood(Free.ALL, Guard.NONE)
+_COMPLETE: Final = Neighbourhood(Movable.ALL, Guard.NONE)
 
-REWIND: Final = Neighbourhood(Free.LATER, Guard.NONE)
+REWIND: Final = Neighbourhood(Movable.LATER, Guard.NONE)
 
 NEIGHBOURHOODS: Final = (
-    Neighbourhood(Free.RELEVANT, Guard.ALL),  # one key of a map, or one field of a record
-    Neighbourhood(Free.RELEVANT, Guard.NONE),
-    Neighbourhood(Free.NAMED, Guard.ALL),  # two entries of a list that are read much later
-    Neighbourhood(Free.NAMED, Guard.NONE),
-    Neighbourhood(Free.ALL, Guard.ALL),  # lists that are read by position or at their end
-    Neighbourhood(Free.ALL, Guard.PENDING),  # the same with deletions
+    Neighbourhood(Movable.RELEVANT, Guard.ALL),  # one key of a map, or one field of a record
+    Neighbourhood(Movable.RELEVANT, Guard.NONE),
+    Neighbourhood(Movable.NAMED, Guard.ALL),  # two entries of a list that are read much later
+    Neighbourhood(Movable.NAMED, Guard.NONE),
+    Neighbourhood(Movable.ALL, Guard.ALL),  # lists that are read by position or at their end
+    Neighbourhood(Movable.ALL, Guard.PENDING),  # the same with deletions
     _COMPLETE,  # sums, and small states
     REWIND,  # counts
 )
@@ -63,7 +63,7 @@ class Repairs:
     """The searches for an order that gets past the response at which `path` ends."""
 
     def __init__(
-        self, prefixes: Prefixes, mentions: Mentions, hints: Hints, path: list[Prefix]
+        self, prefixes: PrefixTree, mentions: Mentions, hints: Hints, path: list[Prefix]
     ) -> None:
         self.prefixes: Final = prefixes
         self.mentions: Final = mentions
@@ -83,7 +83,7 @@ class Repairs:
         The search yields None after each move, and at last a prefix that has got past the goal, if it finds one.
         """
         concerned = {self.goal}
-        if neighbourhood.free is Free.NAMED:
+        if neighbourhood.free is Movable.NAMED:
             if level > 0 or not self.named:
                 return None
             concerned |= self.named
@@ -104,12 +104,12 @@ class Repairs:
             depth -= 1
         return depth
 
-    def _free(self, free: Free, start: Prefix) -> Callable[[Prefix, int], bool]:
+    def _free(self, free: Movable, start: Prefix) -> Callable[[Prefix, int], bool]:
         """Return the test for whether an operation may follow a prefix out of its turn."""
         prefixes, goal = self.prefixes, self.goal
-        if free is Free.ALL:
+        if free is Movable.ALL:
             return lambda _, __: True
-        if free is Free.NAMED:
+        if free is Movable.NAMED:
             return lambda _, move: move in self.named or move >= prefixes.end
 
         def is_changed(before: Prefix, after: Prefix) -> bool:
@@ -138,7 +138,7 @@ class _Search:
     ) -> None:
         self._repairs, self._prefixes, self._hints = repairs, repairs.prefixes, repairs.hints
         self._start, self._is_free, self._guard = start, is_free, neighbourhood.guard
-        self._keeps_order = neighbourhood != (Free.NAMED, Guard.NONE)
+        self._keeps_order = neighbourhood != (Movable.NAMED, Guard.NONE)
         """Whether updates keep the order in which results mention them."""
         pairs = list(pairwise(repairs.path[start.depth :]))
         self._saved = {(before, after.move): after for before, after in pairs}

@@ -9,7 +9,7 @@ from gong.checker.limits import check_time, watched
 from gong.checker.linearizability.search.guessed_declarations import family_of
 from gong.checker.linearizability.search.prepare import Problem
 from gong.checker.model import State
-from gong.checker.models.source.comparisons import Comparisons, Mismatch
+from gong.checker.models.source.comparisons import Comparisons, FailedComparison
 from gong.checker.support.distance import Distance
 
 
@@ -37,12 +37,12 @@ class Prefix:
         """The completed operations that have been called and not placed, the first to return first."""
         self.observed: list[int] = []
         """The operations that follow `move` and change nothing."""
-        self.mismatches: dict[int, Mismatch | None] = {}
+        self.mismatches: dict[int, FailedComparison | None] = {}
         self.gaps: dict[int, float] = {}
-        """These remember the answers of `Prefixes.mismatch` and `Prefixes.gap`."""
+        """These remember the answers of `PrefixTree.mismatch` and `PrefixTree.gap`."""
 
 
-class Prefixes:
+class PrefixTree:
     """Extends the prefixes of one problem. Every method raises `LimitReached` if the time is up."""
 
     def __init__(self, problem: Problem, observers: list[bool]) -> None:
@@ -109,7 +109,7 @@ class Prefixes:
     def child(self, prefix: Prefix, move: int) -> Prefix | None:
         """Return the prefix with one more operation, or None if that is illegal or need not be placed."""
         after = self._try(prefix, move)
-        if isinstance(after, Mismatch):
+        if isinstance(after, FailedComparison):
             return None
         if after is not prefix.state and after != prefix.state:
             self.changing.add(self.families[move])
@@ -141,9 +141,9 @@ class Prefixes:
     def supposing(self, prefix: Prefix, move: int) -> Prefix | None:
         """Return the state after an operation, regardless of real time, or None if that is illegal."""
         after = self._try(prefix, move)
-        return None if isinstance(after, Mismatch) else Prefix(None, move, after)
+        return None if isinstance(after, FailedComparison) else Prefix(None, move, after)
 
-    def mismatch(self, prefix: Prefix, number: int) -> Mismatch | None:
+    def mismatch(self, prefix: Prefix, number: int) -> FailedComparison | None:
         """Return why an operation is illegal after the prefix, or None if it is legal."""
         if number not in prefix.mismatches:
             self._try(prefix, number)
@@ -173,7 +173,7 @@ class Prefixes:
         if family in self.changing:
             return False
         after = self._try(prefix, number, is_called=True)
-        if isinstance(after, Mismatch):
+        if isinstance(after, FailedComparison):
             return False
         if after is not prefix.state and after != prefix.state:
             self.changing.add(family)
@@ -182,7 +182,9 @@ class Prefixes:
         prefix.observed.append(number)
         return True
 
-    def _try(self, prefix: Prefix, number: int, *, is_called: bool = False) -> State | Mismatch:
+    def _try(
+        self, prefix: Prefix, number: int, *, is_called: bool = False
+    ) -> State | FailedComparison:
         if (known := prefix.mismatches.get(number)) is not None:
             return known
         check_time()
@@ -191,8 +193,8 @@ class Prefixes:
         except StepError:
             if self.failure is None and (is_called or number in prefix.pending):
                 self.failure = prefix.state, number
-            after = Mismatch(None, None)
-        if isinstance(after, Mismatch):
+            after = FailedComparison(None, None)
+        if isinstance(after, FailedComparison):
             self.refused.add(self.families[number])
             prefix.mismatches[number] = after
         else:

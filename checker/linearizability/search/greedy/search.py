@@ -17,7 +17,7 @@ from gong.checker.linearizability.search.greedy.neighbourhoods import (
     Neighbourhood,
     Repairs,
 )
-from gong.checker.linearizability.search.greedy.prefixes import Prefix, Prefixes
+from gong.checker.linearizability.search.greedy.prefixes import Prefix, PrefixTree
 from gong.checker.linearizability.search.prepare import Problem
 
 _TURN_S: Final = 0.001
@@ -33,12 +33,12 @@ _PRIOR: Final = 3
 """Time is divided among the neighbourhoods by their successes, to each of which this is added."""
 
 
-class Greedy:
+class GreedySearch:
     """The greedy search of one object. It can be interrupted and continued."""
 
     def __init__(self, problem: Problem, observers: list[bool]) -> None:
         """`observers` guesses for each class whether it never changes the state."""
-        self.prefixes: Final = Prefixes(problem, observers)
+        self.prefixes: Final = PrefixTree(problem, observers)
         self.mentions: Final = Mentions(self.prefixes)
         self.prefixes.note_names(self.mentions.naming_operations, self.mentions.updates)
         self._hints = Hints(self.prefixes, self.mentions)

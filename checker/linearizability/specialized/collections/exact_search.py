@@ -34,7 +34,7 @@ from gong.checker.linearizability.specialized.lowered import (
     TAKE,
     Answer,
     Columns,
-    Lowered,
+    ExactProblem,
 )
 from gong.checker.model import UNKNOWN, Model
 from gong.checker.models.built_in import traits_of
@@ -53,7 +53,7 @@ class ExactCollectionSearch:
 
     name = "equal-items"
 
-    def judge(self, part: list[Operation], model: Model) -> Accepted | Refuted | Declined:
+    def decide(self, part: list[Operation], model: Model) -> Accepted | Refuted | Declined:
         """Decide `part`, in time exponential in the number of concurrent operations."""
         if _native_search() is None:
             return Declined("this build has no native engine")
@@ -63,7 +63,7 @@ class ExactCollectionSearch:
         assert isinstance(model, Collection)
         if traits_of(model).is_ranked and len(model.initial) != 1:
             return Declined("the initial contents are not known")
-        return _Lowered(part, model).judge(model, has_parts=not traits_of(model).is_fifo)
+        return _CollectionProblem(part, model).decide(model, has_parts=not traits_of(model).is_fifo)
 
 
 @cache
@@ -72,7 +72,7 @@ def _native_search() -> Callable[..., Answer] | None:
     return found
 
 
-class _Lowered(Lowered):
+class _CollectionProblem(ExactProblem):
     """A collection's history as integers. Initial items are inserted before everything else."""
 
     def __init__(self, part: list[Operation], model: Collection) -> None:
@@ -90,10 +90,10 @@ class _Lowered(Lowered):
             if a.output is not UNKNOWN
         }
         for place, (operation, action) in enumerate(zip(watched(part), actions, strict=True)):
-            is_lost = operation.return_ is None
+            is_crashed = operation.return_ is None
             if action.f == model.insert:
                 item = token(action.value)
-                if is_lost and item not in seen:
+                if is_crashed and item not in seen:
                     continue  # an optional insert of an unobserved item can only get in the way
                 if item not in seen and not is_ranked:
                     item = _UNSEEN
@@ -101,7 +101,7 @@ class _Lowered(Lowered):
             elif action.output is UNKNOWN:
                 if action.f == model.take:
                     self.add(place, TAKE, ANYTHING)
-            elif not (is_lost and (action.f != model.take or action.output is None)):
+            elif not (is_crashed and (action.f != model.take or action.output is None)):
                 found = token(action.output)
                 item_number = NOTHING if found is None else self._number(found)
                 self.add(place, TAKE if action.f == model.take else LOOK, item_number)
@@ -120,7 +120,7 @@ class _Lowered(Lowered):
     def _number(self, item: Hashable) -> int:
         return self._numbers.setdefault(item, len(self._numbers))
 
-    def ask(self, columns: Columns, most: int, is_part: bool, watch: Watch) -> Answer:
+    def run_native(self, columns: Columns, most: int, is_part: bool, watch: Watch) -> Answer:
         search_collection = _native_search()
         assert search_collection is not None, "the engine declines when there is no native search"
         return search_collection(

@@ -24,7 +24,7 @@ from heapq import heapify, heappop, heappush
 
 from msgspec import Struct
 
-from gong.checker.explain.findings import Ahead, QueueCircle, mention
+from gong.checker.explain.findings import Ahead, QueueCycle, mention
 from gong.checker.limits import watched
 from gong.checker.linearizability.key_engine import (
     Accepted,
@@ -33,14 +33,14 @@ from gong.checker.linearizability.key_engine import (
     invalid_operation,
     refuted,
 )
-from gong.checker.linearizability.specialized.collections import unknown_removals as takers
+from gong.checker.linearizability.specialized.collections import unknown_removals
 from gong.checker.linearizability.specialized.collections.lifetimes import (
     Contents,
-    Event,
-    Item,
-    Names,
+    ItemEvent,
+    ItemOperation,
+    Lifetime,
+    OperationNames,
     Role,
-    Span,
     gather,
     place_empties,
 )
@@ -53,24 +53,24 @@ class DistinctQueue:
 
     name = "fifo-queue"
 
-    def judge(self, part: list[Operation], model: Model) -> Accepted | Refuted | Declined:
+    def decide(self, part: list[Operation], model: Model) -> Accepted | Refuted | Declined:
         """Decide `part` if no item is inserted twice. Unknown outcomes of takes may prevent it."""
         declined = invalid_operation(part, model)
         if declined is not None:
             return declined
-        contents = gather(part, model, Names("enqueue", "dequeue"), list(model.initial))
+        contents = gather(part, model, OperationNames("enqueue", "dequeue"), list(model.initial))
         if not isinstance(contents, Contents):
             return contents
-        return takers.decide(
-            contents, lambda contents: _arrange(contents, model), takers.QueueState, model
+        return unknown_removals.decide(
+            contents, lambda contents: _arrange(contents, model), unknown_removals.QueueState, model
         )
 
 
 class _Entry(Struct, eq=False, gc=False):
     """An item, or a moment at which the queue is empty, with its time bounds."""
 
-    item: Item | None
-    events: list[Event]
+    item: Lifetime | None
+    events: list[ItemEvent]
     """The front operations, in order."""
     insert_call: float
     insert_end: float
@@ -80,14 +80,14 @@ class _Entry(Struct, eq=False, gc=False):
     """The earliest response of a front operation."""
 
 
-def _entry(item: Item) -> _Entry:
-    events = [Event(Role.PEEK, peek, item) for peek in item.peeks]
-    events.append(Event(Role.TAKE, item.take, item))
+def _entry(item: Lifetime) -> _Entry:
+    events = [ItemEvent(Role.PEEK, peek, item) for peek in item.peeks]
+    events.append(ItemEvent(Role.TAKE, item.take, item))
     ends = [event.span.end for event in events]
     return _Entry(item, events, item.insert.call, item.insert.end, item.take.call, min(ends))
 
 
-def _arrange(contents: Contents, model: Model) -> list[Event] | Refuted:
+def _arrange(contents: Contents, model: Model) -> list[ItemEvent] | Refuted:
     placed = place_empties(contents, model)
     if isinstance(placed, Refuted):
         return placed
@@ -98,7 +98,7 @@ def _arrange(contents: Contents, model: Model) -> list[Event] | Refuted:
     if placed:
         for gap, span in placed:
             moment = gap + 0.5
-            events = [Event(Role.EMPTY, span)]
+            events = [ItemEvent(Role.EMPTY, span)]
             entries.append(_Entry(None, events, moment, moment, moment, moment))
         order = _sorted(entries)
         assert not isinstance(order, _Removal), "a moment that no item covers splits the history"
@@ -169,7 +169,7 @@ class _Removal:
         heappush(self._front_ends, top)
         return second
 
-    def cycle(self) -> list[tuple[Item, bool, Item]]:
+    def cycle(self) -> list[tuple[Lifetime, bool, Lifetime]]:
         """Return a cycle, as edges (earlier item, whether the inserts force it, later item)."""
         inserted = self._least(self._insert_ends)
         fronted = self._least(self._front_ends)
@@ -187,7 +187,7 @@ class _Removal:
             path.append((keeper, by_insertion, position))
             position = keeper
         items = [entry.item for entry in self._entries]
-        cycle: list[tuple[Item, bool, Item]] = []
+        cycle: list[tuple[Lifetime, bool, Lifetime]] = []
         for before, by_insertion, after in path[seen[position] :]:
             one, other = items[before], items[after]
             assert one is not None
@@ -202,7 +202,7 @@ def _heap(entries: list[_Entry], key: Callable[[_Entry], float]) -> list[tuple[f
     return heap
 
 
-def _merged(order: list[_Entry]) -> list[Event]:
+def _merged(order: list[_Entry]) -> list[ItemEvent]:
     """Merge the inserts and the front operations, each in queue order, into a linearization.
 
     An operation can come next if no remaining operation precedes it in real time. Front operations
@@ -215,7 +215,7 @@ def _merged(order: list[_Entry]) -> list[Event]:
     ]
     inserts_left = _suffix_minima([entry.insert_end for entry in watched(order)])
     fronts_left = _suffix_minima([_end(event, entry) for _, event, entry in watched(fronts)])
-    events: list[Event] = []
+    events: list[ItemEvent] = []
     inserted = done = 0
     for _ in watched(range(len(order) + len(fronts))):
         if done == len(fronts):
@@ -230,15 +230,15 @@ def _merged(order: list[_Entry]) -> list[Event]:
         assert entry.insert_call <= limit
         inserted += 1
         if entry.item is not None:
-            events.append(Event(Role.INSERT, entry.item.insert, entry.item))
+            events.append(ItemEvent(Role.INSERT, entry.item.insert, entry.item))
     return events
 
 
-def _end(event: Event, entry: _Entry) -> float:
+def _end(event: ItemEvent, entry: _Entry) -> float:
     return event.span.end if event.item is not None else entry.front_end
 
 
-def _call(event: Event, entry: _Entry) -> float:
+def _call(event: ItemEvent, entry: _Entry) -> float:
     return event.span.call if event.item is not None else entry.front_call
 
 
@@ -250,7 +250,7 @@ def _suffix_minima(ends: list[float]) -> list[float]:
     return minima
 
 
-def _refute(cycle: list[tuple[Item, bool, Item]], model: Model) -> Refuted:
+def _refute(cycle: list[tuple[Lifetime, bool, Lifetime]], model: Model) -> Refuted:
     cycle.reverse()
     operations = [operation for item, _, _ in cycle for operation in item.operations()]
     steps = tuple(_ahead(one, by_insertion, other, model) for one, by_insertion, other in cycle)
@@ -259,12 +259,12 @@ def _refute(cycle: list[tuple[Item, bool, Item]], model: Model) -> Refuted:
         "order cycle",
         max(fronts, key=lambda operation: operation.call),
         operations,
-        QueueCircle(steps),
+        QueueCycle(steps),
     )
 
 
-def _ahead(one: Item, by_insertion: bool, other: Item, model: Model) -> Ahead:
-    early: Span
+def _ahead(one: Lifetime, by_insertion: bool, other: Lifetime, model: Model) -> Ahead:
+    early: ItemOperation
     if by_insertion:
         early, late = one.first_return(), other.insert
     else:

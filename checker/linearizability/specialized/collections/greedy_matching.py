@@ -1,9 +1,10 @@
 """A heuristic for queues and priority queues with duplicates: guess which take got which item.
 
-Once takes are matched with inserts, equal items can be renamed apart and the engines for distinct
-items apply. The matching is guessed while the history is replayed (`gong.checker.linearizability.specialized.dive`). A
-take is deferred until its response, and an item's position stays undecided until it is taken. An
-item can be taken if no item that is certainly present is certainly ahead of it:
+Once takes are matched with inserts, equal items can be renamed apart and the engines for distinct items
+apply. The matching is guessed while the history is replayed
+(`gong.checker.linearizability.specialized.dive`). A take is deferred until its response, and an item's
+position stays undecided until it is taken. An item can be taken if no item that is certainly present is
+certainly ahead of it:
 
 - in a queue, no remaining item's insert precedes this item's insert in real time;
 - in a priority queue, no greater item's insert has completed.
@@ -63,7 +64,7 @@ class GreedyDuplicateMatching:
         self.name = distinct.name
         self._distinct = distinct
 
-    def judge(self, part: list[Operation], model: Model) -> Accepted | Refuted | Declined:
+    def decide(self, part: list[Operation], model: Model) -> Accepted | Refuted | Declined:
         """Accept `part` if the guessed matching has a linearization, and otherwise decline."""
         declined = invalid_operation(part, model)
         if declined is not None:
@@ -71,10 +72,10 @@ class GreedyDuplicateMatching:
         assert isinstance(model, Collection)
         if any(model.initial if traits_of(model).is_ranked else map(repr, model.initial)):
             return Declined("there are duplicate items and initial items")
-        last = dive(part, _Guess(_Known(part, model)))
+        last = dive(part, _Guess(_SharedFacts(part, model)))
         if last is None:
             return Declined("items are equal, and no order was found")
-        found = self._distinct.judge(told_apart(part, model, last.taken()), model)
+        found = self._distinct.decide(with_distinct_items(part, model, last.taken()), model)
         return (
             found
             if isinstance(found, Accepted)
@@ -92,7 +93,9 @@ def for_priority_queue() -> GreedyDuplicateMatching:
     return GreedyDuplicateMatching(DistinctPriorityQueue())
 
 
-def told_apart(part: list[Operation], model: Collection, taken: dict[int, int]) -> list[Operation]:
+def with_distinct_items(
+    part: list[Operation], model: Collection, taken: dict[int, int]
+) -> list[Operation]:
     """Return the history with a distinct value for each item, according to `taken`."""
     values = [token(operation.value) for operation in watched(part)]
     is_ranked = traits_of(model).is_ranked
@@ -124,7 +127,7 @@ def told_apart(part: list[Operation], model: Collection, taken: dict[int, int]) 
     return apart
 
 
-class _Known:
+class _SharedFacts:
     """Data that all branches of the search share."""
 
     def __init__(self, part: list[Operation], model: Collection) -> None:
@@ -135,7 +138,7 @@ class _Known:
             token(o.value if o.f == model.insert else o.output) for o in watched(part)
         ]
         self.ends = [end(operation) for operation in watched(part)]
-        self.takers: list[int] = []
+        self.crashed_takes: list[int] = []
         """The takes with unknown outcome, in invocation order."""
         self.spare = Counter(
             value for o, value in zip(part, self.values, strict=True) if o.f == model.insert
@@ -171,7 +174,7 @@ _Pairs = tuple[int, int, "_Pairs | None"]
 class _Guess:
     """One branch of the search: the items present, the pending operations and the matching."""
 
-    def __init__(self, known: _Known) -> None:
+    def __init__(self, known: _SharedFacts) -> None:
         self.known = known
         self.items: list[tuple[int, int]] = []
         """The items not yet taken, ordered by the response of their insert."""
@@ -181,7 +184,7 @@ class _Guess:
         self.empties: list[int] = []
         self.front: int | None = None
         """The item that a peek saw at the front, which must be taken next."""
-        self.takers = 0, 0
+        self.crashed_takes = 0, 0
         """How many takes with unknown outcome have been invoked, and how many have been used."""
         self.spent: dict[Hashable, int] = {}
         """How many items of each value those takes have removed."""
@@ -205,10 +208,10 @@ class _Guess:
             insort(self.items, (known.ends[place], place))
         elif operation.return_ is None:
             if operation.f == known.take:
-                called, used = self.takers
-                if called == len(known.takers):  # otherwise another branch has recorded it
-                    known.takers.append(place)
-                self.takers = called + 1, used
+                called, used = self.crashed_takes
+                if called == len(known.crashed_takes):  # otherwise another branch has recorded it
+                    known.crashed_takes.append(place)
+                self.crashed_takes = called + 1, used
         elif operation.output is None:
             if not self.is_empty(operation.call):
                 self.empties.append(place)
@@ -218,7 +221,7 @@ class _Guess:
             self.pairs = place, self.front, self.pairs
         else:
             self.looks.append(place)
-            self.look_around(operation.call)
+            self.satisfy_peeks(operation.call)
         return True
 
     def is_settled(self, place: int) -> bool:
@@ -242,7 +245,7 @@ class _Guess:
 
     def key(self) -> Hashable:
         """Return a key for the items taken and the operations still pending."""
-        return self.mixed, self.front, self.takers, tuple(self.looks), tuple(self.empties)
+        return self.mixed, self.front, self.crashed_takes, tuple(self.looks), tuple(self.empties)
 
     def steps(self, place: int) -> Iterator[tuple[Self, bool]]:
         """Yield the branches that take the returned item, or remove an item in its way."""
@@ -277,22 +280,26 @@ class _Guess:
         values = self.known.values
         others = {values[item]: item for item in reversed(self.available(now))}
         others.pop(wanted, None)
-        takers = {values[taker]: taker for _, taker in reversed(self.takes)}
-        ways = [(item, takers[value]) for value, item in others.items() if value in takers]
-        called, used = self.takers
+        crashed_takes = {
+            values[crashed_take]: crashed_take for _, crashed_take in reversed(self.takes)
+        }
+        ways = [
+            (item, crashed_takes[value]) for value, item in others.items() if value in crashed_takes
+        ]
+        called, used = self.crashed_takes
         if used < called:
-            lost = self.known.takers[used]
+            crashed = self.known.crashed_takes[used]
             ways += [
-                (item, lost)
+                (item, crashed)
                 for value, item in others.items()
-                if value not in takers and self.spent.get(value, 0) < self.known.spare[value]
+                if value not in crashed_takes and self.spent.get(value, 0) < self.known.spare[value]
             ]
-        for item, taker in ways:
+        for item, crashed_take in ways:
             self.known.detours_left -= 1
             if self.known.detours_left < 0:
                 return
             play = self.copy()
-            play.remove(item, taker, now)
+            play.remove(item, crashed_take, now)
             been_here = place, play.key()
             if been_here not in self.known.tried:
                 self.known.tried.add(been_here)
@@ -301,15 +308,15 @@ class _Guess:
     def ways_to_insert(self, now: int) -> Iterator[Self]:
         """Before an insert completes, let pending takes remove the items it would block."""
         play = self.copy()
-        play.look_around(now - 1)
+        play.satisfy_peeks(now - 1)
         values = play.known.values
         is_changed = True
         while is_changed and play.takes:
             is_changed = False
             there = {values[item]: item for item in reversed(play.available(now - 1))}
-            for _, taker in play.takes:
-                if values[taker] in there:
-                    play.remove(there[values[taker]], taker, now - 1)
+            for _, crashed_take in play.takes:
+                if values[crashed_take] in there:
+                    play.remove(there[values[crashed_take]], crashed_take, now - 1)
                     is_changed = True
                     break
         yield play
@@ -347,11 +354,11 @@ class _Guess:
         play = type(self)(self.known)
         play.items, play.takes = self.items.copy(), self.takes.copy()
         play.looks, play.empties = self.looks.copy(), self.empties.copy()
-        play.front, play.takers, play.spent = self.front, self.takers, self.spent
+        play.front, play.crashed_takes, play.spent = self.front, self.crashed_takes, self.spent
         play.mixed, play.pairs = self.mixed, self.pairs
         return play
 
-    def look_around(self, now: int) -> None:
+    def satisfy_peeks(self, now: int) -> None:
         """Satisfy the pending peeks. In a queue this would fix the next item, so it is deferred."""
         if self.looks and not self.known.is_fifo:
             for item in self.available(now):
@@ -364,22 +371,22 @@ class _Guess:
             self.looks.remove(place)
             self.pairs = place, item, self.pairs
 
-    def remove(self, item: int, taker: int, now: int) -> None:
-        """Let the take `taker` remove `item`."""
+    def remove(self, item: int, crashed_take: int, now: int) -> None:
+        """Let the take `crashed_take` remove `item`."""
         known = self.known
         self.see(item)
         key = known.ends[item], item
         del self.items[bisect_left(self.items, key)]
-        if known.part[taker].return_ is None:
-            called, used = self.takers
-            self.takers = called, used + 1
+        if known.part[crashed_take].return_ is None:
+            called, used = self.crashed_takes
+            self.crashed_takes = called, used + 1
             value = known.values[item]
             self.spent = {**self.spent, value: self.spent.get(value, 0) + 1}
         else:
-            del self.takes[bisect_left(self.takes, (known.ends[taker], taker))]
-        self.pairs = taker, item, self.pairs
-        self.mixed ^= hash((item, 1)) ^ hash((taker, 2))
+            del self.takes[bisect_left(self.takes, (known.ends[crashed_take], crashed_take))]
+        self.pairs = crashed_take, item, self.pairs
+        self.mixed ^= hash((item, 1)) ^ hash((crashed_take, 2))
         self.front = None
-        self.look_around(now)
+        self.satisfy_peeks(now)
         if self.empties and self.is_empty(now):
             self.empties.clear()

@@ -30,10 +30,10 @@ from typing import ClassVar
 from msgspec import Struct
 
 from gong.checker.explain.findings import (
-    Inside,
     NeverEmpty,
     NeverInserted,
     OutOfOrder,
+    Presence,
     TakenTwice,
     mention,
     precedence,
@@ -46,7 +46,7 @@ from gong.checker.values import show, token
 from gong.history import Operation
 
 
-class Span(Struct, gc=False):
+class ItemOperation(Struct, gc=False):
     """An operation on one item, with the ranks between which it took effect."""
 
     operation: Operation | None
@@ -56,26 +56,26 @@ class Span(Struct, gc=False):
     end: int
 
 
-class Item(Struct, eq=False, gc=False):
+class Lifetime(Struct, eq=False, gc=False):
     """The operations on one item."""
 
     value: Hashable
-    insert: Span
-    take: Span
-    peeks: list[Span]
+    insert: ItemOperation
+    take: ItemOperation
+    peeks: list[ItemOperation]
     was_taken: bool
 
-    def spans(self) -> list[Span]:
+    def spans(self) -> list[ItemOperation]:
         """Return the item's spans in an order in which they can take effect."""
         return [self.insert, *self.peeks, self.take]
 
-    def first_return(self) -> Span:
+    def first_return(self) -> ItemOperation:
         """Return the span from whose response on the item is certainly present."""
         # Tightening copies bounds between spans. On a tie, prefer the span that had the bound
         # first.
         return min([self.take, *self.peeks, self.insert], key=lambda span: span.end)
 
-    def last_call(self) -> Span:
+    def last_call(self) -> ItemOperation:
         """Return the span until whose invocation the item is certainly present."""
         return max([*self.peeks, self.take], key=lambda span: span.call)
 
@@ -88,11 +88,11 @@ class Item(Struct, eq=False, gc=False):
         return [span.operation for span in spans if span.operation is not None]
 
 
-def _end(span: Span) -> int:
+def _end(span: ItemOperation) -> int:
     return FOREVER if span.operation is None else end(span.operation)
 
 
-def _call(span: Span) -> int:
+def _call(span: ItemOperation) -> int:
     return -1 if span.operation is None else span.operation.call
 
 
@@ -105,28 +105,28 @@ class Role(Enum):
     EMPTY = 3
 
 
-class Event(Struct, eq=False, gc=False):
+class ItemEvent(Struct, eq=False, gc=False):
     """One step of a linearization."""
 
     role: Role
-    span: Span
-    item: Item | None = None
+    span: ItemOperation
+    item: Lifetime | None = None
     """None for an operation that found the collection empty."""
 
 
 class Contents(Struct):
     """The history of one collection, grouped by item."""
 
-    items: list[Item]
-    empties: list[Span]
+    items: list[Lifetime]
+    empties: list[ItemOperation]
     """The operations that found the collection empty."""
-    takers: list[Span]
+    crashed_takes: list[ItemOperation]
     """The takes with unknown outcome, in invocation order."""
     horizon: int
     """A rank after the whole history, at which the leftover items are taken."""
 
 
-class Names(Struct):
+class OperationNames(Struct):
     """What a model calls its operations."""
 
     insert: str
@@ -135,7 +135,7 @@ class Names(Struct):
 
 
 def gather(
-    part: list[Operation], model: Model, names: Names, initial: list[Hashable]
+    part: list[Operation], model: Model, names: OperationNames, initial: list[Hashable]
 ) -> Contents | Refuted | Declined:
     """Group the operations by item and tighten their intervals."""
     calls = [operation.call for operation in watched(part)]
@@ -145,26 +145,28 @@ def gather(
     rank = {at: number for number, at in enumerate(watched(order), start=first)}
     rank[FOREVER] = FOREVER
     horizon = first + len(order)
-    imagined = Span(None, horizon, horizon + 1)
+    imagined = ItemOperation(None, horizon, horizon + 1)
     items = {
-        value: Item(value, Span(None, 2 * position, 2 * position + 1), imagined, [], False)
+        value: Lifetime(
+            value, ItemOperation(None, 2 * position, 2 * position + 1), imagined, [], False
+        )
         for position, value in enumerate(initial)
     }
     if len(items) < len(initial):
         return Declined("an item is in the initial state twice")
-    empties: list[Span] = []
-    takers: list[Span] = []
-    looks: dict[Hashable, list[Span]] = {}
+    empties: list[ItemOperation] = []
+    crashed_takes: list[ItemOperation] = []
+    looks: dict[Hashable, list[ItemOperation]] = {}
     for operation in watched(part):
-        span = Span(operation, rank[operation.call], rank[end(operation)])
+        span = ItemOperation(operation, rank[operation.call], rank[end(operation)])
         if operation.f == names.insert:
             value = token(operation.value)
             if value in items:
                 return Declined(f"{show(value)} is inserted more than once")
-            items[value] = Item(value, span, imagined, [], False)
+            items[value] = Lifetime(value, span, imagined, [], False)
         elif operation.return_ is None:
             if operation.f == names.take:
-                takers.append(span)
+                crashed_takes.append(span)
         elif operation.output is None:
             empties.append(span)
         else:
@@ -180,12 +182,15 @@ def gather(
         wrong = _tighten(item, model)
         if wrong is not None:
             return wrong
-    takers.sort(key=lambda span: span.call)
-    return Contents(kept, empties, takers, horizon)
+    crashed_takes.sort(key=lambda span: span.call)
+    return Contents(kept, empties, crashed_takes, horizon)
 
 
 def _attach(
-    items: dict[Hashable, Item], looks: dict[Hashable, list[Span]], model: Model, names: Names
+    items: dict[Hashable, Lifetime],
+    looks: dict[Hashable, list[ItemOperation]],
+    model: Model,
+    names: OperationNames,
 ) -> Refuted | None:
     """Attach each take and peek to the item that it returned."""
     for value, spans in watched(looks.items()):
@@ -212,7 +217,7 @@ def _attach(
     return None
 
 
-def _tighten(item: Item, model: Model) -> Refuted | None:
+def _tighten(item: Lifetime, model: Model) -> Refuted | None:
     """Shrink the item's intervals so that its insert comes first and its take last."""
     insert, take = item.insert, item.take
     spans = item.spans()
@@ -222,16 +227,18 @@ def _tighten(item: Item, model: Model) -> Refuted | None:
     last = max(spans[:-1], key=lambda span: span.call)
     if take.end < last.call:
         return _refute_order(last, take, item, model)
-    item.insert = Span(insert.operation, insert.call, min(insert.end, first.end))
-    item.take = Span(take.operation, max(take.call, last.call), take.end)
+    item.insert = ItemOperation(insert.operation, insert.call, min(insert.end, first.end))
+    item.take = ItemOperation(take.operation, max(take.call, last.call), take.end)
     item.peeks = [
-        Span(peek.operation, max(peek.call, insert.call), min(peek.end, take.end))
+        ItemOperation(peek.operation, max(peek.call, insert.call), min(peek.end, take.end))
         for peek in sorted(item.peeks, key=lambda peek: peek.call)
     ]
     return None
 
 
-def _refute_order(needed: Span, early: Span, item: Item, model: Model) -> Refuted:
+def _refute_order(
+    needed: ItemOperation, early: ItemOperation, item: Lifetime, model: Model
+) -> Refuted:
     """Report that `early` precedes `needed` in real time, although it must take effect later."""
     assert early.operation is not None
     assert needed.operation is not None
@@ -245,7 +252,7 @@ def _refute_order(needed: Span, early: Span, item: Item, model: Model) -> Refute
     )
 
 
-def covered(items: list[Item]) -> list[tuple[int, int, list[Item]]]:
+def covered(items: list[Lifetime]) -> list[tuple[int, int, list[Lifetime]]]:
     """Return the covered time as sorted, disjoint intervals [first, last) of gaps.
 
     Each interval comes with items that cover it, each reaching further than the previous one.
@@ -254,7 +261,7 @@ def covered(items: list[Item]) -> list[tuple[int, int, list[Item]]]:
         (item for item in watched(items) if item.insert.end < item.take.call),
         key=lambda item: item.insert.end,
     )
-    stretches: list[tuple[int, int, list[Item]]] = []
+    stretches: list[tuple[int, int, list[Lifetime]]] = []
     for item in watched(ordered):
         begin, last = item.insert.end, item.take.call
         if not stretches or begin > stretches[-1][1]:
@@ -266,11 +273,11 @@ def covered(items: list[Item]) -> list[tuple[int, int, list[Item]]]:
     return stretches
 
 
-def place_empties(contents: Contents, model: Model) -> list[tuple[int, Span]] | Refuted:
+def place_empties(contents: Contents, model: Model) -> list[tuple[int, ItemOperation]] | Refuted:
     """Assign an uncovered gap to each operation that found nothing, or refute the history."""
     stretches = covered(contents.items)
     begins = [begin for begin, _, _ in stretches]
-    placed: list[tuple[int, Span]] = []
+    placed: list[tuple[int, ItemOperation]] = []
     for span in watched(contents.empties):
         gap = span.call
         at = bisect_right(begins, gap) - 1
@@ -289,9 +296,9 @@ def place_empties(contents: Contents, model: Model) -> list[tuple[int, Span]] | 
     return placed
 
 
-def shortest_cover(items: list[Item], span: Span) -> list[Item]:
+def shortest_cover(items: list[Lifetime], span: ItemOperation) -> list[Lifetime]:
     """Return the fewest items that cover all gaps of `span`, which `items` must cover."""
-    chain: list[Item] = []
+    chain: list[Lifetime] = []
     gap = span.call
     while gap < span.end:
         best = max(
@@ -303,14 +310,14 @@ def shortest_cover(items: list[Item], span: Span) -> list[Item]:
     return chain
 
 
-def cover_of(chain: list[Item], model: Model) -> tuple[Inside, ...]:
+def cover_of(chain: list[Lifetime], model: Model) -> tuple[Presence, ...]:
     """Describe the interval during which each item was certainly present."""
     return tuple(_inside(item, model) for item in chain)
 
 
-def _inside(item: Item, model: Model) -> Inside:
+def _inside(item: Lifetime, model: Model) -> Presence:
     first, last = item.first_return().operation, item.last_call().operation
-    return Inside(
+    return Presence(
         item.value,
         None if first is None else mention(first, model),
         None if last is None else mention(last, model),

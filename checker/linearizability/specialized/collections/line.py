@@ -3,7 +3,7 @@
 from typing import Final
 
 from gong.checker.limits import watched
-from gong.checker.linearizability.specialized.collections.lifetimes import Event
+from gong.checker.linearizability.specialized.collections.lifetimes import ItemEvent
 
 _WORD: Final = 512
 """The moments per word of the bitmap, chosen so that a lookup examines only a few words."""
@@ -34,19 +34,19 @@ class _Marks:
         return word * _WORD + low.bit_length() - 1
 
 
-class Line:
+class EventList:
     """A linked list of events, indexed by moment."""
 
     def __init__(self, length: int) -> None:
         self._length = length
         self._marks = _Marks(length)
-        self._events: list[tuple[int, Event | None]] = [(-1, None)]
+        self._events: list[tuple[int, ItemEvent | None]] = [(-1, None)]
         """The events and their moments in insertion order. The first entry is a sentinel."""
         self._following = [-1]
         self._last_at: dict[int, int] = {}
         """The last event at each moment."""
 
-    def append(self, moment: int, event: Event) -> None:
+    def append(self, moment: int, event: ItemEvent) -> None:
         """Add an event at the end. Use this only on a line that was built by appending."""
         self.insert(moment + 1, [(moment, event)])
 
@@ -58,7 +58,7 @@ class Line:
         assert high >= last
         return self._events[place][0], high
 
-    def insert(self, first: int, placed: list[tuple[int, Event]]) -> None:
+    def insert(self, first: int, placed: list[tuple[int, ItemEvent]]) -> None:
         """Insert `placed`, in order, after the last event whose moment is below `first`."""
         place = self._place(first)
         after = self._following[place]
@@ -77,9 +77,9 @@ class Line:
         before = self._marks.before(moment)
         return 0 if before is None else self._last_at[before]
 
-    def with_bursts(self, bursts: list[tuple[int, list[Event]]]) -> list[Event]:
+    def with_bursts(self, bursts: list[tuple[int, list[ItemEvent]]]) -> list[ItemEvent]:
         """Return all events in order, with each burst after the last event up to its moment."""
-        order: list[Event] = []
+        order: list[ItemEvent] = []
         number, done = self._following[0], 0
         for _ in watched(self._events[1:]):
             moment, event = self._events[number]

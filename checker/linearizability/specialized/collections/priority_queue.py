@@ -20,7 +20,7 @@ the engine with brute force.
 from heapq import heappop, heappush
 from typing import Final
 
-from gong.checker.explain.findings import GreaterInside, mention
+from gong.checker.explain.findings import GreaterPresent, mention
 from gong.checker.limits import watched
 from gong.checker.linearizability.key_engine import (
     Accepted,
@@ -29,14 +29,14 @@ from gong.checker.linearizability.key_engine import (
     invalid_operation,
     refuted,
 )
-from gong.checker.linearizability.specialized.collections import unknown_removals as takers
+from gong.checker.linearizability.specialized.collections import unknown_removals
 from gong.checker.linearizability.specialized.collections.lifetimes import (
     Contents,
-    Event,
-    Item,
-    Names,
+    ItemEvent,
+    ItemOperation,
+    Lifetime,
+    OperationNames,
     Role,
-    Span,
     cover_of,
     gather,
     place_empties,
@@ -57,41 +57,44 @@ class DistinctPriorityQueue:
 
     name = "priority-queue"
 
-    def judge(self, part: list[Operation], model: Model) -> Accepted | Refuted | Declined:
+    def decide(self, part: list[Operation], model: Model) -> Accepted | Refuted | Declined:
         """Decide `part` if no item is inserted twice. Unknown outcomes of polls may prevent it."""
         declined = invalid_operation(part, model)
         if declined is not None:
             return declined
         (initial,) = model.initial
-        contents = gather(part, model, Names("insert", "poll"), list(initial))
+        contents = gather(part, model, OperationNames("insert", "poll"), list(initial))
         if not isinstance(contents, Contents):
             return contents
-        return takers.decide(
-            contents, lambda contents: _arrange(contents, model), takers.PriorityQueueState, model
+        return unknown_removals.decide(
+            contents,
+            lambda contents: _arrange(contents, model),
+            unknown_removals.PriorityQueueState,
+            model,
         )
 
 
-def _arrange(contents: Contents, model: Model) -> list[Event] | Refuted:
+def _arrange(contents: Contents, model: Model) -> list[ItemEvent] | Refuted:
     placed = place_empties(contents, model)
     if isinstance(placed, Refuted):
         return placed
     ceiling = _Ceiling(contents)
-    keyed: list[tuple[int, int, Rank, int, int, Event]] = []
+    keyed: list[tuple[int, int, Rank, int, int, ItemEvent]] = []
     for number, item in enumerate(watched(contents.items)):
-        life = _life(item, ceiling)
-        if isinstance(life, Span):
+        life = _moments_of(item, ceiling)
+        if isinstance(life, ItemOperation):
             return _refute(contents, item, life, model)
         keyed += _keyed(item, life, number)
     # This is phase 2 in the module docstring. The sort keys are unique.
     keyed += [
-        (gap, 2, _NOTHING, number, 0, Event(Role.EMPTY, span))
+        (gap, 2, _NOTHING, number, 0, ItemEvent(Role.EMPTY, span))
         for number, (gap, span) in enumerate(placed)
     ]
     keyed.sort(key=lambda entry: entry[:5])
     return [entry[5] for entry in keyed]
 
 
-def _life(item: Item, ceiling: "_Ceiling") -> list[int] | Span:
+def _moments_of(item: Lifetime, ceiling: "_Ceiling") -> list[int] | ItemOperation:
     """Return the moments of the insert, the peeks and the poll, or a span that has no moment."""
     own = rank(item.value)
     polled = ceiling.first(item.take, own)
@@ -107,14 +110,14 @@ def _life(item: Item, ceiling: "_Ceiling") -> list[int] | Span:
 
 
 def _keyed(
-    item: Item, life: list[int], number: int
-) -> list[tuple[int, int, Rank, int, int, Event]]:
+    item: Lifetime, life: list[int], number: int
+) -> list[tuple[int, int, Rank, int, int, ItemEvent]]:
     """Return the item's events with sort keys: moment, phase, rank, item, step in the item."""
     priority, is_bare = rank(item.value)
     inserted, fronts = life[0], life[1:]
     is_burst = inserted in fronts
-    keyed: list[tuple[int, int, Rank, int, int, Event]] = []
-    insert = Event(Role.INSERT, item.insert, item)
+    keyed: list[tuple[int, int, Rank, int, int, ItemEvent]] = []
+    insert = ItemEvent(Role.INSERT, item.insert, item)
     keyed.append((inserted, 3 if is_burst else 4, (priority, is_bare), number, 0, insert))
     for place, (moment, span) in enumerate(zip(fronts, [*item.peeks, item.take], strict=True), 1):
         role = Role.TAKE if span is item.take else Role.PEEK
@@ -123,7 +126,7 @@ def _keyed(
         else:
             key = (moment, 1, (-priority, not is_bare))
         is_take = len(fronts) if role is Role.TAKE else place
-        keyed.append((*key, number, is_take, Event(role, span, item)))
+        keyed.append((*key, number, is_take, ItemEvent(role, span, item)))
     return keyed
 
 
@@ -148,7 +151,7 @@ class _Ceiling:
         ranks = self._ranks
         self._least = [min(ranks[at : at + _BLOCK]) for at in range(0, len(ranks), _BLOCK)]
 
-    def first(self, span: Span, own: Rank) -> int | None:
+    def first(self, span: ItemOperation, own: Rank) -> int | None:
         """Return the first moment of `span` that no item greater than `own` covers."""
         ranks = self._ranks
         moment, end = span.call, min(span.end, len(ranks))
@@ -161,7 +164,7 @@ class _Ceiling:
                 moment += 1
         return None
 
-    def last(self, span: Span, own: Rank, limit: int) -> int | None:
+    def last(self, span: ItemOperation, own: Rank, limit: int) -> int | None:
         """Return the last such moment that is no later than `limit`."""
         ranks = self._ranks
         moment = min(span.end - 1, limit)
@@ -175,7 +178,7 @@ class _Ceiling:
         return None
 
 
-def _refute(contents: Contents, item: Item, span: Span, model: Model) -> Refuted:
+def _refute(contents: Contents, item: Lifetime, span: ItemOperation, model: Model) -> Refuted:
     own = rank(item.value)
     greater = [
         other
@@ -190,5 +193,5 @@ def _refute(contents: Contents, item: Item, span: Span, model: Model) -> Refuted
         "covered by greater items",
         operation,
         evidence,
-        GreaterInside(mention(operation, model), cover_of(chain, model)),
+        GreaterPresent(mention(operation, model), cover_of(chain, model)),
     )

@@ -20,7 +20,7 @@ from msgspec import Struct
 from gong.checker.limits import watched
 from gong.checker.linearizability.key_engine import Accepted, Declined, Refuted, invalid_operation
 from gong.checker.linearizability.specialized.collections.fifo_queue import DistinctQueue
-from gong.checker.linearizability.specialized.collections.greedy_matching import told_apart
+from gong.checker.linearizability.specialized.collections.greedy_matching import with_distinct_items
 from gong.checker.linearizability.specialized.contradiction import contradiction
 from gong.checker.linearizability.specialized.ranks import end
 from gong.checker.model import Model
@@ -45,7 +45,7 @@ class RetriedQueue:
 
     name = "fifo-queue"
 
-    def judge(self, part: list[Operation], model: Model) -> Accepted | Refuted | Declined:
+    def decide(self, part: list[Operation], model: Model) -> Accepted | Refuted | Declined:
         """Decide `part` if the guess is right, or if the violation needs no resent item."""
         declined = invalid_operation(part, model)
         if declined is not None:
@@ -57,7 +57,7 @@ class RetriedQueue:
             return Declined("the history does not look like one with resent items")
         taken = _guess(part, items)
         if taken is not None:
-            found = DistinctQueue().judge(told_apart(part, model, taken), model)
+            found = DistinctQueue().decide(with_distinct_items(part, model, taken), model)
             if isinstance(found, Accepted):
                 return found
         for item in watched(resent):
@@ -66,7 +66,7 @@ class RetriedQueue:
                 return contradiction("taken too often", [part[place] for place in shown], model)
         omitted = {place for item in resent for place in (*item.inserts, *item.takes, *item.peeks)}
         rest = [o for place, o in enumerate(watched(part)) if place not in omitted]
-        found = DistinctQueue().judge(rest, model)
+        found = DistinctQueue().decide(rest, model)
         return found if isinstance(found, Refuted) else Declined("the resent items matter")
 
 

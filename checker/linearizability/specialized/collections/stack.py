@@ -21,19 +21,19 @@ The characterization is from Abdulla et al. (see `lifetimes`) and is proved inde
 
 from gong.checker.limits import watched
 from gong.checker.linearizability.key_engine import Accepted, Declined, Refuted, invalid_operation
-from gong.checker.linearizability.specialized.collections import unknown_removals as takers
+from gong.checker.linearizability.specialized.collections import unknown_removals
 from gong.checker.linearizability.specialized.collections.cover import Cover
 from gong.checker.linearizability.specialized.collections.lifetimes import (
     Contents,
-    Event,
-    Item,
-    Names,
+    ItemEvent,
+    ItemOperation,
+    Lifetime,
+    OperationNames,
     Role,
-    Span,
     gather,
     place_empties,
 )
-from gong.checker.linearizability.specialized.collections.line import Line
+from gong.checker.linearizability.specialized.collections.line import EventList
 from gong.checker.linearizability.specialized.collections.stack_evidence import refute
 from gong.checker.model import Model
 from gong.history import Operation
@@ -44,27 +44,27 @@ class DistinctStack:
 
     name = "stack"
 
-    def judge(self, part: list[Operation], model: Model) -> Accepted | Refuted | Declined:
+    def decide(self, part: list[Operation], model: Model) -> Accepted | Refuted | Declined:
         """Decide `part` if no item is pushed twice. Unknown outcomes of pops may prevent it."""
         declined = invalid_operation(part, model)
         if declined is not None:
             return declined
-        contents = gather(part, model, Names("push", "pop"), list(model.initial))
+        contents = gather(part, model, OperationNames("push", "pop"), list(model.initial))
         if not isinstance(contents, Contents):
             return contents
-        return takers.decide(
-            contents, lambda contents: _arrange(contents, model), takers.StackState, model
+        return unknown_removals.decide(
+            contents, lambda contents: _arrange(contents, model), unknown_removals.StackState, model
         )
 
 
-def _arrange(contents: Contents, model: Model) -> list[Event] | Refuted:
+def _arrange(contents: Contents, model: Model) -> list[ItemEvent] | Refuted:
     placed = place_empties(contents, model)
     if isinstance(placed, Refuted):
         return placed
     length = contents.horizon + 2
-    line = Line(length)
+    line = EventList(length)
     for gap, span in sorted(placed, key=lambda entry: entry[0]):
-        line.append(gap, Event(Role.EMPTY, span))
+        line.append(gap, ItemEvent(Role.EMPTY, span))
     covering = [item for item in watched(contents.items) if item.insert.end < item.take.call]
     cover = Cover(length, [(item.insert.end, item.take.call) for item in watched(covering)])
     left = sorted(covering, key=lambda item: item.insert.end - item.take.call)
@@ -86,12 +86,16 @@ def _arrange(contents: Contents, model: Model) -> list[Event] | Refuted:
     )
 
 
-def _events(item: Item) -> list[Event]:
-    peeks = [Event(Role.PEEK, peek, item) for peek in item.peeks]
-    return [Event(Role.INSERT, item.insert, item), *peeks, Event(Role.TAKE, item.take, item)]
+def _events(item: Lifetime) -> list[ItemEvent]:
+    peeks = [ItemEvent(Role.PEEK, peek, item) for peek in item.peeks]
+    return [
+        ItemEvent(Role.INSERT, item.insert, item),
+        *peeks,
+        ItemEvent(Role.TAKE, item.take, item),
+    ]
 
 
-def _peel(item: Item, cover: Cover, line: Line) -> bool:
+def _peel(item: Lifetime, cover: Cover, line: EventList) -> bool:
     """Place the item's operations at moments that no other item covers, or return False."""
     insert, take = item.insert, item.take
     if cover.first(insert.call, insert.end) is None or cover.first(take.call, take.end) is None:
@@ -114,11 +118,11 @@ def _peel(item: Item, cover: Cover, line: Line) -> bool:
     return True
 
 
-def _moment(placed: tuple[int, Event]) -> int:
+def _moment(placed: tuple[int, ItemEvent]) -> int:
     return placed[0]
 
 
-def _is_free(peek: Span, item: Item, cover: Cover) -> bool:
+def _is_free(peek: ItemOperation, item: Lifetime, cover: Cover) -> bool:
     first, last = item.insert.end, item.take.call
     return (
         cover.first(max(peek.call, first), min(peek.end, last), 1) is not None

@@ -8,17 +8,21 @@ resulting closed set is a violation on its own. Items that it does not need are 
 from collections.abc import Iterable
 from typing import Final
 
-from gong.checker.explain.findings import InTheWay, NoneBelow, mention
+from gong.checker.explain.findings import Blocked, NoBottomItem, mention
 from gong.checker.limits import watched
 from gong.checker.linearizability.key_engine import Refuted, refuted
-from gong.checker.linearizability.specialized.collections.lifetimes import Item, Span, cover_of
+from gong.checker.linearizability.specialized.collections.lifetimes import (
+    ItemOperation,
+    Lifetime,
+    cover_of,
+)
 from gong.checker.model import Model
 
 _STARTS: Final = 12
 """The number of starting items. The smallest closure is kept; most starts give the same one."""
 
 
-def refute(stuck: list[Item], model: Model) -> Refuted:
+def refute(stuck: list[Lifetime], model: Model) -> Refuted:
     """Build the counterexample from items of which none can be peeled."""
     by_begin = sorted(stuck, key=lambda item: item.insert.end)
     step = max(1, len(stuck) // _STARTS)
@@ -29,19 +33,19 @@ def refute(stuck: list[Item], model: Model) -> Refuted:
     for item in core:
         span, cover = _kept(item, core)
         what = None if span.operation is None else mention(span.operation, model)
-        items.append(InTheWay(item.value, what, span is item.insert, cover_of(cover, model)))
+        items.append(Blocked(item.value, what, span is item.insert, cover_of(cover, model)))
     later = [operation for operation in operations if operation.f != "push"] or operations
     return refuted(
         "items in each other's way",
         max(later, key=lambda operation: operation.call),
         operations,
-        NoneBelow(tuple(items)),
+        NoBottomItem(tuple(items)),
     )
 
 
-def _closure(start: Item, items: list[Item]) -> list[Item]:
+def _closure(start: Lifetime, items: list[Lifetime]) -> list[Lifetime]:
     """Return a set that contains `start` and in which every item is blocked by other members."""
-    closed: dict[int, Item] = {id(start): start}
+    closed: dict[int, Lifetime] = {id(start): start}
     todo = [start]
     for item in todo:
         found = _keeping(item, list(closed.values()))
@@ -55,12 +59,14 @@ def _closure(start: Item, items: list[Item]) -> list[Item]:
     return list(closed.values())
 
 
-def _keeping(item: Item, items: Iterable[Item]) -> tuple[Span, list[Item]] | None:
+def _keeping(
+    item: Lifetime, items: Iterable[Lifetime]
+) -> tuple[ItemOperation, list[Lifetime]] | None:
     """Return the operation of `item` that the fewest other items cover, and those items.
 
     Return None if no operation of `item` is covered.
     """
-    best: tuple[Span, list[Item]] | None = None
+    best: tuple[ItemOperation, list[Lifetime]] | None = None
     for span in item.spans():
         chain = _chain(span, item, items)
         if chain is not None and (best is None or len(chain) < len(best[1])):
@@ -68,14 +74,14 @@ def _keeping(item: Item, items: Iterable[Item]) -> tuple[Span, list[Item]] | Non
     return best
 
 
-def _chain(span: Span, item: Item, items: Iterable[Item]) -> list[Item] | None:
+def _chain(span: ItemOperation, item: Lifetime, items: Iterable[Lifetime]) -> list[Lifetime] | None:
     """Return the fewest other items that cover all moments of `span`, or None."""
     near = [
         other
         for other in watched(items)
         if other is not item and other.take.call > span.call and other.insert.end < span.end
     ]
-    chain: list[Item] = []
+    chain: list[Lifetime] = []
     moment = span.call
     while moment < span.end:
         reach = [other for other in near if other.insert.end <= moment]
@@ -88,13 +94,13 @@ def _chain(span: Span, item: Item, items: Iterable[Item]) -> list[Item] | None:
     return chain
 
 
-def _kept(item: Item, items: list[Item]) -> tuple[Span, list[Item]]:
+def _kept(item: Lifetime, items: list[Lifetime]) -> tuple[ItemOperation, list[Lifetime]]:
     found = _keeping(item, items)
     assert found is not None
     return found
 
 
-def _least(core: list[Item]) -> list[Item]:
+def _least(core: list[Lifetime]) -> list[Lifetime]:
     """Remove items for as long as some of the rest still block each other."""
     for item in list(core):
         rest = _stuck([other for other in core if other is not item])
@@ -103,7 +109,7 @@ def _least(core: list[Item]) -> list[Item]:
     return core
 
 
-def _stuck(items: list[Item]) -> list[Item]:
+def _stuck(items: list[Lifetime]) -> list[Lifetime]:
     """Return the items that remain when no more can be peeled."""
     while True:
         kept = [item for item in items if _keeping(item, items) is not None]

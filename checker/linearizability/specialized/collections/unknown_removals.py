@@ -28,17 +28,17 @@ from gong.checker.limits import watched
 from gong.checker.linearizability.key_engine import Accepted, Declined, Refuted
 from gong.checker.linearizability.specialized.collections.lifetimes import (
     Contents,
-    Event,
-    Item,
+    ItemEvent,
+    ItemOperation,
+    Lifetime,
     Role,
-    Span,
 )
 from gong.checker.linearizability.specialized.contradiction import contradiction
 from gong.checker.linearizability.specialized.ranks import FOREVER
 from gong.checker.model import Model
 from gong.checker.models.priority_queue import rank
 
-Arrange = Callable[[Contents], list[Event] | Refuted]
+Arrange = Callable[[Contents], list[ItemEvent] | Refuted]
 """A function that decides a history while ignoring its takes with unknown outcome."""
 
 
@@ -49,16 +49,16 @@ _SETS_MAX: Final = 200
 class CollectionState(Protocol):
     """The contents of a collection while a linearization is replayed."""
 
-    def insert(self, item: Item) -> None:
+    def insert(self, item: Lifetime) -> None:
         """Add an item."""
 
-    def blocker(self, item: Item | None) -> Item | None:
+    def blocker(self, item: Lifetime | None) -> Lifetime | None:
         """Return an item that must leave before `item` is next, or None if there is none.
 
         If `item` is None, return an item that must leave before the collection is empty.
         """
 
-    def take(self, item: Item) -> None:
+    def take(self, item: Lifetime) -> None:
         """Remove an item that has no blocker."""
 
 
@@ -70,12 +70,12 @@ def decide(
     stayed = [item for item in watched(contents.items) if not item.was_taken]
     if not isinstance(without, Refuted):
         return accepted(without)
-    if not contents.takers or not stayed:
+    if not contents.crashed_takes or not stayed:
         return without
     relaxed = arrange(_relaxed(contents, stayed))
     if isinstance(relaxed, Refuted):
         return relaxed
-    order = _with_takers(relaxed, contents.takers, state())
+    order = _with_crashed_takes(relaxed, contents.crashed_takes, state())
     if order is not None:
         return Accepted(order)
     return _search(contents, without, arrange, state, model) or Declined(
@@ -91,7 +91,7 @@ def _search(
     model: Model,
 ) -> Accepted | Refuted | None:
     """Run the fourth attempt, growing each refuted set by one item of its counterexample."""
-    items: dict[int, Item] = {}
+    items: dict[int, Lifetime] = {}
     for item in watched(contents.items):
         if not item.was_taken:
             if item.insert.operation is None:
@@ -105,7 +105,7 @@ def _search(
         taken, refutation = todo.pop()
         in_the_way = refutation.counterexample.operations
         evidence.update(in_the_way)
-        if len(taken) == len(contents.takers):
+        if len(taken) == len(contents.crashed_takes):
             continue
         for one in in_the_way:
             more = taken | {one}
@@ -118,7 +118,7 @@ def _search(
             if isinstance(found, Refuted):
                 todo.append((more, found))
                 continue
-            order = _with_takers(found, contents.takers, state())
+            order = _with_crashed_takes(found, contents.crashed_takes, state())
             if order is not None:
                 return Accepted(order)
             is_open = True
@@ -126,21 +126,21 @@ def _search(
         return None
     spans = [span for item in contents.items for span in item.spans()]
     known = [span.operation for span in (*spans, *contents.empties) if span.operation is not None]
-    lost = [span.operation for span in contents.takers if span.operation is not None]
+    crashed = [span.operation for span in contents.crashed_takes if span.operation is not None]
     return contradiction(
-        "taken by too few", [*(o for o in known if o.index in evidence), *lost], model
+        "taken by too few", [*(o for o in known if o.index in evidence), *crashed], model
     )
 
 
-def accepted(events: list[Event]) -> Accepted:
+def accepted(events: list[ItemEvent]) -> Accepted:
     """Convert a linearization to the indices of its real operations."""
     operations = [event.span.operation for event in watched(events)]
     return Accepted([o.index for o in watched(operations) if o is not None])
 
 
-def _relaxed(contents: Contents, taken: list[Item]) -> Contents:
+def _relaxed(contents: Contents, taken: list[Lifetime]) -> Contents:
     """Return the history with a virtual take for each item in `taken`."""
-    first = contents.takers[0].call
+    first = contents.crashed_takes[0].call
     chosen = set(map(id, taken))
     items = []
     for item in watched(contents.items):
@@ -148,12 +148,12 @@ def _relaxed(contents: Contents, taken: list[Item]) -> Contents:
             items.append(item)
             continue
         call = max(first, *(span.call for span in (item.insert, *item.peeks)))
-        items.append(structs.replace(item, take=Span(None, call, contents.horizon + 1)))
-    return structs.replace(contents, items=items, takers=[])
+        items.append(structs.replace(item, take=ItemOperation(None, call, contents.horizon + 1)))
+    return structs.replace(contents, items=items, crashed_takes=[])
 
 
-def _with_takers(
-    events: list[Event], takers: list[Span], state: CollectionState
+def _with_crashed_takes(
+    events: list[ItemEvent], crashed_takes: list[ItemOperation], state: CollectionState
 ) -> list[int] | None:
     """Replay `events`, using the earliest unused take whenever an item blocks the next operation.
 
@@ -174,13 +174,13 @@ def _with_takers(
             state.insert(event.item)
         else:
             while (blocker := state.blocker(event.item)) is not None:
-                if blocker.was_taken or used == len(takers):
+                if blocker.was_taken or used == len(crashed_takes):
                     return None
-                if takers[used].call > earliest[position]:
+                if crashed_takes[used].call > earliest[position]:
                     return None
-                taker = takers[used].operation
-                assert taker is not None
-                order.append(taker.index)
+                crashed_take = crashed_takes[used].operation
+                assert crashed_take is not None
+                order.append(crashed_take.index)
                 state.take(blocker)
                 used += 1
             if event.role is Role.TAKE:
@@ -195,19 +195,19 @@ class QueueState:
     """The contents of a FIFO queue."""
 
     def __init__(self) -> None:
-        self._items: deque[Item] = deque()
+        self._items: deque[Lifetime] = deque()
 
-    def insert(self, item: Item) -> None:
+    def insert(self, item: Lifetime) -> None:
         """Add the item at the back."""
         self._items.append(item)
 
-    def blocker(self, item: Item | None) -> Item | None:
+    def blocker(self, item: Lifetime | None) -> Lifetime | None:
         """Return the front item unless it is `item`."""
         if not self._items or self._items[0] is item:
             return None
         return self._items[0]
 
-    def take(self, item: Item) -> None:
+    def take(self, item: Lifetime) -> None:
         """Remove the front item, which must be `item`."""
         taken = self._items.popleft()
         assert taken is item
@@ -217,19 +217,19 @@ class StackState:
     """The contents of a stack."""
 
     def __init__(self) -> None:
-        self._items: list[Item] = []
+        self._items: list[Lifetime] = []
 
-    def insert(self, item: Item) -> None:
+    def insert(self, item: Lifetime) -> None:
         """Push the item."""
         self._items.append(item)
 
-    def blocker(self, item: Item | None) -> Item | None:
+    def blocker(self, item: Lifetime | None) -> Lifetime | None:
         """Return the top item unless it is `item`."""
         if not self._items or self._items[-1] is item:
             return None
         return self._items[-1]
 
-    def take(self, item: Item) -> None:
+    def take(self, item: Lifetime) -> None:
         """Pop the top item, which must be `item`."""
         taken = self._items.pop()
         assert taken is item
@@ -239,15 +239,15 @@ class PriorityQueueState:
     """The contents of a priority queue. Items of equal rank may leave in any order."""
 
     def __init__(self) -> None:
-        self._items: list[tuple[float, bool, int, Item]] = []
+        self._items: list[tuple[float, bool, int, Lifetime]] = []
         self._taken: set[int] = set()
 
-    def insert(self, item: Item) -> None:
+    def insert(self, item: Lifetime) -> None:
         """Add the item to the heap."""
         priority, is_bare = rank(item.value)
         heappush(self._items, (-priority, not is_bare, id(item), item))
 
-    def blocker(self, item: Item | None) -> Item | None:
+    def blocker(self, item: Lifetime | None) -> Lifetime | None:
         """Return the greatest item if it is greater than `item`, or if `item` is None."""
         while self._items and id(self._items[0][3]) in self._taken:
             heappop(self._items)
@@ -258,6 +258,6 @@ class PriorityQueueState:
             return None
         return greatest
 
-    def take(self, item: Item) -> None:
+    def take(self, item: Lifetime) -> None:
         """Mark the item as removed. `blocker` drops it from the heap later."""
         self._taken.add(id(item))

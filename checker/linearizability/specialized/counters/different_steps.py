@@ -9,13 +9,13 @@ nearly all histories:
   read plus the adds that lie entirely between the two reads.
 - An exact search (`gong.checker.linearizability.specialized.counters.rising_sums`).
 
-If the native extension is missing or too many operations are concurrent for it, a heuristic
-replaces the exact search (`gong.checker.linearizability.specialized.dive`). It defers each add until its own response,
-or the response of a read that needs it. Because the sum only grows, reads with smaller results go
-first. Among equal amounts it takes the earliest response. It prefers large amounts, because small
-ones can form more sums later. Adds with unknown outcome could explain almost any read, but their
-effect is permanent. Every later read also includes all adds that precede it, so the smallest slack
-of any later read bounds their total so far.
+If the native extension is missing or too many operations are concurrent for it, a heuristic replaces
+the exact search (`gong.checker.linearizability.specialized.dive`). It defers each add until its own
+response, or the response of a read that needs it. Because the sum only grows, reads with smaller
+results go first. Among equal amounts it takes the earliest response. It prefers large amounts, because
+small ones can form more sums later. Adds with unknown outcome could explain almost any read, but their
+effect is permanent. Every later read also includes all adds that precede it, so the smallest slack of
+any later read bounds their total so far.
 
 The heuristic takes O(n log n), plus the sums tried for each read. Histories that it cannot decide
 go to the general search.
@@ -26,7 +26,7 @@ from collections.abc import Hashable, Iterator
 from itertools import accumulate, islice, pairwise
 from typing import Final, Self
 
-from gong.checker.explain.findings import CountWentBack, TooFewAdds, TooManyAdds, mention
+from gong.checker.explain.findings import CounterDecreased, TooFewAdds, TooManyAdds, mention
 from gong.checker.limits import watched
 from gong.checker.linearizability.key_engine import (
     Accepted,
@@ -54,7 +54,7 @@ class DifferentSteps:
 
     name = "counter"
 
-    def judge(self, part: list[Operation], model: Model) -> Accepted | Refuted | Declined:
+    def decide(self, part: list[Operation], model: Model) -> Accepted | Refuted | Declined:
         """Decide `part` by the bounds on each read, or by searching for a linearization."""
         declined = invalid_operation(part, model)
         if declined is not None:
@@ -71,12 +71,12 @@ class DifferentSteps:
         if found is not None:
             return found
         sign = -1 if any(amount < 0 for amount in amounts) else 1
-        answer = rising_sums.judge(part, model, sign)
+        answer = rising_sums.search_sums(part, model, sign)
         if not isinstance(answer, Declined):
             return answer
-        known = _Known(part, sign, sign * model.initial)
+        known = _ReadBounds(part, sign, sign * model.initial)
         for known.is_great_first in (True, False):
-            last = dive(part, _Sums(part, known, sign * model.initial))
+            last = dive(part, _SumBranch(part, known, sign * model.initial))
             if last is not None:
                 return Accepted([part[place].index for place in watched(last.order())])
         return Declined("adds of different numbers, and no order was found")
@@ -89,7 +89,7 @@ def _beyond_bounds(part: list[Operation], model: Model) -> Refuted | None:
     events.sort(key=lambda event: event[0])
     sign = -1 if any(o.f == "add" and o.value < 0 for o in part) else 1
     least = most = sign * model.initial
-    seen = _Seen()
+    seen = _LowerBound()
     surely: dict[int, tuple[int, int, Operation | None]] = {}
     for rank, operation in watched(events):
         is_call = rank == operation.call
@@ -101,7 +101,7 @@ def _beyond_bounds(part: list[Operation], model: Model) -> Refuted | None:
         elif operation.return_ is None:
             continue
         elif is_call:
-            surely[operation.index] = least, seen.most, seen.who
+            surely[operation.index] = least, seen.most, seen.bounding_read
         else:
             answer = sign * operation.output
             there, since, before = surely.pop(operation.index)
@@ -115,7 +115,7 @@ def _beyond_bounds(part: list[Operation], model: Model) -> Refuted | None:
     return None
 
 
-class _Seen:
+class _LowerBound:
     """A lower bound on the sum: a completed read's result plus the adds entirely after that read.
 
     If two reads give the same bound, only the earlier is kept, because more adds can follow it. The
@@ -130,7 +130,7 @@ class _Seen:
         """For each stored read, how much its bound exceeds that of the previous read."""
 
     @property
-    def who(self) -> Operation | None:
+    def bounding_read(self) -> Operation | None:
         """The read that gives the greatest bound, `most`."""
         return self._reads[-1] if self._reads else None
 
@@ -169,7 +169,7 @@ def _of_going_back(
     while sign * total <= sign * read.output:
         total += since[shown].value
         shown += 1
-    back = CountWentBack(mention(read, model), mention(before, model), shown, total, sign < 0)
+    back = CounterDecreased(mention(read, model), mention(before, model), shown, total, sign < 0)
     return refuted("count went back", read, [before, *since[:shown]], back)
 
 
@@ -192,7 +192,7 @@ def _of_too_few(read: Operation, part: list[Operation], model: Model, sign: int)
     return refuted("too few adds", read, called if len(called) <= 8 else [], found)
 
 
-class _Known:
+class _ReadBounds:
     """Facts derived from all reads. The sum only grows, so it passes their results in order."""
 
     def __init__(self, part: list[Operation], sign: int, initial: int) -> None:
@@ -257,21 +257,21 @@ _Done = tuple[int, "_Done | None"]
 """A linked list of the operations that have taken effect, latest first."""
 
 
-class _Sums:
+class _SumBranch:
     """One branch of the heuristic search. A decreasing counter is negated so that it grows."""
 
-    def __init__(self, part: list[Operation], known: _Known, total: int) -> None:
+    def __init__(self, part: list[Operation], known: _ReadBounds, total: int) -> None:
         self.part = part
         self.known = known
         self.sign = known.sign
         self.total = total
         self.adds: dict[int, list[tuple[int, int]]] = {}
         """For each amount, the pending adds with their response ranks."""
-        self.lost: dict[int, list[int]] = {}
+        self.crashed: dict[int, list[int]] = {}
         """For each amount, the adds with unknown outcome invoked so far. All branches share it."""
         self.left: dict[int, tuple[int, int]] = {}
         """For each amount, how many of those adds were invoked and how many have taken effect."""
-        self.lost_total = 0
+        self.crashed_total = 0
         """The total of the adds with unknown outcome that have taken effect."""
         self.reads: list[tuple[int, int]] = []
         """The pending reads, sorted by result."""
@@ -297,9 +297,9 @@ class _Sums:
                 insort(self.adds.setdefault(amount, []), (operation.return_, place))
                 return True
             called, used = self.left.get(amount, (0, 0))
-            lost = self.lost.setdefault(amount, [])
-            if called == len(lost):  # otherwise another branch has recorded it
-                lost.append(place)
+            crashed = self.crashed.setdefault(amount, [])
+            if called == len(crashed):  # otherwise another branch has recorded it
+                crashed.append(place)
             self.left[amount] = called + 1, used
         elif operation.return_ is not None:
             answer = self.sign * operation.output
@@ -328,7 +328,7 @@ class _Sums:
             alone.add(self.sign * operation.value, 1)
             if not alone.has_room(end(operation)):
                 alone = None
-            elif alone.can_go_on():
+            elif alone.can_reach_next_read():
                 yield alone, True
                 alone = None
         if not self.reads:
@@ -356,7 +356,7 @@ class _Sums:
         first = bisect_left(known.sums, self.total)
         if first and known.called[first - 1] > now:
             return False
-        if self.lost_total > known.leeway(now):
+        if self.crashed_total > known.leeway(now):
             return False
         if self.reads and self.reads[0][0] < self.total:
             return False
@@ -368,16 +368,16 @@ class _Sums:
             left -= amount * known.due(amount, pending, first)
         return left >= 0
 
-    def can_go_on(self) -> bool:
+    def can_reach_next_read(self) -> bool:
         """Return whether the pending adds can reach the result of the next pending read."""
         return not self.reads or next(self.sums(self.reads[0][0]), None) is not None
 
     def copy(self) -> Self:
         play = type(self)(self.part, self.known, self.total)
         play.adds = {amount: list(adds) for amount, adds in self.adds.items()}
-        play.lost = self.lost
+        play.crashed = self.crashed
         play.left = dict(self.left)
-        play.lost_total = self.lost_total
+        play.crashed_total = self.crashed_total
         play.reads = list(self.reads)
         play.done = self.done
         return play
@@ -394,10 +394,10 @@ class _Sums:
         del pending[:count]
         if missing > 0:
             called, used = self.left[amount]
-            for place in self.lost[amount][used : used + missing]:
+            for place in self.crashed[amount][used : used + missing]:
                 self.do(place)
             self.left[amount] = called, used + missing
-            self.lost_total += amount * missing
+            self.crashed_total += amount * missing
         self.total += amount * count
         while self.reads and self.reads[0][0] == self.total:
             self.do(self.reads.pop(0)[1])

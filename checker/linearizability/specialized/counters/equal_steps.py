@@ -17,7 +17,7 @@ from heapq import heappop, heappush
 from msgspec import Struct
 
 from gong.checker.explain.findings import (
-    CountWentBack,
+    CounterDecreased,
     NoSuchSum,
     TooFewAdds,
     TooManyAdds,
@@ -43,7 +43,7 @@ class EqualSteps:
 
     name = "counter"
 
-    def judge(self, part: list[Operation], model: Model) -> Accepted | Refuted | Declined:
+    def decide(self, part: list[Operation], model: Model) -> Accepted | Refuted | Declined:
         """Decide `part` if all adds have the same nonzero integer amount."""
         declined = invalid_operation(part, model)
         if declined is not None:
@@ -54,10 +54,10 @@ class EqualSteps:
         step = steps.pop()
         if not isinstance(step, int) or not isinstance(model.initial, int) or step == 0:
             return Declined("the amount is zero, or it or the initial value is not an integer")
-        return _Count(part, model, step).judge()
+        return _CounterCheck(part, model, step).decide()
 
 
-class _Raise(Struct, gc=False):
+class _ForcingRead(Struct, gc=False):
     """A read that forced adds to take effect before their own responses."""
 
     read: Operation
@@ -67,7 +67,7 @@ class _Raise(Struct, gc=False):
     """The latest response among the adds that it forced."""
 
 
-class _Count:
+class _CounterCheck:
     def __init__(self, part: list[Operation], model: Model, step: int) -> None:
         self._part = part
         self._model = model
@@ -76,9 +76,9 @@ class _Count:
         self._adds: list[Operation] = []
         """The adds that have taken effect, in order."""
         self._pending: list[tuple[int, int]] = []
-        self._raises: list[_Raise] = []
+        self._raises: list[_ForcingRead] = []
 
-    def judge(self) -> Accepted | Refuted:
+    def decide(self) -> Accepted | Refuted:
         part = self._part
         events = [(operation.call, number) for number, operation in enumerate(watched(part))]
         events += [
@@ -111,7 +111,7 @@ class _Count:
                     last_end = max(last_end, self._pending[0][0])
                     self._add(is_done)
                 if last_end >= 0:
-                    self._raises.append(_Raise(operation, wanted, last_end))
+                    self._raises.append(_ForcingRead(operation, wanted, last_end))
                 reads.setdefault(wanted, []).append(operation)
         return Accepted(self._order(reads))
 
@@ -190,7 +190,7 @@ class _Count:
             "count went back",
             read,
             [seen.read, *later],
-            CountWentBack(
+            CounterDecreased(
                 mention(read, self._model),
                 mention(seen.read, self._model),
                 len(later),

@@ -14,7 +14,13 @@ from typing import Final
 
 from gong.checker.limits import LimitReached, Watch, watched
 from gong.checker.linearizability.key_engine import Accepted, Declined, Refuted
-from gong.checker.linearizability.specialized.lowered import INSERT, LOOK, Answer, Columns, Lowered
+from gong.checker.linearizability.specialized.lowered import (
+    INSERT,
+    LOOK,
+    Answer,
+    Columns,
+    ExactProblem,
+)
 from gong.checker.model import Model
 from gong.checker.support.native_part import native_part
 from gong.history import Operation
@@ -29,7 +35,7 @@ about a second.
 """
 
 
-def judge(part: list[Operation], model: Model, sign: int) -> Accepted | Refuted | Declined:
+def search_sums(part: list[Operation], model: Model, sign: int) -> Accepted | Refuted | Declined:
     """Decide `part`.
 
     Each amount times `sign` must be a positive integer, and each read in bounds.
@@ -42,8 +48,8 @@ def judge(part: list[Operation], model: Model, sign: int) -> Accepted | Refuted 
     reads = [o.output for o in watched(part) if o.f == "read" and o.return_ is not None]
     if not all(output == int(output) for output in watched(reads)):
         return Declined("a sum that was read is not an integer")
-    lowered = LoweredSums(part, model, sign)
-    return lowered.repaired() or lowered.judge(model, has_parts=False)
+    lowered = CounterProblem(part, model, sign)
+    return lowered.repaired() or lowered.decide(model, has_parts=False)
 
 
 @cache
@@ -52,7 +58,7 @@ def _native_search() -> Callable[..., Answer] | None:
     return found
 
 
-class LoweredSums(Lowered):
+class CounterProblem(ExactProblem):
     """A counter's history as integers, negated if the counter decreases."""
 
     def __init__(self, part: list[Operation], model: Model, sign: int) -> None:
@@ -84,7 +90,7 @@ class LoweredSums(Lowered):
             raise self.stopped(why) from why
         return self.accepted(order) if status == "found" else None
 
-    def ask(self, columns: Columns, most: int, is_part: bool, watch: Watch) -> Answer:
+    def run_native(self, columns: Columns, most: int, is_part: bool, watch: Watch) -> Answer:
         """Run the exact search."""
         assert not is_part, "the counter search needs a known initial sum"
         search_sum = _native_search()

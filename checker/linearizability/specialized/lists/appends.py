@@ -2,10 +2,10 @@
 
 A read returns the whole state, and so reveals the order of its pieces: each piece was appended to a
 state that ended in the previous piece. This reduces the history to a register history, which
-`gong.checker.linearizability.specialized.registers.chains` decides. A read becomes a read of its last piece, and an
-observed append becomes a link from the previous piece. An unobserved append can follow any state
-that no later read shows, so it becomes a plain write of a value that is never read. For a `kv` key,
-a `put` starts a new chain, and so does a `delete`, after which the next piece is the first.
+`gong.checker.linearizability.specialized.registers.chains` decides. A read becomes a read of its last
+piece, and an observed append becomes a link from the previous piece. An unobserved append can follow
+any state that no later read shows, so it becomes a plain write of a value that is never read. For a
+`kv` key, a `put` starts a new chain, and so does a `delete`, after which the next piece is the first.
 
 Strings have no separators between pieces. They are split only if no piece is a prefix of another,
 which makes the split unique.
@@ -25,7 +25,7 @@ from gong.checker.explain.findings import (
     EndsIn,
     Finding,
     NeverAppended,
-    NotOfPieces,
+    NotAConcatenation,
     PieceTwice,
     PlacesDisagree,
     PutInTheMiddle,
@@ -39,9 +39,9 @@ from gong.checker.linearizability.key_engine import (
     invalid_operation,
     refuted,
 )
-from gong.checker.linearizability.specialized.lists.evidence import of_few
+from gong.checker.linearizability.specialized.lists.evidence import simple_violation
 from gong.checker.linearizability.specialized.registers import chains
-from gong.checker.linearizability.specialized.registers.chain_evidence import Accesses, Make
+from gong.checker.linearizability.specialized.registers.chain_evidence import Accesses, ValueWrite
 from gong.checker.model import Model
 from gong.checker.models.append_list import tokens_of
 from gong.checker.models.names import OVERWRITES
@@ -62,7 +62,7 @@ class AppendedList:
 
     name = "zones"
 
-    def judge(self, part: list[Operation], model: Model) -> Accepted | Refuted | Declined:
+    def decide(self, part: list[Operation], model: Model) -> Accepted | Refuted | Declined:
         """Decide `part` if no element that was read was appended twice."""
         declined = invalid_operation(part, model)
         if declined is not None:
@@ -78,7 +78,11 @@ class AppendedList:
             if operation.f == "append"
         ]
         found = _decide(model, tuple(model.initial), [], appends, reads)
-        return found if isinstance(found, Accepted) else of_few(model, appends, reads) or found
+        return (
+            found
+            if isinstance(found, Accepted)
+            else simple_violation(model, appends, reads) or found
+        )
 
 
 class AppendedText:
@@ -86,16 +90,16 @@ class AppendedText:
 
     name = "zones"
 
-    def judge(self, part: list[Operation], model: Model) -> Accepted | Refuted | Declined:
+    def decide(self, part: list[Operation], model: Model) -> Accepted | Refuted | Declined:
         """Decide `part` if no piece that was read was put or appended twice."""
-        texts = Texts.of(part, model)
-        if not isinstance(texts, Texts):
+        texts = StringHistory.of(part, model)
+        if not isinstance(texts, StringHistory):
             return texts
         initial = () if model.initial is None else (model.initial,)
         return _decide(model, initial, texts.puts, texts.appends, texts.reads, texts.deletes)
 
 
-class Texts(Struct):
+class StringHistory(Struct):
     """The operations on one string, each with the pieces that it wrote or read."""
 
     puts: list[tuple[Operation, Hashable]]
@@ -137,7 +141,7 @@ class Texts(Struct):
         for get, value in watched(gets):
             taken = () if value is None else pieces.of(value)
             if taken is None:
-                unknown = NotOfPieces(mention(get, model))
+                unknown = NotAConcatenation(mention(get, model))
                 return refuted("value never written", get, [get], unknown)
             found.reads.append((get, taken))
         return found
@@ -172,7 +176,7 @@ class _Pieces:
         return self._done[text]
 
 
-class _Knowledge:
+class _PieceOrder:
     """What the reads of one object reveal about the order of its pieces."""
 
     def __init__(
@@ -195,7 +199,7 @@ class _Knowledge:
         self._put = Counter(value for _, value in puts)
         self._appended = Counter(value for _, value in watched(appends))
 
-    def study(self, read: Operation, pieces: tuple[Hashable, ...]) -> Refuted | Declined | None:
+    def add_read(self, read: Operation, pieces: tuple[Hashable, ...]) -> Refuted | Declined | None:
         """Record the predecessor of each piece in one read."""
         initial = self._initial
         known = self._longest.get(pieces[0], ()) if pieces and not initial else ()
@@ -290,26 +294,26 @@ def _decide(  # noqa: PLR0917  # one for each kind of operation
     written = {value for _, value in watched((*puts, *appends))}
     if len(set(initial)) < len(initial) or not written.isdisjoint(initial):
         return Declined("a piece of the initial state is written again")
-    knowledge = _Knowledge(model, initial, puts, appends)
+    knowledge = _PieceOrder(model, initial, puts, appends)
     seen: set[tuple[Hashable, ...]] = set()
     for read, pieces in watched(reads):
         if pieces not in seen:
             seen.add(pieces)
-            wrong = knowledge.study(read, pieces)
+            wrong = knowledge.add_read(read, pieces)
             if wrong is not None:
                 return wrong
     before, shown_by = knowledge.before, knowledge.shown_by
-    makes = [Make(operation, value) for operation, value in watched(puts)]
-    makes += [Make(operation, _EMPTY) for operation, _ in watched(deletes)]
+    makes = [ValueWrite(operation, value) for operation, value in watched(puts)]
+    makes += [ValueWrite(operation, _EMPTY) for operation, _ in watched(deletes)]
     for operation, value in watched(appends):
         if value in before:
-            makes.append(Make(operation, value, True, before[value], shown_by[value]))
+            makes.append(ValueWrite(operation, value, True, before[value], shown_by[value]))
         else:
-            makes.append(Make(operation, value))
+            makes.append(ValueWrite(operation, value))
     observed = [(read, pieces[-1] if pieces else _EMPTY) for read, pieces in watched(reads)]
     first = initial[-1] if initial else _EMPTY
     accesses = Accesses(first, makes, observed, _state_after)
-    found = chains.judge(accesses, model)
+    found = chains.decide_chains(accesses, model)
     if isinstance(found, Refuted | Declined):
         return found
     return Accepted([operation.index for operation in watched(found.order())])

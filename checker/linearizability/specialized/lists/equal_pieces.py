@@ -15,7 +15,7 @@ from functools import cache
 
 from gong.checker.limits import Watch, watched
 from gong.checker.linearizability.key_engine import Accepted, Declined, Refuted
-from gong.checker.linearizability.specialized.lists.appends import Texts
+from gong.checker.linearizability.specialized.lists.appends import StringHistory
 from gong.checker.linearizability.specialized.lowered import (
     APPEND,
     LOOK,
@@ -23,7 +23,7 @@ from gong.checker.linearizability.specialized.lowered import (
     OVERWRITE,
     Answer,
     Columns,
-    Lowered,
+    ExactProblem,
 )
 from gong.checker.model import Model
 from gong.checker.support.native_part import native_part
@@ -35,14 +35,14 @@ class EqualPieces:
 
     name = "equal-pieces"
 
-    def judge(self, part: list[Operation], model: Model) -> Accepted | Refuted | Declined:
+    def decide(self, part: list[Operation], model: Model) -> Accepted | Refuted | Declined:
         """Decide `part`, in time exponential in the number of concurrent operations."""
         if _native_search() is None:
             return Declined("this build has no native engine")
-        texts = Texts.of(part, model)
-        if not isinstance(texts, Texts):
+        texts = StringHistory.of(part, model)
+        if not isinstance(texts, StringHistory):
             return texts
-        return _Lowered(part, model, texts).judge(model, has_parts=True)
+        return _StringProblem(part, model, texts).decide(model, has_parts=True)
 
 
 @cache
@@ -51,10 +51,10 @@ def _native_search() -> Callable[..., Answer] | None:
     return found
 
 
-class _Lowered(Lowered):
+class _StringProblem(ExactProblem):
     """A string's history as integers, with a trie of all strings that were read."""
 
-    def __init__(self, part: list[Operation], model: Model, texts: Texts) -> None:
+    def __init__(self, part: list[Operation], model: Model, texts: StringHistory) -> None:
         super().__init__(part)
         self._pieces: dict[Hashable, int] = {}
         self._longer: dict[tuple[int, int], int] = {}
@@ -89,7 +89,7 @@ class _Lowered(Lowered):
             text = self._longer[key]
         return text
 
-    def ask(self, columns: Columns, most: int, is_part: bool, watch: Watch) -> Answer:
+    def run_native(self, columns: Columns, most: int, is_part: bool, watch: Watch) -> Answer:
         search_text = _native_search()
         assert search_text is not None, "the engine declines when there is no native search"
         return search_text(

@@ -1,9 +1,9 @@
 """Explain a violation in an append-only list in terms of one or two elements.
 
-The chains of `gong.checker.linearizability.specialized.lists.appends` may give a counterexample with many operations.
-Usually there is also a simpler one, in which one element is missing, appears too early or is out of
-order. This module looks for it read by read, so that the explanation can name that element instead
-of a whole list.
+The chains of `gong.checker.linearizability.specialized.lists.appends` may give a counterexample with
+many operations. Usually there is also a simpler one, in which one element is missing, appears too early
+or is out of order. This module looks for it read by read, so that the explanation can name that element
+instead of a whole list.
 """
 
 from bisect import bisect_left
@@ -34,22 +34,22 @@ _Written = Sequence[tuple[Operation, Hashable]]
 _Shown = Sequence[tuple[Operation, tuple[Hashable, ...]]]
 
 
-def of_few(model: Model, appends: _Written, reads: _Shown) -> Refuted | None:
+def simple_violation(model: Model, appends: _Written, reads: _Shown) -> Refuted | None:
     """Report the first read that contradicts one or two appends or an earlier read, if any does."""
     times = Counter(element for _, element in appends)
     times.update(model.initial)
     by_element = {element: append for append, element in appends if times[element] == 1}
-    look = _Look(model, times, by_element, sorted(appends, key=lambda entry: end(entry[0])))
+    look = _ReadChecks(model, times, by_element, sorted(appends, key=lambda entry: end(entry[0])))
     left = _ELEMENTS_MAX
     for read, elements in sorted(reads, key=lambda entry: end(entry[0])):
         left -= len(elements)
         if left < 0:
             break
         found = (
-            look.at_repetition(read, elements)
-            or look.at_what_is_early(read, elements)
-            or look.at_what_is_missing(read, elements)
-            or look.at_order(read, elements)
+            look.find_duplicate(read, elements)
+            or look.find_future_read(read, elements)
+            or look.find_missing(read, elements)
+            or look.find_wrong_order(read, elements)
         )
         if found is not None:
             return found
@@ -57,7 +57,7 @@ def of_few(model: Model, appends: _Written, reads: _Shown) -> Refuted | None:
     return None
 
 
-class _Look:
+class _ReadChecks:
     def __init__(
         self,
         model: Model,
@@ -80,7 +80,7 @@ class _Look:
         if self._longest is None or len(elements) > len(self._longest[1]):
             self._longest = read, elements
 
-    def at_repetition(self, read: Operation, elements: tuple[Hashable, ...]) -> Refuted | None:
+    def find_duplicate(self, read: Operation, elements: tuple[Hashable, ...]) -> Refuted | None:
         """Report an element that was appended once but occurs more than once."""
         if len(set(elements)) == len(elements):
             return None
@@ -95,7 +95,7 @@ class _Look:
                 )
         return None
 
-    def at_what_is_early(self, read: Operation, elements: tuple[Hashable, ...]) -> Refuted | None:
+    def find_future_read(self, read: Operation, elements: tuple[Hashable, ...]) -> Refuted | None:
         """Report an element that was never appended, or was read before its append started."""
         for element in elements:
             append = self._by_element.get(element)
@@ -107,7 +107,7 @@ class _Look:
                 return refuted("element too early", read, [read, append], early)
         return None
 
-    def at_what_is_missing(self, read: Operation, elements: tuple[Hashable, ...]) -> Refuted | None:
+    def find_missing(self, read: Operation, elements: tuple[Hashable, ...]) -> Refuted | None:
         """Report a missing element that a preceding operation appended or read."""
         seen = set(elements)
         done = bisect_left(self._ends, read.call)
@@ -137,7 +137,7 @@ class _Look:
     def _showing(self, read: Operation, element: Hashable) -> Mention:
         return mention(read, self._model, there=(element,))
 
-    def at_order(self, read: Operation, elements: tuple[Hashable, ...]) -> Refuted | None:
+    def find_wrong_order(self, read: Operation, elements: tuple[Hashable, ...]) -> Refuted | None:
         """Report two elements whose order contradicts real time or another read."""
         latest: Operation | None = None
         for element in elements:
@@ -153,9 +153,9 @@ class _Look:
                 )
             if latest is None or append.call > latest.call:
                 latest = append
-        return self._at_disagreement(read, elements)
+        return self._find_disagreement(read, elements)
 
-    def _at_disagreement(self, read: Operation, elements: tuple[Hashable, ...]) -> Refuted | None:
+    def _find_disagreement(self, read: Operation, elements: tuple[Hashable, ...]) -> Refuted | None:
         if self._longest is None:
             return None
         other, shown = self._longest

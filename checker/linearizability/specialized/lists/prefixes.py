@@ -26,12 +26,12 @@ from gong.checker.values import token
 from gong.history import Operation
 
 
-class Prefixes:
+class ListPrefixes:
     """The engine for any `append-list` history."""
 
     name = "prefixes"
 
-    def judge(self, part: list[Operation], model: Model) -> Accepted | Refuted | Declined:
+    def decide(self, part: list[Operation], model: Model) -> Accepted | Refuted | Declined:
         """Decide `part`. Only a history with an invalid operation is declined."""
         declined = invalid_operation(part, model)
         if declined is not None:
@@ -50,7 +50,7 @@ class Prefixes:
                 shown_by += [read] * (len(shown) - len(longest))
                 longest = shown
         appends = [operation for operation in watched(part) if operation.f == "append"]
-        growth = _Growth(longest, len(model.initial))
+        growth = _ListSweep(longest, len(model.initial))
         stuck = growth.play([*reads, *appends])
         if stuck is None:
             return Accepted(list(growth.order))
@@ -58,7 +58,7 @@ class Prefixes:
         return contradiction("no such prefix", [o for o in part if o.call < until], model)
 
 
-class _Growth:
+class _ListSweep:
     def __init__(self, longest: tuple[Hashable, ...], length: int) -> None:
         self.length = length
         self.order: dict[int, None] = {}

@@ -10,18 +10,18 @@ from collections.abc import Callable, Hashable
 from msgspec import Struct
 
 from gong.checker.explain.findings import (
-    Backwards,
     Finding,
-    MadeInCircle,
-    MadeLater,
     Mention,
-    NeverMade,
-    NotAddedTo,
+    MissingAppend,
+    NeverWritten,
+    ObservedEffect,
     Overwritten,
-    Proof,
+    RealTimeInversion,
     Replaced,
     ReplacedTwice,
-    StretchesOverlap,
+    WriteCycle,
+    WrittenLater,
+    ZonesOverlap,
     mention,
     precedence,
 )
@@ -36,7 +36,7 @@ def _itself(value: Hashable) -> Hashable:
     return value
 
 
-class Make(Struct, gc=False):
+class ValueWrite(Struct, gc=False):
     """An operation that writes `value`."""
 
     operation: Operation
@@ -52,27 +52,27 @@ class Accesses(Struct):
     """A history as writes and reads of values."""
 
     initial: Hashable
-    makes: list[Make]
+    makes: list[ValueWrite]
     reads: list[tuple[Operation, Hashable]]
     """The completed reads, each with the value that it returned."""
     state: Callable[[Hashable], Hashable] = _itself
     """Maps a value to the state that it represents in explanations."""
 
 
-class Node(Struct, eq=False):
+class ValueNode(Struct, eq=False):
     """One value, with its writer and its readers."""
 
-    make: Make | None
+    write: ValueWrite | None
     """None for the initial value."""
     value: Hashable
     reads: list[Operation]
-    follower: "Node | None" = None
+    follower: "ValueNode | None" = None
 
 
-class Chain(Struct):
+class ValueChain(Struct):
     """A block of values that directly follow each other, with the operations that bound it."""
 
-    nodes: list[Node]
+    nodes: list[ValueNode]
     block: Block
     returned_first: Operation | None
     """The operation with the earliest response, or None if the chain has the initial value."""
@@ -80,7 +80,7 @@ class Chain(Struct):
     """The operation with the latest invocation, or None if the chain has no operations."""
 
 
-def walk(head: Node) -> list[Node]:
+def walk(head: ValueNode) -> list[ValueNode]:
     """The nodes of the chain that begins with `head`."""
     nodes = [head]
     node = head.follower
@@ -102,66 +102,66 @@ class Evidence:
     def of_unwritten(self, operation: Operation, value: Hashable) -> Refuted:
         """Report an observed value that was never written."""
         forced = self._forced([operation])
-        found = NeverMade(self._mention(operation), self._state(value), self._proofs(operation))
+        found = NeverWritten(self._mention(operation), self._state(value), self._proofs(operation))
         return refuted("value never written", forced[-1], [operation, *forced], found)
 
-    def of_used_twice(self, source: Node, one: Node, other: Node) -> Refuted:
+    def of_used_twice(self, source: ValueNode, one: ValueNode, other: ValueNode) -> Refuted:
         """Report two links that replaced the same value."""
-        links = _makers([one, other])
+        links = _writers([one, other])
         forced = self._forced(links)
         shown_by = [*_showing([one]), *_showing([other])]
         return refuted(
             "value used up twice",
             max(forced, key=lambda operation: operation.call),
-            [*_makers([source]), *links, *forced, *shown_by],
+            [*_writers([source]), *links, *forced, *shown_by],
             ReplacedTwice(
                 self._mention(links[0]),
                 self._mention(links[1]),
                 self._state(source.value),
-                was_made=source.make is not None,
+                was_made=source.write is not None,
                 proofs=self._proofs(*links),
                 shown_by=tuple(map(self._mention, shown_by)),
             ),
         )
 
-    def of_cycle(self, cycle: list[Node]) -> Refuted:
+    def of_cycle(self, cycle: list[ValueNode]) -> Refuted:
         """Report links that form a cycle."""
-        links = _makers(cycle)
+        links = _writers(cycle)
         forced = self._forced(links)
         return refuted(
             "value cycle",
             max(forced, key=lambda operation: operation.call),
             [*links, *forced],
-            MadeInCircle(tuple(map(self._mention, links)), self._proofs(*links)),
+            WriteCycle(tuple(map(self._mention, links)), self._proofs(*links)),
         )
 
-    def of_inversion(self, nodes: list[Node], late: Operation, early: Operation) -> Refuted:
+    def of_inversion(self, nodes: list[ValueNode], late: Operation, early: Operation) -> Refuted:
         """Report that `early` precedes `late` in real time but follows it in their chain."""
-        makers = _makers(nodes)
+        writers = _writers(nodes)
         value = self._state(nodes[0].value)
         culprit = early
         found: Finding
         if late in nodes[0].reads and len(nodes) > 1:
             # `early` wrote or observed a later value, so this value was gone by its response.
             culprit = late
-            over = _makers(nodes[1:])[0]
+            over = _writers(nodes[1:])[0]
             before = None if over.index == early.index else self._mention(early)
             found = Replaced(self._mention(late), value, self._mention(over), before)
         elif len(nodes) == 1:
-            found = MadeLater(self._mention(early), value, self._mention(late))
+            found = WrittenLater(self._mention(early), value, self._mention(late))
         else:
-            found = Backwards(precedence(early, late, self._model))
-        evidence = [*makers, late, early, *_showing(nodes)]
+            found = RealTimeInversion(precedence(early, late, self._model))
+        evidence = [*writers, late, early, *_showing(nodes)]
         return refuted("chain inversion", culprit, evidence, found)
 
-    def of_clash(self, one: Chain, other: Chain) -> Refuted:
+    def of_clash(self, one: ValueChain, other: ValueChain) -> Refuted:
         """Report two chains that must each precede the other."""
         evidence = [*self._outline(one), *self._outline(other)]
         for chain, rival in ((one, other), (other, one)):
             stale = chain.called_last
-            if stale is None or stale in _makers(chain.nodes):
+            if stale is None or stale in _writers(chain.nodes):
                 continue
-            for over in _makers(rival.nodes):
+            for over in _writers(rival.nodes):
                 found = self._of_stale(chain, stale, over) if end(over) < stale.call else None
                 if found is not None:
                     return refuted("overlapping zones", stale, [*evidence, over], found)
@@ -178,14 +178,14 @@ class Evidence:
             "overlapping zones",
             max(lasts, key=lambda operation: operation.call),
             evidence,
-            StretchesOverlap(self._ends(one), self._ends(other), times),
+            ZonesOverlap(self._ends(one), self._ends(other), times),
         )
 
-    def _of_stale(self, chain: Chain, stale: Operation, over: Operation) -> Finding | None:
+    def _of_stale(self, chain: ValueChain, stale: Operation, over: Operation) -> Finding | None:
         """Report that `stale` read a value which `over` had replaced, if that is provable."""
         node, sure = chain.nodes[0], chain.returned_first
-        if node.make is None and over.f == "append":
-            return NotAddedTo(self._mention(stale), self._mention(over))
+        if node.write is None and over.f == "append":
+            return MissingAppend(self._mention(stale), self._mention(over))
         if len(chain.nodes) > 1 or chain.block.first_return >= over.call:
             return None
         return Overwritten(
@@ -195,23 +195,23 @@ class Evidence:
             self._mention(over),
         )
 
-    def _ends(self, chain: Chain) -> tuple[Hashable, Hashable]:
+    def _ends(self, chain: ValueChain) -> tuple[Hashable, Hashable]:
         return self._state(chain.nodes[0].value), self._state(chain.nodes[-1].value)
 
-    def _outline(self, chain: Chain) -> list[Operation]:
+    def _outline(self, chain: ValueChain) -> list[Operation]:
         """Return the two operations that bound a chain, and the writers between them."""
         edges = [o for o in (chain.returned_first, chain.called_last) if o is not None]
         wanted = {operation.index for operation in edges}
         places = [
             position
             for position, node in enumerate(chain.nodes)
-            if any(o.index in wanted for o in (*_makers([node]), *node.reads))
+            if any(o.index in wanted for o in (*_writers([node]), *node.reads))
         ]
-        if chain.nodes[0].make is None:
+        if chain.nodes[0].write is None:
             places.insert(0, 0)
         nodes = chain.nodes[places[0] : places[-1] + 1] if places else []
-        makers = _makers(nodes)
-        return [*edges, *makers, *self._forced([*edges, *makers]), *_showing(nodes)]
+        writers = _writers(nodes)
+        return [*edges, *writers, *self._forced([*edges, *writers]), *_showing(nodes)]
 
     def _forced(self, operations: list[Operation]) -> list[Operation]:
         """Return completed operations that prove these took effect, and the links between."""
@@ -224,10 +224,10 @@ class Evidence:
             forced.append(forcing)
         return forced
 
-    def _proofs(self, *operations: Operation) -> tuple[Proof, ...]:
+    def _proofs(self, *operations: Operation) -> tuple[ObservedEffect, ...]:
         """Return the proof that each operation with unknown outcome took effect."""
         return tuple(
-            Proof(self._mention(self.needed_by[operation.index]), self._mention(operation))
+            ObservedEffect(self._mention(self.needed_by[operation.index]), self._mention(operation))
             for operation in operations
             if operation.return_ is None
         )
@@ -236,11 +236,11 @@ class Evidence:
         return mention(operation, self._model)
 
 
-def _makers(nodes: list[Node]) -> list[Operation]:
-    return [node.make.operation for node in nodes if node.make is not None]
+def _writers(nodes: list[ValueNode]) -> list[Operation]:
+    return [node.write.operation for node in nodes if node.write is not None]
 
 
-def _showing(nodes: list[Node]) -> list[Operation]:
+def _showing(nodes: list[ValueNode]) -> list[Operation]:
     """Return the read that reveals the last of these links, and with it all earlier ones."""
-    shown = [node.make.shown_by for node in nodes if node.make is not None]
+    shown = [node.write.shown_by for node in nodes if node.write is not None]
     return [operation for operation in shown if operation is not None][-1:]

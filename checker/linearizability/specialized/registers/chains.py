@@ -28,19 +28,19 @@ from typing import Final
 
 from msgspec import Struct
 
-from gong.checker.explain.wording import value_in_words
+from gong.checker.explain.wording import describe_value
 from gong.checker.limits import watched
 from gong.checker.linearizability.key_engine import Declined, Refuted
-from gong.checker.linearizability.specialized.blocks import Block, arrange, clash
+from gong.checker.linearizability.specialized.blocks import Block, arrange, find_conflict
 from gong.checker.linearizability.specialized.contradiction import contradiction
 from gong.checker.linearizability.specialized.ranks import FOREVER, end
 from gong.checker.linearizability.specialized.registers import recurring
 from gong.checker.linearizability.specialized.registers.chain_evidence import (
     Accesses,
-    Chain,
     Evidence,
-    Make,
-    Node,
+    ValueChain,
+    ValueNode,
+    ValueWrite,
     walk,
 )
 from gong.checker.model import Model
@@ -50,45 +50,45 @@ _NONE: Final = object()
 """A sentinel for "no value", because null is a valid value."""
 
 
-class Arranged(Struct):
+class ChainOrder(Struct):
     """A linearization."""
 
-    nodes: list[Node]
+    nodes: list[ValueNode]
     """The values in the order in which they were current, with readers in invocation order."""
 
     def order(self) -> list[Operation]:
         """Return the operations in order."""
         order: list[Operation] = []
         for node in watched(self.nodes):
-            if node.make is not None:
-                order.append(node.make.operation)
+            if node.write is not None:
+                order.append(node.write.operation)
             order += node.reads
         return order
 
 
-def judge(accesses: Accesses, model: Model) -> Arranged | Refuted | Declined:
+def decide_chains(accesses: Accesses, model: Model) -> ChainOrder | Refuted | Declined:
     """Decide a history of writes, links and reads."""
-    return _Judgement(accesses, model).judge()
+    return _ChainCheck(accesses, model).decide()
 
 
-class _Judgement:
+class _ChainCheck:
     def __init__(self, accesses: Accesses, model: Model) -> None:
         self._accesses = accesses
         self._model = model
         self._evidence = Evidence(accesses, model)
-        self._makes: dict[Hashable, list[Make]] = {}
-        self._nodes: dict[Hashable, Node] = {}
+        self._makes: dict[Hashable, list[ValueWrite]] = {}
+        self._nodes: dict[Hashable, ValueNode] = {}
         """The node of each observed value."""
-        self._heads: list[Node] = []
+        self._heads: list[ValueNode] = []
         self._recurring: Hashable = _NONE
         """The one observed value that is written more than once."""
 
-    def judge(self) -> Arranged | Refuted | Declined:
+    def decide(self) -> ChainOrder | Refuted | Declined:
         wrong = self._build_nodes() or self._build_chains()
         if wrong is not None:
             return wrong
         chains = [walk(head) for head in watched(self._heads)]
-        bounded: list[Chain] = []
+        bounded: list[ValueChain] = []
         for nodes in watched(chains):
             found = self._scan(nodes)
             if isinstance(found, Refuted):
@@ -97,17 +97,17 @@ class _Judgement:
         if self._recurring is not _NONE:
             return self._schedule(bounded)
         blocks = [chain.block for chain in watched(bounded)]
-        pair = clash(blocks)
+        pair = find_conflict(blocks)
         if pair is not None:
             return self._evidence.of_clash(bounded[pair[0]], bounded[pair[1]])
         order = watched(arrange(blocks))
-        return Arranged([node for position in order for node in chains[position]])
+        return ChainOrder([node for position in order for node in chains[position]])
 
     def _build_nodes(self) -> Refuted | Declined | None:
         """Find the writer of every observed value."""
         accesses = self._accesses
-        for make in watched(accesses.makes):
-            self._makes.setdefault(make.value, []).append(make)
+        for write in watched(accesses.makes):
+            self._makes.setdefault(write.value, []).append(write)
         todo: list[tuple[Operation, Hashable]] = []
         self._recurring = self._find_recurring()
         for operation, value in watched(accesses.reads):
@@ -115,13 +115,13 @@ class _Judgement:
                 continue
             node = self._nodes.get(value)
             if node is None:
-                node = self._nodes[value] = Node(None, value, [])
+                node = self._nodes[value] = ValueNode(None, value, [])
                 todo.append((operation, value))
             node.reads.append(operation)
         todo += [
-            (make.operation, make.source)
-            for make in watched(accesses.makes)
-            if make.is_link and make.operation.return_ is not None
+            (write.operation, write.source)
+            for write in watched(accesses.makes)
+            if write.is_link and write.operation.return_ is not None
         ]
         seen: set[Hashable] = set()
         for operation, value in watched(
@@ -132,28 +132,28 @@ class _Judgement:
             seen.add(value)
             if value == self._recurring:
                 continue
-            makers = self._makes.get(value, [])
+            writers = self._makes.get(value, [])
             is_initial = value == accesses.initial
-            if len(makers) + is_initial > 1:
-                what = value_in_words(accesses.state(value), self._model)
+            if len(writers) + is_initial > 1:
+                what = describe_value(accesses.state(value), self._model)
                 return Declined(f"value {what} is written more than once")
-            node = self._nodes.setdefault(value, Node(None, value, []))
+            node = self._nodes.setdefault(value, ValueNode(None, value, []))
             if is_initial:
                 continue
-            if not makers:
+            if not writers:
                 return self._evidence.of_unwritten(operation, value)
-            node.make = makers[0]
-            self._evidence.needed_by[makers[0].operation.index] = operation
-            if makers[0].is_link:
-                todo.append((makers[0].operation, makers[0].source))
+            node.write = writers[0]
+            self._evidence.needed_by[writers[0].operation.index] = operation
+            if writers[0].is_link:
+                todo.append((writers[0].operation, writers[0].source))
         return None
 
     def _find_recurring(self) -> Hashable:
         """Return the recurring value if there is exactly one and it is supported, or `_NONE`."""
         accesses = self._accesses
         observed = {value for _, value in watched(accesses.reads)}
-        observed |= {make.source for make in watched(accesses.makes) if make.is_link}
-        found: list[list[Make]] = []
+        observed |= {write.source for write in watched(accesses.makes) if write.is_link}
+        found: list[list[ValueWrite]] = []
         for value in watched(observed):
             makes = self._makes.get(value, ())
             if len(makes) + (value == accesses.initial) > 1:
@@ -166,20 +166,20 @@ class _Judgement:
         """Attach every link to the value that it replaced."""
         initial = self._accesses.initial
         if initial != self._recurring:
-            self._heads.append(self._nodes.get(initial) or Node(None, initial, []))
-        links: list[tuple[Make, Node]] = []
-        for make in watched(self._accesses.makes):
-            node = self._nodes.get(make.value)
+            self._heads.append(self._nodes.get(initial) or ValueNode(None, initial, []))
+        links: list[tuple[ValueWrite, ValueNode]] = []
+        for write in watched(self._accesses.makes):
+            node = self._nodes.get(write.value)
             if node is None:
-                if make.operation.return_ is None and make.value != self._recurring:
+                if write.operation.return_ is None and write.value != self._recurring:
                     continue
-                node = Node(make, make.value, [])
-            if make.is_link and make.source != self._recurring:
-                links.append((make, node))
+                node = ValueNode(write, write.value, [])
+            if write.is_link and write.source != self._recurring:
+                links.append((write, node))
             else:
                 self._heads.append(node)
-        for make, node in watched(links):
-            source = self._nodes[make.source]
+        for write, node in watched(links):
+            source = self._nodes[write.source]
             if source.follower is not None:
                 return self._evidence.of_used_twice(source, source.follower, node)
             source.follower = node
@@ -189,71 +189,73 @@ class _Judgement:
                 return self._refute_cycle(node)
         return None
 
-    def _schedule(self, chains: list[Chain]) -> Arranged | Refuted:
+    def _schedule(self, chains: list[ValueChain]) -> ChainOrder | Refuted:
         """Order the chains together with the readers of the recurring value."""
         value = self._recurring
         is_there = self._accesses.initial == value
         for read, found in watched(self._accesses.reads):
             if found == value:
                 block = Block(end(read), read.call)
-                chains.append(Chain([Node(None, value, [read])], block, read, read))
-        parts = [recurring.Part(self._kind(chain), chain.block) for chain in watched(chains)]
-        pair = clash([chain.block for chain in chains])
+                chains.append(ValueChain([ValueNode(None, value, [read])], block, read, read))
+        parts = [
+            recurring.ClassifiedBlock(self._kind(chain), chain.block) for chain in watched(chains)
+        ]
+        pair = find_conflict([chain.block for chain in chains])
         if pair is not None:
-            if all(parts[position].kind is recurring.Kind.OTHER for position in pair):
+            if all(parts[position].kind is recurring.BlockKind.OTHER for position in pair):
                 return self._evidence.of_clash(*(chains[position] for position in pair))
             return self._contradiction([chains[position] for position in pair])
         order = recurring.schedule(parts, is_there=is_there)
         if isinstance(order, int):
             few = recurring.contradictory(parts, order, is_there=is_there)
             return self._contradiction([chains[position] for position in few])
-        nodes = [Node(None, value, [])] if is_there else []
+        nodes = [ValueNode(None, value, [])] if is_there else []
         for position in watched(order):
             for node in chains[position].nodes:
-                if node.make is None and nodes:
+                if node.write is None and nodes:
                     nodes[-1].reads += node.reads
                 else:
                     nodes.append(node)
-        return Arranged(nodes)
+        return ChainOrder(nodes)
 
-    def _kind(self, chain: Chain) -> recurring.Kind:
+    def _kind(self, chain: ValueChain) -> recurring.BlockKind:
         """Classify a chain by whether it needs and leaves the recurring value."""
         first, last = chain.nodes[0], chain.nodes[-1]
         is_there = last.value == self._recurring
-        needs = first.value if first.make is None else first.make.source
-        if needs == self._recurring and (first.make is None or first.make.is_link):
-            return recurring.Kind.FINDS if is_there else recurring.Kind.TAKES
-        return recurring.Kind.MAKES if is_there else recurring.Kind.OTHER
+        needs = first.value if first.write is None else first.write.source
+        if needs == self._recurring and (first.write is None or first.write.is_link):
+            return recurring.BlockKind.FINDS if is_there else recurring.BlockKind.TAKES
+        return recurring.BlockKind.WRITES if is_there else recurring.BlockKind.OTHER
 
-    def _contradiction(self, chains: list[Chain]) -> Refuted:
+    def _contradiction(self, chains: list[ValueChain]) -> Refuted:
         operations: dict[int, Operation] = {}
         for chain in chains:
             for node in chain.nodes:
-                made = [] if node.make is None else [node.make.operation]
+                made = [] if node.write is None else [node.write.operation]
                 operations.update((o.index, o) for o in (*made, *node.reads))
         return contradiction("no room between values", operations.values(), self._model)
 
-    def _refute_cycle(self, node: Node) -> Refuted:
+    def _refute_cycle(self, node: ValueNode) -> Refuted:
         """Report the cycle that an unreachable link must lead back to."""
         seen: set[int] = set()
         while id(node) not in seen:
             seen.add(id(node))
-            assert node.make is not None
-            node = self._nodes[node.make.source]
+            assert node.write is not None
+            node = self._nodes[node.write.source]
         cycle = [node]
         while (following := cycle[-1].follower) is not None and following is not node:
             cycle.append(following)
         return self._evidence.of_cycle(cycle)
 
-    def _scan(self, chain: list[Node]) -> Chain | Refuted:
+    def _scan(self, chain: list[ValueNode]) -> ValueChain | Refuted:
         """Check real-time order within a chain, and compute its block."""
         latest: tuple[int, Operation, int] | None = None
         earliest: tuple[int, Operation | None] = (FOREVER, None)
-        if chain[0].make is None:
+        if chain[0].write is None:
             earliest = (-FOREVER, None)
         for position, node in enumerate(watched(chain)):
-            if node.make is not None:
-                operation = node.make.operation
+            if node.write is not None:
+                operation = node.write.operation
                 returned = end(operation)
                 if latest is not None and returned < latest[0]:
                     return self._evidence.of_inversion(
@@ -279,4 +281,4 @@ class _Judgement:
                 latest = last.call, last, position
         last_call = -FOREVER if latest is None else latest[0]
         called_last = None if latest is None else latest[1]
-        return Chain(chain, Block(earliest[0], last_call), earliest[1], called_last)
+        return ValueChain(chain, Block(earliest[0], last_call), earliest[1], called_last)

@@ -13,11 +13,13 @@ from collections.abc import Hashable
 
 from gong.checker.limits import watched
 from gong.checker.linearizability.specialized.ranks import FOREVER, end
-from gong.checker.linearizability.specialized.registers.chains import Arranged
+from gong.checker.linearizability.specialized.registers.chains import ChainOrder
 from gong.history import Operation
 
 
-def insert(arranged: Arranged, misses: list[tuple[Operation, Hashable]]) -> list[Operation] | None:
+def insert(
+    arranged: ChainOrder, misses: list[tuple[Operation, Hashable]]
+) -> list[Operation] | None:
     """Return the order with all `misses` inserted, or None if one of them does not fit.
 
     Each miss is an operation and the value that it expected but did not find.
@@ -42,7 +44,7 @@ def insert(arranged: Arranged, misses: list[tuple[Operation, Hashable]]) -> list
         if gap > latest:
             return None
         gaps[number] = gap
-    return _woven(order, misses, gaps)
+    return _interleaved(order, misses, gaps)
 
 
 def _bounds(order: list[Operation]) -> tuple[list[int], list[int]]:
@@ -56,21 +58,21 @@ def _bounds(order: list[Operation]) -> tuple[list[int], list[int]]:
     return calls, returns
 
 
-def _values(arranged: Arranged) -> tuple[list[Hashable], list[int]]:
+def _values(arranged: ChainOrder) -> tuple[list[Hashable], list[int]]:
     """For each gap, return the current value and the first gap of the next value."""
     values: list[Hashable] = []
     ends: list[int] = []
     for node in watched(arranged.nodes):
         # A value's first gap follows its writer. For the initial value, it is gap zero.
         count = len(node.reads) + 1
-        if node.make is None and values:
+        if node.write is None and values:
             continue
         values += [node.value] * count
         ends += [len(values)] * count
     return values, ends
 
 
-def _woven(
+def _interleaved(
     order: list[Operation], misses: list[tuple[Operation, Hashable]], gaps: list[int]
 ) -> list[Operation]:
     woven: list[Operation] = []

@@ -1,11 +1,11 @@
 """Order blocks when one value is written many times, as null is when keys are deleted.
 
 Every other observed value is written once, so its operations form a block
-(`gong.checker.linearizability.specialized.blocks`). It is unknown which write of the recurring value v a read observed,
-but that does not matter: the read only needs v to be the current value. The object therefore has
-two states, v and not v, and there are four kinds of block:
+(`gong.checker.linearizability.specialized.blocks`). It is unknown which write of the recurring value v
+a read observed, but that does not matter: the read only needs v to be the current value. The object
+therefore has two states, v and not v, and there are four kinds of block:
 
-- MAKES leaves v, whatever the previous value: a delete, or a chain that ends in v.
+- WRITES leaves v, whatever the previous value: a delete, or a chain that ends in v.
 - FINDS needs v and leaves v: a read, or a chain from v to v.
 - TAKES needs v and leaves another value: a chain that starts with a link from v, such as the first
   append to a deleted key.
@@ -19,17 +19,17 @@ latest last invocation among the blocks up to it.) Each forward interval can thu
 one moment. A block that is due inside it becomes due just before it, and a block that is invoked
 inside it is invoked just after it.
 
-Choices. Blocks need nothing except v, and only MAKES produces it, so the algorithm is greedy:
+Choices. Blocks need nothing except v, and only WRITES produces it, so the algorithm is greedy:
 
 - Nothing is placed before a block is due, except blocks that cost nothing: FINDS while the value is
   v, and OTHER while it is not.
 - When v must be replaced, or must be written while it is already current, the most urgent pending
   TAKES goes first, followed by all pending OTHER. They consume a v that is lost anyway.
-- When v is needed, the most urgent pending MAKES writes it.
+- When v is needed, the most urgent pending WRITES writes it.
 
 Any valid order can be transformed into this one by steps that each keep v current at least as long,
-and leave at least as many MAKES pending with deadlines that are no earlier. So if a block that
-needs v is due and no MAKES is pending, there is no linearization. A MAKES with unknown outcome is
+and leave at least as many WRITES pending with deadlines that are no earlier. So if a block that
+needs v is due and no WRITES is pending, there is no linearization. A WRITES with unknown outcome is
 the least urgent and may be omitted.
 
 The cost is O(n log n). `tests/property/test_engines_*.py` compares the engine with brute force.
@@ -44,36 +44,36 @@ from typing import Final
 from msgspec import Struct
 
 from gong.checker.limits import watched
-from gong.checker.linearizability.specialized.blocks import Block, clash
+from gong.checker.linearizability.specialized.blocks import Block, find_conflict
 from gong.checker.linearizability.specialized.ranks import FOREVER
 
 _TRIED_MAX: Final = 100
 """A counterexample with more blocks is not minimized, because that takes quadratic time."""
 
 
-class Kind(Enum):
+class BlockKind(Enum):
     """Whether a block needs and leaves the recurring value."""
 
-    MAKES = 0
+    WRITES = 0
     FINDS = 1
     TAKES = 2
     OTHER = 3
 
 
-class Part(Struct, eq=False, gc=False):
+class ClassifiedBlock(Struct, eq=False, gc=False):
     """A block and its kind."""
 
-    kind: Kind
+    kind: BlockKind
     block: Block
 
 
-def schedule(parts: Sequence[Part], *, is_there: bool) -> list[int] | int:
+def schedule(parts: Sequence[ClassifiedBlock], *, is_there: bool) -> list[int] | int:
     """Return the blocks' positions in a valid order, or the position of a block that does not fit.
 
-    The order omits optional MAKES that are not needed. `is_there` says whether v is the initial
+    The order omits optional WRITES that are not needed. `is_there` says whether v is the initial
     value. No two blocks may clash.
     """
-    play = _Play(parts, is_there)
+    play = _BlockSweep(parts, is_there)
     for _, _, _, is_due, number in watched(_events(parts)):
         if not is_due:
             play.call(number)
@@ -82,7 +82,7 @@ def schedule(parts: Sequence[Part], *, is_there: bool) -> list[int] | int:
     return play.order
 
 
-def _events(parts: Sequence[Part]) -> list[tuple[int, int, int, bool, int]]:
+def _events(parts: Sequence[ClassifiedBlock]) -> list[tuple[int, int, int, bool, int]]:
     """Return the times at which blocks become available and due, sorted.
 
     Each event is (collapsed rank, before/at/after that rank, true rank, whether due, block).
@@ -112,8 +112,8 @@ def _events(parts: Sequence[Part]) -> list[tuple[int, int, int, bool, int]]:
     return events
 
 
-class _Play:
-    def __init__(self, parts: Sequence[Part], is_there: bool) -> None:
+class _BlockSweep:
+    def __init__(self, parts: Sequence[ClassifiedBlock], is_there: bool) -> None:
         self.order: list[int] = []
         self.is_done = [False] * len(parts)
         self._parts = parts
@@ -128,13 +128,13 @@ class _Play:
     def call(self, number: int) -> None:
         part = self._parts[number]
         match part.kind:
-            case Kind.MAKES:
+            case BlockKind.WRITES:
                 heappush(self._makes, (part.block.first_return, number))
-            case Kind.TAKES:
+            case BlockKind.TAKES:
                 heappush(self._takes, (part.block.first_return, number))
-            case Kind.FINDS if not self._is_there:
+            case BlockKind.FINDS if not self._is_there:
                 self._finds.append(number)
-            case Kind.OTHER if self._is_there:
+            case BlockKind.OTHER if self._is_there:
                 self._others.append(number)
             case _:
                 self._do(number)
@@ -142,22 +142,22 @@ class _Play:
     def settle(self, number: int) -> bool:
         """Place a block that is due, or return False if that is impossible."""
         match self._parts[number].kind:
-            case Kind.MAKES:
+            case BlockKind.WRITES:
                 if self._is_there:
                     self._use_up()
-                return self._make()
-            case Kind.FINDS:
-                return self._make()
-            case Kind.TAKES:
-                if not self._is_there and not self._make():
+                return self._write()
+            case BlockKind.FINDS:
+                return self._write()
+            case BlockKind.TAKES:
+                if not self._is_there and not self._write():
                     return False
                 self._use_up()
-            case Kind.OTHER:
+            case BlockKind.OTHER:
                 self._use_up()
         return True
 
-    def _make(self) -> bool:
-        """Write v with the most urgent pending MAKES, or return False if there is none."""
+    def _write(self) -> bool:
+        """Write v with the most urgent pending WRITES, or return False if there is none."""
         while self._makes and self.is_done[self._makes[0][1]]:
             heappop(self._makes)
         if not self._makes:
@@ -185,23 +185,23 @@ class _Play:
         self.order.append(number)
 
 
-def contradictory(parts: Sequence[Part], culprit: int, *, is_there: bool) -> list[int]:
+def contradictory(parts: Sequence[ClassifiedBlock], culprit: int, *, is_there: bool) -> list[int]:
     """Return the positions of a few blocks that have no valid order, whatever the others do.
 
-    Removing a block that does not write v cannot create a violation, but removing a MAKES can. A
-    MAKES is therefore removed only together with all blocks that were due before some moment, and
+    Removing a block that does not write v cannot create a violation, but removing a WRITES can. A
+    WRITES is therefore removed only together with all blocks that were due before some moment, and
     the value is then assumed to be v at that moment.
     """
     due = parts[culprit].block.first_return
-    lost: list[int] = []
+    crashed: list[int] = []
     near: list[int] = []
     for number, part in enumerate(watched(parts)):
         if min(part.block.last_call, part.block.first_return) <= due:
-            (lost if part.block.first_return == FOREVER else near).append(number)
+            (crashed if part.block.first_return == FOREVER else near).append(number)
     near.sort(key=lambda number: -parts[number].block.first_return)
 
     def has_order(some: list[int], *, is_there: bool = True) -> bool:
-        return _has_order([parts[number] for number in (*some, *lost)], is_there=is_there)
+        return _has_order([parts[number] for number in (*some, *crashed)], is_there=is_there)
 
     size = len(near)
     if not has_order(near):
@@ -217,12 +217,14 @@ def contradictory(parts: Sequence[Part], culprit: int, *, is_there: bool) -> lis
     if size <= _TRIED_MAX:
         for number in near[:size]:
             rest = [other for other in found if other != number]
-            if parts[number].kind is not Kind.MAKES and not has_order(rest, is_there=is_there):
+            if parts[number].kind is not BlockKind.WRITES and not has_order(
+                rest, is_there=is_there
+            ):
                 found = rest
     return found
 
 
-def _has_order(parts: Sequence[Part], *, is_there: bool) -> bool:
-    if clash([part.block for part in parts]) is not None:
+def _has_order(parts: Sequence[ClassifiedBlock], *, is_there: bool) -> bool:
+    if find_conflict([part.block for part in parts]) is not None:
         return False
     return isinstance(schedule(parts, is_there=is_there), list)

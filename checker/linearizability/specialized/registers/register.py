@@ -1,8 +1,9 @@
 """Check registers and key-value stores in which each observed value was written once.
 
 Reads, writes and successful cas operations go to `chains`, and mismatched cas operations are then
-inserted by `observations`. A cas from a value to itself is a read, and a delete writes null.
-Histories with `append` are handled by `gong.checker.linearizability.specialized.lists.appends`. The cost is O(n log n).
+inserted by `observations`. A cas from a value to itself is a read, and a delete writes null. Histories
+with `append` are handled by `gong.checker.linearizability.specialized.lists.appends`. The cost is
+O(n log n).
 """
 
 from collections.abc import Hashable
@@ -10,7 +11,7 @@ from collections.abc import Hashable
 from gong.checker.limits import watched
 from gong.checker.linearizability.key_engine import Accepted, Declined, Refuted, invalid_operation
 from gong.checker.linearizability.specialized.registers import chains
-from gong.checker.linearizability.specialized.registers.chain_evidence import Accesses, Make
+from gong.checker.linearizability.specialized.registers.chain_evidence import Accesses, ValueWrite
 from gong.checker.linearizability.specialized.registers.observations import insert
 from gong.checker.model import Model
 from gong.checker.models.names import OVERWRITES
@@ -24,7 +25,7 @@ class RegisterZones:
 
     name = "zones"
 
-    def judge(self, part: list[Operation], model: Model) -> Accepted | Refuted | Declined:
+    def decide(self, part: list[Operation], model: Model) -> Accepted | Refuted | Declined:
         """Decide `part` if at most one observed value recurs. A mismatched cas may prevent it."""
         declined = invalid_operation(part, model)
         if declined is not None:
@@ -34,8 +35,8 @@ class RegisterZones:
         for operation in watched(part):
             if operation.f == "append":
                 return Declined("there are appends")
-            _sort_in(operation, accesses, misses)
-        found = chains.judge(accesses, model)
+            _classify(operation, accesses, misses)
+        found = chains.decide_chains(accesses, model)
         if isinstance(found, Refuted | Declined):
             return found
         order = insert(found, misses)
@@ -46,7 +47,7 @@ class RegisterZones:
         return Accepted([operation.index for operation in watched(order)])
 
 
-def _sort_in(
+def _classify(
     operation: Operation, accesses: Accesses, misses: list[tuple[Operation, Hashable]]
 ) -> None:
     is_known = operation.return_ is not None
@@ -54,16 +55,16 @@ def _sort_in(
         if is_known:
             accesses.reads.append((operation, token(operation.output)))
     elif operation.f in OVERWRITES:
-        accesses.makes.append(Make(operation, token(operation.value)))
+        accesses.makes.append(ValueWrite(operation, token(operation.value)))
     elif operation.f == "delete" and is_known and operation.output is False:
         accesses.reads.append((operation, None))  # it found nothing
     elif operation.f == "delete":
-        accesses.makes.append(Make(operation, None))
+        accesses.makes.append(ValueWrite(operation, None))
     else:
         old, new = (token(value) for value in operation.value)
         if is_known and operation.output is False:
             misses.append((operation, old))
         elif old != new:
-            accesses.makes.append(Make(operation, new, True, old))
+            accesses.makes.append(ValueWrite(operation, new, True, old))
         elif is_known:
             accesses.reads.append((operation, old))

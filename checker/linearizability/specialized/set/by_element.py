@@ -1,9 +1,9 @@
 """Check sets element by element, in O(n log n), when no operation reads the whole set.
 
-An `add` or `remove` that returned true changes its element. A `contains`, or an `add` or `remove`
-that returned false, only observes it. Each element is checked as an independent toggle
-(`gong.checker.linearizability.specialized.toggles`). A `read` of the whole set couples the elements, so histories that
-contain one are declined.
+An `add` or `remove` that returned true changes its element. A `contains`, or an `add` or `remove` that
+returned false, only observes it. Each element is checked as an independent toggle
+(`gong.checker.linearizability.specialized.toggles`). A `read` of the whole set couples the elements, so
+histories that contain one are declined.
 
 Splitting a set into its elements is an application of locality (Herlihy and Wing 1990, theorem 1).
 P. A. Abdulla et al. do the same ("Efficient linearizability monitoring", PLDI 2025).
@@ -15,7 +15,7 @@ from gong.checker.explain.findings import Element
 from gong.checker.limits import watched
 from gong.checker.linearizability.key_engine import Accepted, Declined, Refuted, invalid_operation
 from gong.checker.linearizability.specialized.set.evidence import kind_of
-from gong.checker.linearizability.specialized.toggles import Use, decide
+from gong.checker.linearizability.specialized.toggles import ToggleUse, decide
 from gong.checker.linearizability.witness import merge
 from gong.checker.model import Model
 from gong.checker.values import token
@@ -27,20 +27,20 @@ class SetElements:
 
     name = "set"
 
-    def judge(self, part: list[Operation], model: Model) -> Accepted | Refuted | Declined:
+    def decide(self, part: list[Operation], model: Model) -> Accepted | Refuted | Declined:
         """Decide `part` by checking each element separately."""
         if any(operation.f == "read" and operation.return_ is not None for operation in part):
             return Declined("a read of the whole set ties its elements together")
         declined = invalid_operation(part, model)
         if declined is not None:
             return declined
-        elements: dict[Hashable, list[Use]] = {}
+        elements: dict[Hashable, list[ToggleUse]] = {}
         for operation in watched(part):
             if operation.f == "read":
                 continue
             kind = kind_of(operation)
             if kind is not None:
-                elements.setdefault(token(operation.value), []).append(Use(operation, kind))
+                elements.setdefault(token(operation.value), []).append(ToggleUse(operation, kind))
         orders: list[list[Operation]] = []
         for element, uses in watched(elements.items()):
             found = decide(

@@ -16,13 +16,13 @@ from gong.checker.explain.findings import (
     ElementTwice,
     Mention,
     NotUndone,
-    SeenInCircle,
+    SetCycle,
     mention,
 )
 from gong.checker.limits import watched
 from gong.checker.linearizability.key_engine import Declined, Refuted, refuted
 from gong.checker.linearizability.specialized.ranks import end
-from gong.checker.linearizability.specialized.toggles import Kind, Use, decide
+from gong.checker.linearizability.specialized.toggles import ToggleKind, ToggleUse, decide
 from gong.checker.model import Model
 from gong.checker.values import Value, show, token
 from gong.history import Operation, Outcome
@@ -40,17 +40,17 @@ class Link(Struct, frozen=True):
     """The element that causes the constraint, or None if real time does."""
 
 
-def kind_of(operation: Operation) -> Kind | None:
+def kind_of(operation: Operation) -> ToggleKind | None:
     """Classify an operation on one element. Return None for a `contains` with unknown outcome."""
     is_known = operation.return_ is not None
     is_false = operation.output is False
     if operation.f == "contains":
         if not is_known:
             return None
-        return Kind.IS_DOWN if is_false else Kind.IS_UP
+        return ToggleKind.IS_DOWN if is_false else ToggleKind.IS_UP
     if operation.f == "add":
-        return Kind.IS_UP if is_known and is_false else Kind.UP
-    return Kind.IS_DOWN if is_known and is_false else Kind.DOWN
+        return ToggleKind.IS_UP if is_known and is_false else ToggleKind.UP
+    return ToggleKind.IS_DOWN if is_known and is_false else ToggleKind.DOWN
 
 
 def of_repetition(read: Operation, model: Model) -> Refuted:
@@ -65,28 +65,28 @@ def elements_of(output: Value) -> set[Hashable]:
     return set(output) if _PLAIN.issuperset(map(type, output)) else set(map(token, output))
 
 
-def uses_of(part: list[Operation], elements: Iterable[Hashable]) -> dict[Hashable, list[Use]]:
+def uses_of(part: list[Operation], elements: Iterable[Hashable]) -> dict[Hashable, list[ToggleUse]]:
     """Return the changes and observations of each given element. A read observes all of them."""
-    uses: dict[Hashable, list[Use]] = {element: [] for element in elements}
+    uses: dict[Hashable, list[ToggleUse]] = {element: [] for element in elements}
     for operation in watched(part):
         if operation.f != "read":
             kind, element = kind_of(operation), token(operation.value)
             if element in uses and kind is not None:
-                uses[element].append(Use(operation, kind))
+                uses[element].append(ToggleUse(operation, kind))
         elif operation.return_ is not None:
             seen = elements_of(operation.output)
             for element, found in uses.items():
                 if element in seen:
-                    found.append(Use(operation, Kind.IS_UP, there=(element,)))
+                    found.append(ToggleUse(operation, ToggleKind.IS_UP, there=(element,)))
                 else:
-                    found.append(Use(operation, Kind.IS_DOWN, absent=(element,)))
+                    found.append(ToggleUse(operation, ToggleKind.IS_DOWN, absent=(element,)))
     return uses
 
 
 def of_element(part: list[Operation], model: Model, element: Hashable) -> Refuted | Declined:
     """Report an element whose own operations have no linearization."""
     uses = uses_of(part, [element])[element]
-    changes = [use.operation for use in uses if use.kind in (Kind.UP, Kind.DOWN)]
+    changes = [use.operation for use in uses if use.kind in (ToggleKind.UP, ToggleKind.DOWN)]
     is_there = element in model.initial
     found = decide(uses, is_up=is_there, model=model, thing=Element(element))
     if not isinstance(found, Refuted):
@@ -96,13 +96,13 @@ def of_element(part: list[Operation], model: Model, element: Hashable) -> Refute
     return _with_its_change(found, part, changes)
 
 
-def _of_what_was_known(culprit: Use, uses: list[Use], model: Model) -> Refuted | None:
+def _of_what_was_known(culprit: ToggleUse, uses: list[ToggleUse], model: Model) -> Refuted | None:
     """Report a result that contradicts an earlier operation which nothing can have undone."""
     read = culprit.operation
-    if culprit.kind is Kind.IS_DOWN:
-        telling, undoing, rule = (Kind.UP, Kind.IS_UP), Kind.DOWN, "lost"
-    elif culprit.kind is Kind.IS_UP:
-        telling, undoing, rule = (Kind.DOWN, Kind.IS_DOWN), Kind.UP, "back"
+    if culprit.kind is ToggleKind.IS_DOWN:
+        telling, undoing, rule = (ToggleKind.UP, ToggleKind.IS_UP), ToggleKind.DOWN, "lost"
+    elif culprit.kind is ToggleKind.IS_UP:
+        telling, undoing, rule = (ToggleKind.DOWN, ToggleKind.IS_DOWN), ToggleKind.UP, "back"
     else:
         return None
     last = max(
@@ -118,7 +118,9 @@ def _of_what_was_known(culprit: Use, uses: list[Use], model: Model) -> Refuted |
         f"element {rule}",
         read,
         [before.operation, read],
-        NotUndone(culprit.mention(model), before.mention(model), undoing is Kind.UP, last >= 0),
+        NotUndone(
+            culprit.mention(model), before.mention(model), undoing is ToggleKind.UP, last >= 0
+        ),
     )
 
 
@@ -135,22 +137,22 @@ def _with_its_change(found: Refuted, part: list[Operation], changes: list[Operat
     )
 
 
-def of_circle(part: list[Operation], model: Model, circle: list[Link]) -> Refuted | Declined:
+def of_cycle(part: list[Operation], model: Model, cycle: list[Link]) -> Refuted | Declined:
     """Report a cycle of precedence constraints."""
-    elements = list(dict.fromkeys(link.element for link in circle if link.element is not None))
+    elements = list(dict.fromkeys(link.element for link in cycle if link.element is not None))
     if len(elements) == 1:
         return of_element(part, model, elements[0])
     mentions = tuple(
-        _mention(part[link.before], [circle[at - 1].element, link.element], model)
-        for at, link in enumerate(circle)
+        _mention(part[link.before], [cycle[at - 1].element, link.element], model)
+        for at, link in enumerate(cycle)
     )
-    operations = [part[link.before] for link in circle]
+    operations = [part[link.before] for link in cycle]
     completed = [o for o in operations if o.outcome is Outcome.OK]
     return refuted(
         "precedence cycle",
         max(completed, key=end),
         operations,
-        SeenInCircle(mentions, is_by_time=circle[-1].element is None),
+        SetCycle(mentions, is_by_time=cycle[-1].element is None),
     )
 
 

@@ -17,13 +17,13 @@ from gong.checker.limits import Watch, watched
 from gong.checker.linearizability.key_engine import Accepted, Declined, Refuted, invalid_operation
 from gong.checker.linearizability.specialized.contradiction import contradiction, first_stuck
 from gong.checker.linearizability.specialized.set.evidence import kind_of
-from gong.checker.linearizability.specialized.toggles import Kind
+from gong.checker.linearizability.specialized.toggles import ToggleKind
 from gong.checker.model import Model
 from gong.checker.support.native_part import native_part, unexpected_status
 from gong.checker.values import token
 from gong.history import Operation
 
-_ROLES: Final = {Kind.UP: 0, Kind.DOWN: 1, Kind.IS_UP: 2, Kind.IS_DOWN: 3}
+_ROLES: Final = {ToggleKind.UP: 0, ToggleKind.DOWN: 1, ToggleKind.IS_UP: 2, ToggleKind.IS_DOWN: 3}
 _READ: Final = 4
 """The role numbers match `native/exact/timeline.hpp`."""
 
@@ -35,7 +35,7 @@ _ELEMENTS_MAX: Final = 64
 _Search = Callable[..., tuple[str, list[int], int, int]]
 
 
-class _Stuck(NamedTuple):
+class _NoSetOrder(NamedTuple):
     """The search ran to its end and found no order."""
 
     culprit: Operation | None
@@ -47,7 +47,7 @@ class FewElements:
 
     name = "few-elements"
 
-    def judge(self, part: list[Operation], model: Model) -> Accepted | Refuted | Declined:
+    def decide(self, part: list[Operation], model: Model) -> Accepted | Refuted | Declined:
         """Decide `part`, in time exponential in the number of concurrent operations."""
         search = _native_search()
         if search is None:
@@ -55,11 +55,11 @@ class FewElements:
         declined = invalid_operation(part, model)
         if declined is not None:
             return declined
-        history = _Lowered(part, model, search)
+        history = _SetProblem(part, model, search)
         if history.problem:
             return Declined(history.problem)
         found = history.search()
-        if not isinstance(found, _Stuck):
+        if not isinstance(found, _NoSetOrder):
             return found
         until = history.first_without_place(found.culprit)
         return contradiction("search", [o for o in part if o.call < until], model)
@@ -71,7 +71,7 @@ def _native_search() -> _Search | None:
     return found
 
 
-class _Lowered:
+class _SetProblem:
     """A set's history as integers."""
 
     def __init__(self, part: list[Operation], model: Model, search: _Search) -> None:
@@ -113,7 +113,7 @@ class _Lowered:
             self.problem = "a read returned an element twice"
         return content
 
-    def search(self, until: int | None = None) -> Accepted | Declined | _Stuck:
+    def search(self, until: int | None = None) -> Accepted | Declined | _NoSetOrder:
         """Search for a linearization, and raise `LimitReached` if the search is stopped.
 
         With `until`, only operations invoked before that rank count, and those that complete after
@@ -121,7 +121,7 @@ class _Lowered:
         """
         known = [one for one in self._known if until is None or one[0].call < until]
         if until is not None:  # observers that complete later constrain nothing
-            changes = (_ROLES[Kind.UP], _ROLES[Kind.DOWN])
+            changes = (_ROLES[ToggleKind.UP], _ROLES[ToggleKind.DOWN])
             known = [one for one in known if one[1] in changes or (one[0].return_ or 0) <= until]
         returns = [
             _NEVER if o.return_ is None or (until is not None and o.return_ > until) else o.return_
@@ -142,7 +142,7 @@ class _Lowered:
             case "found":
                 return Accepted([known[place][0].index for place in order])
             case "stuck":
-                return _Stuck(None if culprit < 0 else known[culprit][0])
+                return _NoSetOrder(None if culprit < 0 else known[culprit][0])
             case "declined":
                 return Declined("too many operations are concurrent")
             case _:
@@ -153,5 +153,5 @@ class _Lowered:
         ends = sorted(o.return_ for o, _, _ in self._known if o.return_ is not None)
         looks = [] if guess is None or guess.return_ is None else [ends.index(guess.return_)]
         return ends[
-            first_stuck(len(ends), looks, lambda at: isinstance(self.search(ends[at]), _Stuck))
+            first_stuck(len(ends), looks, lambda at: isinstance(self.search(ends[at]), _NoSetOrder))
         ]

@@ -14,11 +14,11 @@ The changes of an element have only one possible order if:
 - no two adds are concurrent and no two removes are, because adds and removes must alternate. An add
   with unknown outcome is concurrent with all later ones.
 
-Otherwise, or if a long observer fits between several pairs of changes, the constraints are
-necessary but not sufficient. A cycle still refutes the history, and a linearization is sought
-heuristically. An observer with a choice stays where the other constraints put it, and moves to the
-nearest valid position if that one is invalid. If this fails, `gong.checker.linearizability.specialized.set.schedule`
-tries another heuristic, and if that fails too, the history is declined.
+Otherwise, or if a long observer fits between several pairs of changes, the constraints are necessary
+but not sufficient. A cycle still refutes the history, and a linearization is sought heuristically. An
+observer with a choice stays where the other constraints put it, and moves to the nearest valid position
+if that one is invalid. If this fails, `gong.checker.linearizability.specialized.set.schedule` tries
+another heuristic, and if that fails too, the history is declined.
 
 Most elements do not change during a given read, and are compared with the expected contents in one
 set operation. Only the others are examined individually. The cost is O(n log n), plus the total
@@ -41,13 +41,13 @@ from gong.checker.linearizability.specialized.set.evidence import (
     Link,
     elements_of,
     kind_of,
-    of_circle,
+    of_cycle,
     of_element,
     of_repetition,
     uses_of,
 )
 from gong.checker.linearizability.specialized.set.schedule import schedule
-from gong.checker.linearizability.specialized.toggles import Kind, decide
+from gong.checker.linearizability.specialized.toggles import ToggleKind, decide
 from gong.checker.model import Model
 from gong.checker.values import token
 from gong.history import Operation
@@ -62,14 +62,14 @@ _FLIPS_MAX: Final = 3
 """The number of times that one observer may move to the other side of a pair of changes."""
 
 
-class ReadSets:
+class SetReads:
     """The engine for `set` with reads of the whole set."""
 
     name = "set"
 
-    def judge(self, part: list[Operation], model: Model) -> Accepted | Refuted | Declined:
+    def decide(self, part: list[Operation], model: Model) -> Accepted | Refuted | Declined:
         """Decide `part` if each element's changes have one possible order, and otherwise try to."""
-        return invalid_operation(part, model) or _Judgement(part, model).judge()
+        return invalid_operation(part, model) or _SetCheck(part, model).decide()
 
 
 class _Timeline(Struct, eq=False, gc=False):
@@ -107,12 +107,12 @@ class _Contradiction(Exception):
         self.element = element
 
 
-class _Judgement:
+class _SetCheck:
     def __init__(self, part: list[Operation], model: Model) -> None:
         self._part = part
         self._model = model
         self._initial: frozenset[Hashable] = frozenset(model.initial)
-        self._kinds: list[Kind | None] = [
+        self._kinds: list[ToggleKind | None] = [
             None if operation.f == "read" else kind_of(operation) for operation in watched(part)
         ]
         """The kind of each operation; None for a read, or a `contains` with unknown outcome."""
@@ -127,7 +127,7 @@ class _Judgement:
         """Elements whose changes have several possible orders."""
         self._open: list[_Choice] = []
         """Observers that fit between several pairs of changes."""
-        self._last_circle: list[Link] = []
+        self._last_cycle: list[Link] = []
         self._is_partial = False
         """Whether the links alone are insufficient to guarantee a valid order."""
         self._seen: set[Hashable] = set()
@@ -139,7 +139,7 @@ class _Judgement:
         self._changed: list[tuple[int, Hashable]] = []
         """The response rank and the element of each completed change."""
 
-    def judge(self) -> Accepted | Refuted | Declined:
+    def decide(self) -> Accepted | Refuted | Declined:
         part, model = self._part, self._model
         for read in watched(part):
             if read.f == "read" and read.return_ is not None:
@@ -168,11 +168,11 @@ class _Judgement:
     def _order_changes(self) -> None:
         changes: dict[Hashable, tuple[list[int], list[int]]] = {}
         for place, kind in enumerate(watched(self._kinds)):
-            if kind is Kind.IS_UP:
+            if kind is ToggleKind.IS_UP:
                 self._seen.add(self._elements[place])
-            elif kind is Kind.UP or kind is Kind.DOWN:
+            elif kind is ToggleKind.UP or kind is ToggleKind.DOWN:
                 both = changes.setdefault(self._elements[place], ([], []))
-                both[kind is Kind.DOWN].append(place)
+                both[kind is ToggleKind.DOWN].append(place)
         for element, (ups, downs) in watched(changes.items()):
             first, second = (downs, ups) if element in self._initial else (ups, downs)
             for _ in range(2):
@@ -182,13 +182,13 @@ class _Judgement:
                 continue  # all had unknown outcomes, and none can have taken effect
             if not second:
                 self._add_timeline(element, self._only_one(element, first))
-            elif not first or (self._is_in_turn(first) and self._is_in_turn(second)):
+            elif not first or (self._are_sequential(first) and self._are_sequential(second)):
                 self._add_timeline(element, self._alternating(element, first, second))
             else:
                 self._tangled[element] = None
         if self._tangled:
             self._is_partial = True
-            self._judge_tangled()
+            self._check_ambiguous_elements()
 
     def _without_idle(self, places: list[int], most: int) -> list[int]:
         """Keep at most `most` changes by dropping the latest ones with unknown outcome."""
@@ -196,11 +196,11 @@ class _Judgement:
             return places
         part = self._part
         done = [place for place in places if part[place].return_ is not None]
-        lost = [place for place in places if part[place].return_ is None]
-        lost.sort(key=lambda place: part[place].call)
+        crashed = [place for place in places if part[place].return_ is None]
+        crashed.sort(key=lambda place: part[place].call)
         left = max(0, most - len(done))
-        self._left_out.update(lost[left:])
-        return sorted([*done, *lost[:left]])
+        self._left_out.update(crashed[left:])
+        return sorted([*done, *crashed[:left]])
 
     def _only_one(self, element: Hashable, places: list[int]) -> list[int]:
         """Choose among changes that nothing undoes, of which only one can have taken effect."""
@@ -214,7 +214,7 @@ class _Judgement:
         self._left_out.update(place for place in places if place not in done)
         return done
 
-    def _is_in_turn(self, places: list[int]) -> bool:
+    def _are_sequential(self, places: list[int]) -> bool:
         places.sort(key=lambda place: self._part[place].call)
         return all(end(self._part[one]) < self._part[next_].call for one, next_ in pairwise(places))
 
@@ -245,7 +245,7 @@ class _Judgement:
             raise _Contradiction(element)
         self._timelines[element] = _Timeline(element in self._initial, changes, calls, ends)
 
-    def _judge_tangled(self) -> None:
+    def _check_ambiguous_elements(self) -> None:
         """Check each element with several possible orders separately. This can only refute."""
         self._there.difference_update(self._tangled)
         if len(self._tangled) * self._kinds.count(None) > _LOOKED_AT_MAX:
@@ -270,7 +270,7 @@ class _Judgement:
             is_call = rank == part[place].call
             if kind is not None and element in self._tangled:
                 continue
-            if kind is Kind.UP or kind is Kind.DOWN:
+            if kind is ToggleKind.UP or kind is ToggleKind.DOWN:
                 if is_call:
                     self._changing[element] = self._changing.get(element, 0) + 1
                     self._there.discard(element)
@@ -281,7 +281,7 @@ class _Judgement:
             elif part[place].f == "read":
                 self._place_read(place)
             elif kind is not None:
-                self._place(place, element, is_there=kind is Kind.IS_UP)
+                self._place(place, element, is_there=kind is ToggleKind.IS_UP)
 
     def _end_change(self, element: Hashable, rank: int) -> None:
         self._changed.append((rank, element))
@@ -372,8 +372,8 @@ class _Judgement:
             while is_done[returns[first][1]]:
                 first += 1
             if not ready or ready[0][0] > returns[first][0]:
-                circle = self._last_circle = self._circle(returns[first][1], is_done)
-                return of_circle(part, self._model, circle)
+                cycle = self._last_cycle = self._cycle(returns[first][1], is_done)
+                return of_cycle(part, self._model, cycle)
             place = heappop(ready)[1]
             is_done[place] = True
             order.append(place)
@@ -394,7 +394,7 @@ class _Judgement:
         by_use = {(one.place, one.element): n for n, one in enumerate(watched(self._open))}
         flipped: dict[int, int] = {}
         for _ in range(_ROUNDS_MAX):
-            moved = self._unsuited(order, chosen)
+            moved = self._misplaced(order, chosen)
             if not moved:
                 return order
             chosen.update(moved)
@@ -406,10 +406,10 @@ class _Judgement:
                 found = self._order()
                 if isinstance(found, list):
                     break
-                in_circle = self._in_circle(by_use).intersection(chosen)
-                if not in_circle:
+                in_cycle = self._in_cycle(by_use).intersection(chosen)
+                if not in_cycle:
                     return None
-                number = min(in_circle, key=lambda number: (flipped.get(number, 0), number))
+                number = min(in_cycle, key=lambda number: (flipped.get(number, 0), number))
                 flipped[number] = flipped.get(number, 0) + 1
                 if flipped[number] > _FLIPS_MAX:
                     return None
@@ -420,18 +420,18 @@ class _Judgement:
             order = found
         return None
 
-    def _in_circle(self, by_use: dict[tuple[int, Hashable], int]) -> set[int]:
+    def _in_cycle(self, by_use: dict[tuple[int, Hashable], int]) -> set[int]:
         """Return the choices that may have caused the last cycle."""
-        circle = self._last_circle
+        cycle = self._last_cycle
         uses = {
             (place, element)
-            for at, link in enumerate(circle)
-            for place in (link.before, circle[at - 1].before)
-            for element in (link.element, circle[at - 1].element)
+            for at, link in enumerate(cycle)
+            for place in (link.before, cycle[at - 1].before)
+            for element in (link.element, cycle[at - 1].element)
         }
         return {by_use[use] for use in uses if use in by_use}
 
-    def _unsuited(self, order: list[int], chosen: dict[int, int]) -> dict[int, int]:
+    def _misplaced(self, order: list[int], chosen: dict[int, int]) -> dict[int, int]:
         """Map each misplaced observer's choice to the number of changes that it should follow."""
         at = {place: position for position, place in enumerate(watched(order))}
         moved: dict[int, int] = {}
@@ -448,22 +448,22 @@ class _Judgement:
             moved[number] = min(ways, key=lambda n: abs(here - changes[min(n, before)]))
         return moved
 
-    def _circle(self, stuck: int, is_done: list[bool]) -> list[Link]:
+    def _cycle(self, stuck: int, is_done: list[bool]) -> list[Link]:
         """Return a cycle of constraints among the operations that are not yet ordered.
 
         `stuck` has the earliest response among them. Following its predecessors leads back to
         itself, or to an operation that it precedes in real time.
         """
-        way = self._way_back(stuck, end(self._part[stuck]), is_done)
+        way = self._path_back(stuck, end(self._part[stuck]), is_done)
         visited: set[int] = set()
         while way is None:  # the cycle lies further back, among the predecessors
             visited.add(stuck)
             stuck = next(link.before for link in self._links[stuck] if not is_done[link.before])
             if stuck in visited:
-                way = self._way_back(stuck, FOREVER, is_done)
+                way = self._path_back(stuck, FOREVER, is_done)
         return way
 
-    def _way_back(self, stuck: int, last: int, is_done: list[bool]) -> list[Link] | None:
+    def _path_back(self, stuck: int, last: int, is_done: list[bool]) -> list[Link] | None:
         """Return the shortest path to `stuck` from itself or an operation invoked after `last`."""
         found: dict[int, Link] = {}
         """Maps an operation to the next one on the path to `stuck`, and the element linking them.
@@ -475,12 +475,12 @@ class _Judgement:
                     continue
                 found[link.before] = Link(place, link.element)
                 if link.before == stuck or self._part[link.before].call > last:
-                    return _way(link.before, stuck, found)
+                    return _cycle_through(link.before, stuck, found)
                 todo.append(link.before)
         return None
 
 
-def _way(place: int, stuck: int, found: dict[int, Link]) -> list[Link]:
+def _cycle_through(place: int, stuck: int, found: dict[int, Link]) -> list[Link]:
     """Return the cycle through `place` and `stuck`. Each link's element leads to the next link."""
     way = []
     while True:

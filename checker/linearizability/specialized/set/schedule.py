@@ -1,11 +1,11 @@
 """A greedy heuristic that often finds a linearization of a set's history.
 
 An element is added or removed only at the response of an operation that needs the change, and the
-change with the earliest response goes first. An observer takes effect as soon as the set matches
-its result. This is the algorithm of `gong.checker.linearizability.specialized.toggles`, which is exact for one element.
-Reads of the whole set can conflict, however: one may need an element removed that another has yet
-to see. The other read then goes first, provided that the changes it needs do not set the first one
-back. A failure proves nothing.
+change with the earliest response goes first. An observer takes effect as soon as the set matches its
+result. This is the algorithm of `gong.checker.linearizability.specialized.toggles`, which is exact for
+one element. Reads of the whole set can conflict, however: one may need an element removed that another
+has yet to see. The other read then goes first, provided that the changes it needs do not set the first
+one back. A failure proves nothing.
 
 Each change costs one pass over the waiting reads.
 """
@@ -19,7 +19,7 @@ from msgspec import Struct
 from gong.checker.limits import check_time, watched
 from gong.checker.linearizability.specialized.ranks import end
 from gong.checker.linearizability.specialized.set.evidence import elements_of, kind_of
-from gong.checker.linearizability.specialized.toggles import Kind
+from gong.checker.linearizability.specialized.toggles import ToggleKind
 from gong.checker.values import token
 from gong.history import Operation
 
@@ -43,7 +43,7 @@ def schedule(part: list[Operation], initial: frozenset[Hashable]) -> list[int] |
     events = [(o.call, place) for place, o in enumerate(watched(part))]
     events += [(o.return_, place) for _, place in events if (o := part[place]).return_ is not None]
     events.sort()
-    run = _Run(part, initial)
+    run = _SetSweep(part, initial)
     for rank, place in watched(events):
         if rank == part[place].call:
             run.call(place)
@@ -52,7 +52,7 @@ def schedule(part: list[Operation], initial: frozenset[Hashable]) -> list[int] |
     return run.order
 
 
-class _Run:
+class _SetSweep:
     def __init__(self, part: list[Operation], initial: frozenset[Hashable]) -> None:
         self._part = part
         self._there = set(initial)
@@ -71,11 +71,11 @@ class _Run:
                 self._observe(_Waiting(place, wrong, is_of_all=True, element=None))
             return
         kind, element = kind_of(operation), token(operation.value)
-        if kind is Kind.UP or kind is Kind.DOWN:
-            heap = self._changes.setdefault((element, kind is Kind.UP), [])
+        if kind is ToggleKind.UP or kind is ToggleKind.DOWN:
+            heap = self._changes.setdefault((element, kind is ToggleKind.UP), [])
             heappush(heap, (end(operation), place))
         elif kind is not None:
-            is_right = (element in self._there) is (kind is Kind.IS_UP)
+            is_right = (element in self._there) is (kind is ToggleKind.IS_UP)
             wrong = set() if is_right else {element}
             self._observe(_Waiting(place, wrong, is_of_all=False, element=element))
 

@@ -22,7 +22,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from typing import Final
 
-from gong.checker.sequential.precedence import Precedence
+from gong.checker.sequential.precedence import PrecedenceGraph
 from gong.harness.store.simulation.judging.watching import Violation
 from gong.history import Operation, Outcome
 from gong.history.event import Stamp
@@ -172,8 +172,8 @@ class Orders:
         session, number = name[-2:]
         return f"{session}:{number} in shard {self._shard_of.get((session, number))}"
 
-    def _precedence(self, operations: dict[_Name, Operation]) -> Precedence[_Name]:
-        precedence: Precedence[_Name] = Precedence()
+    def _precedence(self, operations: dict[_Name, Operation]) -> PrecedenceGraph[_Name]:
+        precedence: PrecedenceGraph[_Name] = PrecedenceGraph()
         for order in self._orders:
             precedence.add_chain([execution.tag for execution in order])
         issued: dict[int, list[Tag]] = {}
@@ -191,7 +191,7 @@ class Orders:
         return precedence
 
     def _add_reading(
-        self, precedence: Precedence[_Name], name: _Name, operation: Operation
+        self, precedence: PrecedenceGraph[_Name], name: _Name, operation: Operation
     ) -> bool:
         """Order a query between two operations of its shard. Return False if no read matches."""
         if operation.outcome is not Outcome.OK:

@@ -17,13 +17,13 @@ from gong.checker.linearizability.key_engine import Accepted, Declined
 from gong.checker.linearizability.search.guided import guide_of, search_guided
 from gong.checker.linearizability.search.lowering import lower, native_search
 from gong.checker.linearizability.search.prepare import prepare
-from gong.checker.linearizability.search.wing_gong import Found
+from gong.checker.linearizability.search.wing_gong import SearchAccepted
 from gong.checker.linearizability.specialized.collections.exact_search import ExactCollectionSearch
 from gong.checker.linearizability.specialized.collections.retries import RetriedQueue
-from gong.checker.linearizability.specialized.counters.rising_sums import LoweredSums
+from gong.checker.linearizability.specialized.counters.rising_sums import CounterProblem
 from gong.checker.linearizability.variants.silent_set import SilentElements
 from gong.checker.linearizability.witness import validate_order
-from gong.checker.models.set import Unsaid
+from gong.checker.models.set import SilentSet
 from gong.checker.values import Value
 from gong.history import Operation
 from tests.support.checker.brute_force import exhaustive
@@ -79,7 +79,7 @@ def ask_set(rng, state):
 )
 def test_verdicts_on_queues_with_resent_items_match_brute_force(engine) -> None:
     answers = Counter(
-        assert_right_answer(part, QUEUE, engine.judge(part, QUEUE))
+        assert_right_answer(part, QUEUE, engine.decide(part, QUEUE))
         for part in small_histories(QUEUE, ask_queue, 400)
     )
     assert answers["accepted"] > 100 * BUDGET
@@ -87,9 +87,9 @@ def test_verdicts_on_queues_with_resent_items_match_brute_force(engine) -> None:
 
 
 def test_verdicts_on_sets_whose_updates_return_nothing_match_brute_force() -> None:
-    model, answers = Unsaid(frozenset({1})), Counter()
+    model, answers = SilentSet(frozenset({1})), Counter()
     for part in small_histories(model, ask_set, 200):
-        answer = SilentElements().judge(part, model)
+        answer = SilentElements().decide(part, model)
         answers[type(answer).__name__] += 1
         if isinstance(answer, Accepted | Declined):
             assert_right_answer(part, model, answer)
@@ -120,7 +120,7 @@ def test_the_guided_search_finds_nearly_all_orders_and_only_valid_ones() -> None
         if guide is None:  # nothing was read
             continue
         answer = search_guided(problem, lowered, guide)
-        if isinstance(answer, Found):
+        if isinstance(answer, SearchAccepted):
             order = [problem.operations[number].index for number in answer.order]
             assert validate_order(part, model, order) is None, part
             found += 1
@@ -158,7 +158,7 @@ def ask_counter(rng, state):
 def test_the_local_search_for_sums_finds_nearly_all_orders_and_only_valid_ones() -> None:
     model, found, missed = find_model("counter"), 0, 0
     for part in small_histories(model, ask_counter, 200):
-        answer = LoweredSums(part, model, 1).repaired()
+        answer = CounterProblem(part, model, 1).repaired()
         if answer is None:
             missed += exhaustive(part, model)
         else:

@@ -14,22 +14,22 @@ import pytest
 from gong.checker import Linearizable, Model, NotLinearizable, State, VerdictKind, check, find_model
 from gong.checker.budget import Budget, Meter
 from gong.checker.explain.findings import (
-    Circle,
+    Constraint,
+    Cycle,
+    EdgeKind,
     Finding,
-    Furthest,
-    LaterNeeds,
+    LongestPrefix,
     Mention,
     NoSource,
     NotInOrder,
-    Reason,
-    WentOn,
-    Why,
+    OverwritesNeededValue,
+    SuffixRuleBroken,
 )
-from gong.checker.explain.wording import tell
+from gong.checker.explain.wording import explanation_text
 from gong.checker.linearizability.key_engine import Refuted
 from gong.checker.linearizability.search.lowering import native_search
-from gong.checker.sequential import Order, validate_order
-from gong.checker.sequential.decide import judge
+from gong.checker.sequential import Consistency, validate_order
+from gong.checker.sequential.decide import search_history
 from gong.history import Operation, Outcome
 from tests.support.checker.brute_force import is_legal, subsets
 from tests.support.checker.brute_force_sequential import (
@@ -52,7 +52,9 @@ def agrees(operations: list[Operation], model: Model, consistency: str) -> Verdi
     assert (verdict.kind is VerdictKind.LINEARIZABLE) == expected, (consistency, operations)
     match verdict:
         case Linearizable(witness):
-            assert validate_order(operations, model, witness.order, Order(consistency)) is None
+            assert (
+                validate_order(operations, model, witness.order, Consistency(consistency)) is None
+            )
         case NotLinearizable(counterexample):
             assert counterexample.operation in counterexample.operations
             assert counterexample.explanation
@@ -105,11 +107,13 @@ def test_linearizable_implies_sequential_and_mdl_is_linearizable_where_processes
     assert linearizable > 15
 
 
-def why_there_is_none(operations: list[Operation], model: Model, order: Order) -> Iterator[Finding]:
+def why_there_is_none(
+    operations: list[Operation], model: Model, order: Consistency
+) -> Iterator[Finding]:
     """What each of the searches finds, where there is no order."""
     for engine, seconds in (("auto", 0.0), ("auto", 1.0), ("reference", 1.0)):
         meter = Meter(Budget())
-        answer = judge(operations, model, order, meter, engine=engine, explain_s=seconds)
+        answer = search_history(operations, model, order, meter, engine=engine, explain_s=seconds)
         if isinstance(answer, Refuted):
             assert answer.finding is not None
             yield answer.finding
@@ -118,14 +122,14 @@ def why_there_is_none(operations: list[Operation], model: Model, order: Order) -
 def hold(found: Finding, operations: list[Operation], model: Model, consistency: str) -> None:
     """Hold what was found to every order of the operations, or of some."""
     match found:
-        case WentOn(_, Mention(completed), Mention(failed)):
+        case SuffixRuleBroken(_, Mention(completed), Mention(failed)):
             assert is_issued_before(failed, completed)
             assert (failed.outcome, completed.outcome) == (Outcome.FAILED, Outcome.OK)
         case NoSource():
             culprit = found.culprit.operation
             before = [o for o in operations if precedes(o, culprit, consistency)]
             assert not has_order([*before, culprit], model, consistency)
-        case Furthest():
+        case LongestPrefix():
             following = {one.operation.index for one, _ in found.following}
             others = [o for o in operations if o.index not in following]
             lost = [o for o in others if o.outcome is Outcome.UNKNOWN]
@@ -141,22 +145,22 @@ def hold(found: Finding, operations: list[Operation], model: Model, consistency:
                 states_without(found.culprit.operation, operations, model),
                 states_without(found.culprit.operation, own, model),
             )
-        case Circle():
+        case Cycle():
             for reason, following_one in pairwise([*found.reasons, found.reasons[0]]):
                 assert reason.after.operation == following_one.before.operation
                 assert comes_before(reason, operations)
-        case LaterNeeds():
+        case OverwritesNeededValue():
             assert found.placed < found.total
         case _:
             pytest.fail(f"nobody says when {found} is true")
 
 
-def comes_before(reason: Reason, operations: list[Operation]) -> bool:
+def comes_before(reason: Constraint, operations: list[Operation]) -> bool:
     """As far as that is a matter of who issued what, and when."""
     before, after = reason.before.operation, reason.after.operation
-    if reason.why is Why.ISSUED:
+    if reason.why is EdgeKind.ISSUED:
         return is_issued_before(before, after)
-    if reason.why is not Why.RETURNED:
+    if reason.why is not EdgeKind.RETURNED:
         return True
     assert before.return_ is not None
     issued = [o for o in operations if o == after or is_issued_before(o, after)]
@@ -192,7 +196,7 @@ def states_without(culprit: Operation, operations: list[Operation], model: Model
 @pytest.mark.slow
 def test_the_explanation_of_a_violation_is_true() -> None:
     kinds = Counter[type]()
-    for shape, order in product(SHAPES, Order):
+    for shape, order in product(SHAPES, Consistency):
         rng = random.Random(f"{order} {shape} why")
         for _ in range(60):
             name = rng.choice(list(LETTERS))
@@ -200,7 +204,14 @@ def test_the_explanation_of_a_violation_is_true() -> None:
             for found in why_there_is_none(operations, model, order):
                 hold(found, operations, model, order.value)
                 kinds[type(found)] += 1
-    assert set(kinds) == {WentOn, NoSource, Furthest, NotInOrder, Circle, LaterNeeds}
+    assert set(kinds) == {
+        SuffixRuleBroken,
+        NoSource,
+        LongestPrefix,
+        NotInOrder,
+        Cycle,
+        OverwritesNeededValue,
+    }
 
 
 @pytest.mark.skipif(native_search() is None, reason="no native engine in this build")
@@ -208,5 +219,8 @@ def test_an_operation_is_not_said_to_return_before_itself() -> None:
     """The first of its session was called only after the second had returned."""
     second = in_session(operation(0, "write", 2, call=0, return_=1, key="x"), 0, 2)
     first = in_session(operation(1, "write", 2, call=2, return_=3, key="y"), 0, 1)
-    (found, *_) = why_there_is_none([second, first], find_model("register"), Order.MDL)
-    assert "completed before the start of an operation that session 0 issued before" in tell(found)
+    (found, *_) = why_there_is_none([second, first], find_model("register"), Consistency.MDL)
+    assert (
+        "completed before the start of an operation that session 0 issued before"
+        in explanation_text(found)
+    )

@@ -11,7 +11,7 @@ import pytest
 
 from gong.checker import find_model
 from gong.checker.sequential.native import native_orders
-from gong.checker.sequential.problem import Order
+from gong.checker.sequential.problem import Consistency
 from gong.history import Operation, Outcome
 from tests.support.checker.brute_force_sequential import has_order
 from tests.support.checker.mdl_histories import bursting_history
@@ -69,8 +69,8 @@ def history_of_misses(rng: random.Random, count: int) -> list[Operation]:
     return found
 
 
-@pytest.mark.parametrize("order", Order)
-def test_verdicts_on_short_histories_match_brute_force(order: Order) -> None:
+@pytest.mark.parametrize("order", Consistency)
+def test_verdicts_on_short_histories_match_brute_force(order: Consistency) -> None:
     rng = random.Random(f"{SEED} misses {order.value}")
     kinds = {True: 0, False: 0}
     for _ in range(COUNT):
@@ -81,8 +81,8 @@ def test_verdicts_on_short_histories_match_brute_force(order: Order) -> None:
     assert min(kinds.values()) > COUNT // 20, kinds
 
 
-@pytest.mark.parametrize("order", Order)
-def test_verdicts_on_longer_histories_match_the_reference(order: Order) -> None:
+@pytest.mark.parametrize("order", Consistency)
+def test_verdicts_on_longer_histories_match_the_reference(order: Consistency) -> None:
     rng = random.Random(f"{SEED} longer misses {order.value}")
     kinds: dict[bool | None, int] = {True: 0, False: 0, None: 0}
     for _ in range(COUNT):
@@ -110,4 +110,4 @@ def test_a_ten_second_history_of_twenty_clients_is_decided(count: int, seed: int
     operations = bursting_history(random.Random(seed), operations=count, sessions=20, keys=10)
     missed = sum(one.f == "cas" and one.output is False for one in operations)
     assert missed > 1_000
-    assert decide(operations, KV, Order.MDL, "auto", 20.0) is True
+    assert decide(operations, KV, Consistency.MDL, "auto", 20.0) is True

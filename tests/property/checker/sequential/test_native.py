@@ -12,7 +12,7 @@ import pytest
 
 from gong.checker import find_model
 from gong.checker.sequential.native import native_orders
-from gong.checker.sequential.problem import Order
+from gong.checker.sequential.problem import Consistency
 from gong.history import Operation, Outcome
 from tests.support.checker.brute_force_sequential import has_order
 from tests.support.checker.sequential_histories import (
@@ -44,8 +44,8 @@ SEED = int(os.environ.get("GONG_SEED", "1"))
 Generator = Callable[..., list[Operation]]
 
 
-@pytest.mark.parametrize("order", Order)
-def test_native_reference_and_every_order_agree(order: Order) -> None:
+@pytest.mark.parametrize("order", Consistency)
+def test_native_reference_and_every_order_agree(order: Consistency) -> None:
     rng = random.Random(f"{SEED} {order.value}")
     kinds = {True: 0, False: 0}
     for _ in range(COUNT):
@@ -58,8 +58,8 @@ def test_native_reference_and_every_order_agree(order: Order) -> None:
     assert min(kinds.values()) > COUNT // 8
 
 
-@pytest.mark.parametrize("order", Order)
-def test_native_and_reference_agree_on_longer_histories(order: Order) -> None:
+@pytest.mark.parametrize("order", Consistency)
+def test_native_and_reference_agree_on_longer_histories(order: Consistency) -> None:
     """Too long for trying every order; here writes hide behind writes, and are wanted back."""
     rng = random.Random(f"{SEED} longer {order.value}")
     kinds: dict[bool | None, int] = {True: 0, False: 0, None: 0}
@@ -109,12 +109,12 @@ def longer_history(rng: random.Random, name: str) -> list[Operation]:
 
 @pytest.mark.parametrize(
     ("order", "generate"),
-    [(Order.SEQUENTIAL, lagging_history), (Order.MDL, pipelined_history)],
+    [(Consistency.SEQUENTIAL, lagging_history), (Consistency.MDL, pipelined_history)],
     ids=["sequential", "mdl"],
 )
 @pytest.mark.parametrize("values", [0, 1, 2, 3, None], ids=str)
 def test_histories_that_are_valid_by_construction_are_accepted(
-    order: Order, generate: Generator, values: int | None
+    order: Consistency, generate: Generator, values: int | None
 ) -> None:
     """And with one result changed, the reference agrees wherever it is fast enough."""
     model = find_model("kv")

@@ -12,7 +12,7 @@ from msgspec.structs import replace
 
 from gong.checker import Invalid, Valid
 from gong.checker.models.isolation import ANOMALIES, PHANTOMS, level_named
-from gong.checker.models.predicates import Table, predicate_of
+from gong.checker.models.predicates import RowTable, predicate_of
 from gong.checker.transactions import absences
 from gong.checker.verifier.transactions.evidence import BadReads, Cycles, Schedule
 from gong.checker.verifier.transactions.verdicts import flaw_of
@@ -107,7 +107,7 @@ def test_a_simulated_database_has_its_level_and_no_more(isolation, holds, fails,
 def test_a_table_selects_the_rows_that_match():
     rng = random.Random(1)
     rows = [(key, value) for key in range(-50, 250) for value in rng.sample(range(-20, 20), 5)]
-    table, state = Table(rows), {}
+    table, state = RowTable(rows), {}
     for _ in range(100 * BUDGET):
         for key, value in rng.sample(rows, 5):
             state[key] = rng.choice((value, value, None))

@@ -10,18 +10,18 @@ from msgspec import structs
 import gong
 from gong.checker import Anomaly, find_model
 from gong.checker.explain.findings import (
-    AtFirst,
     Finding,
     Incompatible,
-    Never,
+    InvalidPrefix,
     NeverAppended,
-    NoPlace,
+    NoLinearizationPoint,
+    NoStateAllows,
+    OnlyInitialState,
     Scope,
-    TooLate,
     WronglyRefused,
     mention,
 )
-from gong.checker.explain.wording import explanation_of, tell
+from gong.checker.explain.wording import explanation_of, explanation_text
 from gong.checker.explain.wording.phrases import words_for
 from gong.history.positions import Position
 from tests.support.paths import ROOT
@@ -53,18 +53,20 @@ def test_a_reason_says_which_operations_were_examined() -> None:
         "  1. A read returned a result that contains 7 (process 1, operation 1).\n"
         "No operation appended 7. Operations that were recorded as failed do not count."
     )
-    assert tell(found) == words
-    assert tell(found, "x") == words.replace("written:", 'written on key "x":')
-    assert tell(found, scope=Scope(elements=(7,))) == f"{words} Only 7 is considered here."
-    assert tell(found, scope=Scope(is_part=True)) == f"{words} {LEFT_OUT}"
-    assert "added earlier count as part of the initial state" in tell(
+    assert explanation_text(found) == words
+    assert explanation_text(found, "x") == words.replace("written:", 'written on key "x":')
+    assert (
+        explanation_text(found, scope=Scope(elements=(7,))) == f"{words} Only 7 is considered here."
+    )
+    assert explanation_text(found, scope=Scope(is_part=True)) == f"{words} {LEFT_OUT}"
+    assert "added earlier count as part of the initial state" in explanation_text(
         found, scope=Scope(is_settled=True)
     )
 
 
 def test_the_operation_that_a_part_starts_from_is_a_step() -> None:
-    found = NoPlace(READ, (1,), origin=Never())
-    assert tell(found, scope=Scope(is_part=True, since=WRITE)).splitlines()[1:] == [
+    found = NoLinearizationPoint(READ, (1,), origin=NoStateAllows())
+    assert explanation_text(found, scope=Scope(is_part=True, since=WRITE)).splitlines()[1:] == [
         "  1. write 1 completed (process 0, operation 0).",
         "  2. Then a read started and returned 7 (process 1, operation 1).",
         (
@@ -72,15 +74,17 @@ def test_the_operation_that_a_part_starts_from_is_a_step() -> None:
             f"either. The history is considered from step 1 on. {LEFT_OUT}"
         ),
     ]
-    assert "at the start, when the value was 7" in tell(
-        NoPlace(READ, (1,), origin=AtFirst(7, None))
+    assert "at the start, when the value was 7" in explanation_text(
+        NoLinearizationPoint(READ, (1,), origin=OnlyInitialState(7, None))
     )
 
 
 def test_a_finding_that_may_not_name_the_first_culprit_says_so() -> None:
-    assert tell(TooLate(READ), "x").startswith('No valid order on key "x": no order explains all')
-    assert tell(TooLate(READ)).endswith("may be an earlier one.")
-    assert "There was no time" in tell(TooLate(READ, is_brief=True))
+    assert explanation_text(InvalidPrefix(READ), "x").startswith(
+        'No valid order on key "x": no order explains all'
+    )
+    assert explanation_text(InvalidPrefix(READ)).endswith("may be an earlier one.")
+    assert "There was no time" in explanation_text(InvalidPrefix(READ, is_brief=True))
 
 
 def test_steps_give_overlap_outcome_node_and_place() -> None:
@@ -111,7 +115,7 @@ def test_a_lost_delete_is_called_a_delete() -> None:
     model = find_model("kv")
     delete = mention(operation(0, "delete", None, call=0, return_=1), model)
     cas = mention(operation(1, "cas", [None, "a"], False, call=2, return_=3), model)
-    assert "the delete was acknowledged" in tell(WronglyRefused(cas, delete))
+    assert "the delete was acknowledged" in explanation_text(WronglyRefused(cas, delete))
 
 
 @pytest.mark.parametrize(

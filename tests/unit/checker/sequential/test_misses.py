@@ -10,8 +10,8 @@ import pytest
 from gong.checker import find_model
 from gong.checker.budget import Budget, Meter, resident_mb
 from gong.checker.linearizability.key_engine import Accepted, Refuted
-from gong.checker.sequential import Order, validate_order
-from gong.checker.sequential.decide import judge
+from gong.checker.sequential import Consistency, validate_order
+from gong.checker.sequential.decide import search_history
 from gong.checker.sequential.native import native_orders
 from gong.history import Operation, Outcome
 from tests.support.strategies import operation
@@ -38,10 +38,10 @@ def one_after_the_other(*rows: Row) -> list[Operation]:
 
 def refuted(operations: list[Operation]) -> str:
     """The words of the native search; the reference agrees."""
-    order = Order.SEQUENTIAL
-    reference = judge(operations, CAS, order, Meter(Budget()), engine="reference")
+    order = Consistency.SEQUENTIAL
+    reference = search_history(operations, CAS, order, Meter(Budget()), engine="reference")
     assert isinstance(reference, Refuted)
-    found = judge(operations, CAS, order, Meter(Budget()), explain_s=0.0)
+    found = search_history(operations, CAS, order, Meter(Budget()), explain_s=0.0)
     assert isinstance(found, Refuted)
     return found.counterexample.explanation
 
@@ -106,8 +106,8 @@ def test_a_value_that_may_have_been_rewritten_is_not_used_as_evidence() -> None:
     lost = operation(3, "write", 1, None, call=6, return_=None, key="x", process=2)
     assert lost.outcome is Outcome.UNKNOWN
     operations = [*rows[:3], lost, rows[4]]
-    for order in Order:
-        found = judge(operations, CAS, order, Meter(Budget()))
+    for order in Consistency:
+        found = search_history(operations, CAS, order, Meter(Budget()))
         assert isinstance(found, Accepted)
         assert validate_order(operations, CAS, found.order, order) is None
 
@@ -122,4 +122,4 @@ def test_failed_cas_operations_on_long_overwritten_values_take_no_space() -> Non
     )
     operations = operations[:1] + operations[2:]  # the first one did not miss
     limit = Budget(time_limit_s=30, memory_limit_mb=resident_mb() + 200)
-    assert isinstance(judge(operations, CAS, Order.MDL, Meter(limit)), Accepted)
+    assert isinstance(search_history(operations, CAS, Consistency.MDL, Meter(limit)), Accepted)

@@ -24,8 +24,8 @@ from gong.checker import (
 )
 from gong.checker.budget import Meter
 from gong.checker.linearizability.key_engine import Accepted, Refuted
-from gong.checker.sequential import Order, validate_order
-from gong.checker.sequential.decide import judge
+from gong.checker.sequential import Consistency, validate_order
+from gong.checker.sequential.decide import search_history
 from gong.checker.sequential.native import native_orders
 from gong.history import Operation, load
 from tests.support.checker.session_histories import (
@@ -75,9 +75,11 @@ def decided(operations: list[Operation], model: Model = REGISTER) -> bool:
     """Whether it is sequential, for both searches."""
     verdicts = []
     for engine in ("auto", "reference"):
-        found = judge(operations, model, Order.SEQUENTIAL, Meter(Budget()), engine=engine)
+        found = search_history(
+            operations, model, Consistency.SEQUENTIAL, Meter(Budget()), engine=engine
+        )
         if isinstance(found, Accepted):
-            assert validate_order(operations, model, found.order, Order.SEQUENTIAL) is None
+            assert validate_order(operations, model, found.order, Consistency.SEQUENTIAL) is None
         verdicts.append(isinstance(found, Accepted))
     assert verdicts[0] == verdicts[1]
     return verdicts[0]
@@ -132,7 +134,7 @@ def test_a_cas_of_unknown_outcome_is_possible_where_nothing_else_is() -> None:
     lost = operation(0, "cas", [2, 3], call=0, return_=None, process=0)
     read = operation(1, "read", None, None, call=1, return_=2, process=0)
     session = [structs.replace(o, session=1, seq=o.index) for o in (lost, read)]
-    found = judge(session, CAS, Order.MDL, Meter(Budget()))
+    found = search_history(session, CAS, Consistency.MDL, Meter(Budget()))
     assert isinstance(found, Accepted)
     assert found.order == [0, 1]
 
@@ -142,13 +144,15 @@ def test_a_cycle_of_distinct_values_is_refuted_with_the_cycle() -> None:
         [("write", "x", 1), ("read", "y", None)],
         [("write", "y", 1), ("read", "x", None)],
     )
-    found = judge(operations, REGISTER, Order.SEQUENTIAL, Meter(Budget()))
+    found = search_history(operations, REGISTER, Consistency.SEQUENTIAL, Meter(Budget()))
     assert isinstance(found, Refuted)
     words = found.counterexample.explanation
     assert words.startswith("Ordering cycle: ")
     assert "must come before step 2, because process 0 issued them in that order." in words
     assert found.counterexample.operations == (0, 1, 2, 3)
-    quick = judge(operations, REGISTER, Order.SEQUENTIAL, Meter(Budget()), explain_s=0.0)
+    quick = search_history(
+        operations, REGISTER, Consistency.SEQUENTIAL, Meter(Budget()), explain_s=0.0
+    )
     assert isinstance(quick, Refuted)
     assert quick.counterexample.explanation == words
 

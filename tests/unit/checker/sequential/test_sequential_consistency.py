@@ -15,8 +15,8 @@ from gong.checker import (
     find_model,
     with_weaker_orders,
 )
-from gong.checker.sequential import Order, validate_order
-from gong.checker.sequential.store import Store
+from gong.checker.sequential import Consistency, validate_order
+from gong.checker.sequential.store import CombinedStates
 from gong.harness.cli import ExitCode, main
 from gong.history import Operation
 from tests.support.paths import TESTS
@@ -99,13 +99,13 @@ def test_the_limits_are_honoured() -> None:
 
 def test_an_independent_validator_rejects_invalid_witnesses() -> None:
     history = store_buffering()
-    wrong = validate_order(history, REGISTER, [2, 1, 0, 3], Order.SEQUENTIAL)
+    wrong = validate_order(history, REGISTER, [2, 1, 0, 3], Consistency.SEQUENTIAL)
     assert wrong == "operation 2 is ordered before one that its process issued earlier"
-    wrong = validate_order(history, REGISTER, [0, 1, 2, 3], Order.SEQUENTIAL)
+    wrong = validate_order(history, REGISTER, [0, 1, 2, 3], Consistency.SEQUENTIAL)
     assert wrong == "operation 2 cannot return its recorded result at its position in the order"
-    wrong = validate_order(history, REGISTER, [0, 1, 2], Order.SEQUENTIAL)
+    wrong = validate_order(history, REGISTER, [0, 1, 2], Consistency.SEQUENTIAL)
     assert wrong == "operation 3 completed but is missing from the order"
-    wrong = validate_order(history, REGISTER, [0, 1, 2, 2], Order.SEQUENTIAL)
+    wrong = validate_order(history, REGISTER, [0, 1, 2, 2], Consistency.SEQUENTIAL)
     assert wrong == "an operation appears twice in the order"
 
 
@@ -132,7 +132,7 @@ def test_the_command_also_reports_sequential_consistency(
 
 
 def test_equal_stores_of_many_objects_have_one_number() -> None:
-    store = Store(1000)
+    store = CombinedStates(1000)
     there = store.replace(store.replace(store.initial, 3, 7), 999, 5)
     back = store.replace(store.replace(store.initial, 999, 5), 3, 7)
     assert there == back != store.initial

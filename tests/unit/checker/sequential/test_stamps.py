@@ -15,10 +15,10 @@ from gong.checker import (
 )
 from gong.checker.budget import Meter
 from gong.checker.limits import LimitReached, check_limits, limited
-from gong.checker.sequential import Order
-from gong.checker.sequential.precedence import Precedence
+from gong.checker.sequential import Consistency
+from gong.checker.sequential.precedence import PrecedenceGraph
 from gong.checker.sequential.proposed import verified_stamps
-from gong.checker.sequential.stamps import claimed
+from gong.checker.sequential.stamps import order_from_stamps
 from gong.history import Outcome
 from gong.history.event import Stamp
 from tests.support.checker.stamps import get, put, told
@@ -36,7 +36,7 @@ def test_shards_and_sessions_make_one_order() -> None:
         put(3, "x", "4", session=2, seq=1, stamp=(0, 5)),
         put(4, "y", "5", session=2, seq=2, stamp=("b", 7)),
     ]
-    order = claimed(history, KV, Order.MDL)
+    order = order_from_stamps(history, KV, Consistency.MDL)
     assert order is not None
     place = {index: position for position, index in enumerate(order)}
     assert place[0] < place[3] < place[2]
@@ -58,7 +58,7 @@ def test_shards_that_contradict_the_order_of_issue_claim_nothing() -> None:
         put(0, "x", "1", session=1, seq=1, stamp=(0, 2)),
         put(1, "x", "2", session=1, seq=2, stamp=(0, 1)),
     ]
-    assert claimed(history, KV, Order.MDL) is None
+    assert order_from_stamps(history, KV, Consistency.MDL) is None
     verdict = check(history, KV, consistency="mdl")
     assert isinstance(verdict, Linearizable), "stamps are not what was promised"
     assert "proposed" not in verdict.statistics.engines
@@ -69,8 +69,8 @@ def test_real_time_counts_where_it_is_guaranteed() -> None:
         get(0, "x", None, call=0, stamp=(0, 2)),
         get(1, "x", None, call=2, stamp=(0, 1)),
     ]
-    assert claimed(history, KV, Order.MDL) is None
-    assert claimed(history, KV, Order.SEQUENTIAL) == [1, 0]
+    assert order_from_stamps(history, KV, Consistency.MDL) is None
+    assert order_from_stamps(history, KV, Consistency.SEQUENTIAL) == [1, 0]
 
 
 def test_the_stamp_of_a_failed_operation_is_ignored() -> None:
@@ -79,7 +79,7 @@ def test_the_stamp_of_a_failed_operation_is_ignored() -> None:
         told(operation(1, "put", "1", call=3, return_=4, outcome=Outcome.FAILED, key="x"), (0, 1)),
         get(2, "x", None, call=5, stamp=(0, 3)),
     ]
-    assert claimed(history, KV, Order.MDL) == [0, 2]
+    assert order_from_stamps(history, KV, Consistency.MDL) == [0, 2]
 
 
 def test_an_explicitly_requested_engine_is_used() -> None:
@@ -92,7 +92,7 @@ def test_an_explicitly_requested_engine_is_used() -> None:
 
 
 def test_limits_are_checked_during_sorting() -> None:
-    precedence: Precedence[int] = Precedence()
+    precedence: PrecedenceGraph[int] = PrecedenceGraph()
     precedence.add_chain(range(3))
     with limited(Meter(Budget(time_limit_s=0))), pytest.raises(LimitReached):
         precedence.order()
@@ -135,7 +135,7 @@ def test_half_of_the_time_is_left_for_the_search(monkeypatch: pytest.MonkeyPatch
         while True:
             check_limits()
 
-    monkeypatch.setattr("gong.checker.sequential.proposed.claimed", for_ever)
+    monkeypatch.setattr("gong.checker.sequential.proposed.order_from_stamps", for_ever)
     history = [put(n, "x", str(n), session=n, seq=1, stamp=(0, n)) for n in range(3)]
     verdict = check(history, KV, consistency="mdl", budget=Budget(time_limit_s=2))
     assert isinstance(verdict, Linearizable)

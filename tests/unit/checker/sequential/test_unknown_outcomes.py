@@ -12,8 +12,8 @@ from gong.checker import (
     check,
     find_model,
 )
-from gong.checker.sequential import Order
-from gong.checker.sequential.stamps import claimed
+from gong.checker.sequential import Consistency
+from gong.checker.sequential.stamps import order_from_stamps
 from gong.history import Operation
 from tests.support.checker.sequential_histories import in_session
 from tests.support.checker.stamps import get, put, told
@@ -32,7 +32,7 @@ def test_unknown_operations_precede_their_first_observer_or_are_omitted() -> Non
         get(5, "x", "3", call=202, stamp=(0, 4)),
         get(6, "y", "2", call=204, stamp=(1, 8)),
     ]
-    order = claimed(history, KV, Order.MDL)
+    order = order_from_stamps(history, KV, Consistency.MDL)
     assert order is not None
     assert sorted(order) == [0, 1, 2, 4, 5, 6]
     assert order.index(4) < order.index(2) < order.index(5)
@@ -56,7 +56,7 @@ def test_no_order_is_proposed_if_no_unknown_operation_explains_a_result(model: s
     ]
     # Sets and queues are not looked at for what was lost: too large to be copied at each step.
     expected = None if model == "kv" else [0, 2]
-    assert claimed(history, find_model(model), Order.MDL) == expected
+    assert order_from_stamps(history, find_model(model), Consistency.MDL) == expected
     assert isinstance(check(history, find_model(model), consistency="mdl"), NotLinearizable)
 
 
@@ -65,7 +65,7 @@ def test_an_operation_that_was_called_too_late_explains_nothing() -> None:
         get(0, "x", "1", call=0, stamp=(0, 1)),
         operation(1, "put", "1", call=5, return_=None, key="x"),
     ]
-    assert claimed(history, KV, Order.MDL) is None
+    assert order_from_stamps(history, KV, Consistency.MDL) is None
 
 
 def test_an_unobserved_unknown_write_is_placed_where_it_is_overwritten() -> None:
@@ -77,7 +77,7 @@ def test_an_unobserved_unknown_write_is_placed_where_it_is_overwritten() -> None
         get(3, "x", "2", call=200, stamp=(0, 6)),
         get(4, "y", "seen", call=202, stamp=(1, 1)),
     ]
-    order = claimed(history, KV, Order.MDL)
+    order = order_from_stamps(history, KV, Consistency.MDL)
     assert order is not None
     assert order.index(0) < order.index(2), "the read of x would have seen it"
     assert check(history, KV, consistency="mdl").statistics.engines == {"proposed": 1}
@@ -96,7 +96,7 @@ def test_the_explanation_that_fits_later_reads_is_chosen() -> None:
         operation(3, "put", "b", call=150, return_=None, key="x"),
         get(4, "x", "b", call=202, stamp=(0, 3)),
     ]
-    assert claimed(history, KV, Order.MDL) == [0, 3, 2, 4]
+    assert order_from_stamps(history, KV, Consistency.MDL) == [0, 3, 2, 4]
     assert check(history, KV, consistency="mdl").statistics.engines == {"proposed": 1}
 
 
@@ -113,7 +113,7 @@ def test_an_unknown_operation_takes_effect_only_once(times: int) -> None:
     history = [structs.replace(one, index=n) for n, one in enumerate(history)]
     verdict = check(history, KV, consistency="mdl")
     assert isinstance(verdict, Linearizable if times == 2 else NotLinearizable)
-    assert (claimed(history, KV, Order.MDL) is None) == (times == 1)
+    assert (order_from_stamps(history, KV, Consistency.MDL) is None) == (times == 1)
 
 
 def test_an_operation_that_session_order_places_too_late_explains_nothing() -> None:
@@ -128,7 +128,7 @@ def test_an_operation_that_session_order_places_too_late_explains_nothing() -> N
             in_session(operation(4, "get", None, None, call=4, return_=91, key="y"), 3, 2), (1, 4)
         ),
     ]
-    order = claimed(history, KV, Order.MDL)
+    order = order_from_stamps(history, KV, Consistency.MDL)
     assert order is not None
     assert late in order
     assert check(history, KV, consistency="mdl").statistics.engines == {"proposed": 1}
@@ -143,7 +143,7 @@ def test_the_explanation_without_further_dependencies_is_chosen() -> None:
         get(3, "x", "v", call=200, stamp=(0, 1)),
         get(4, "z", None, call=202, stamp=(1, 1)),
     ]
-    assert claimed(history, KV, Order.MDL) == [2, 3, 4]
+    assert order_from_stamps(history, KV, Consistency.MDL) == [2, 3, 4]
 
 
 def test_an_operation_invoked_after_a_later_one_returned_explains_nothing() -> None:
@@ -157,7 +157,7 @@ def test_an_operation_invoked_after_a_later_one_returned_explains_nothing() -> N
         in_session(operation(4, "put", "a", call=5, return_=None, key="x"), 7, 2),
         operation(5, "put", "a", call=50, return_=None, key="x"),
     ]
-    order = claimed(history, KV, Order.MDL)
+    order = order_from_stamps(history, KV, Consistency.MDL)
     assert order is not None
     assert 5 not in order
     assert check(history, KV, consistency="mdl").statistics.engines == {"proposed": 1}
@@ -201,7 +201,7 @@ def test_finding_the_observed_ones_among_many_unknown_operations_takes_bounded_w
         get(count + n, "x", f"v{count - 1 - n}", call=1000 + 2 * n, stamp=(0, n + 1))
         for n in range(count)
     ]
-    assert (claimed([*lost, *reads], KV, Order.MDL) is not None) is is_claimed
+    assert (order_from_stamps([*lost, *reads], KV, Consistency.MDL) is not None) is is_claimed
 
 
 def test_a_process_continues_under_a_new_identity_after_an_unknown_outcome() -> None:
@@ -210,8 +210,8 @@ def test_a_process_continues_under_a_new_identity_after_an_unknown_outcome() -> 
         told(operation(1, "get", None, None, call=1, return_=2, key="x", process=7), (0, 1)),
         told(operation(2, "get", None, "1", call=3, return_=4, key="x", process=7), (0, 3)),
     ]
-    for order in Order:
-        assert claimed(history, KV, order) == [1, 0, 2]
+    for order in Consistency:
+        assert order_from_stamps(history, KV, order) == [1, 0, 2]
         assert check(history, KV, consistency=order.value).statistics.engines == {"proposed": 1}
 
 
@@ -231,7 +231,7 @@ def test_unstamped_operations_may_move_when_unknown_operations_are_placed() -> N
         ),
         in_session(operation(5, "add", 5, call=5, return_=None, key="d"), 9, 1),
     ]
-    assert claimed(history, find_model("counter"), Order.MDL) is None
+    assert order_from_stamps(history, find_model("counter"), Consistency.MDL) is None
     assert isinstance(check(history, find_model("counter"), consistency="mdl"), Linearizable)
 
 

@@ -75,7 +75,7 @@ def test_a_simulated_database_has_its_level_and_no_more(model, isolation, holds,
 @pytest.mark.skipif(not IS_NATIVE, reason="this build has no native module")
 def test_the_native_analysis_orders_unread_appends_without_the_reference(monkeypatch):
     operations = operations_of(Database("snapshot", clients=30, writes_per_key=4).run(2000))
-    monkeypatch.delattr(native, "Reference")
+    monkeypatch.delattr(native, "ReferenceAnalysis")
     assert isinstance(certified(operations, LISTS, "snapshot-isolation"), Valid)
 
 

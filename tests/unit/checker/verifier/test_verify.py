@@ -15,7 +15,7 @@ from gong.checker.verifier import (
     items,
     verify as verify_module,
 )
-from gong.checker.verifier.certificate import Core, Order, certify, sealed
+from gong.checker.verifier.certificate import CoreEvidence, OrderEvidence, certify, sealed
 from gong.checker.verifier.verify import verify
 from gong.history import Operation, Outcome
 from tests.support.checker.certificates import (
@@ -124,7 +124,7 @@ def test_a_core_that_can_be_explained_is_refused() -> None:
 
 def test_steps_need_an_object_first() -> None:
     certificate = claim(STALE, "register", (0, 1, 2, 3, 4))
-    assert isinstance(certificate.evidence, Core)
+    assert isinstance(certificate.evidence, CoreEvidence)
     for steps in ((), (until(3),), (Step(rule=Rule.KEY, operation=99),), (Step(rule=Rule.KEY),)):
         bare = sealed(replace(certificate, evidence=replace(certificate.evidence, steps=steps)))
         assert verify(STALE, bare, find_model("register")) is not None
@@ -163,7 +163,7 @@ def test_an_order_is_replayed(order: tuple[int, ...], why: str) -> None:
     ]
     certificate = certify(history, check(history, find_model("register")), model="register")
     assert verify(history, certificate, find_model("register")) is None
-    wrong = sealed(replace(certificate, evidence=Order(operations=order)))
+    wrong = sealed(replace(certificate, evidence=OrderEvidence(operations=order)))
     flaw = verify(history, wrong, find_model("register"))
     assert flaw is not None
     assert why in flaw.reason
@@ -249,7 +249,7 @@ def test_a_certificate_may_not_name_a_model_that_the_history_does_not_fit(
     """A model says nothing of operations that it does not know: nothing follows from its answers."""
     guilty = claim(history, model, (0, 1))
     innocent = sealed(
-        replace(guilty, verdict=VerdictKind.LINEARIZABLE, evidence=Order(operations=(0, 1)))
+        replace(guilty, verdict=VerdictKind.LINEARIZABLE, evidence=OrderEvidence(operations=(0, 1)))
     )
     for certificate in (guilty, innocent):
         flaw = verify(history, certificate, find_model(model))

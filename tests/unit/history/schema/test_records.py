@@ -10,10 +10,10 @@ from gong.history.schema.fields import (
     ARGUMENT,
     CALL,
     ERROR,
+    IGNORED,
     KEY,
     NAME,
     OURS,
-    PASSED_OVER,
     PROCESS,
     RETURN,
     STATUS,
@@ -462,7 +462,7 @@ def test_irregular_nemesis_records_do_not_invalidate_the_history() -> None:
 
 
 def test_no_name_has_two_meanings() -> None:
-    parts = (PROCESS, NAME, KEY, VALUE, ARGUMENT, ANSWER, TYPE, ERROR, STATUS, OURS, PASSED_OVER)
+    parts = (PROCESS, NAME, KEY, VALUE, ARGUMENT, ANSWER, TYPE, ERROR, STATUS, OURS, IGNORED)
     names = [name for part in parts for name in part]
     assert len(names) == len(set(names))
     assert not set(TIME).intersection(CALL, RETURN, names)

@@ -18,12 +18,12 @@ from benchmarks.grid_histories import OBJECTS, Cell, history_of
 from gong.checker import Model, NotLinearizable, check, cut_down, find_model
 from gong.checker.budget import Budget, Meter
 from gong.checker.linearizability.columnar import IS_NATIVE, replay, sweeps
-from gong.checker.linearizability.columnar.sweeps import Way
+from gong.checker.linearizability.columnar.sweeps import Strategy
 from gong.checker.linearizability.excerpts import windows
 from gong.checker.linearizability.witness import validate_order
 from gong.checker.verifier.brute_force import has_order
 from gong.checker.verifier.certificate import certify
-from gong.checker.verifier.conditions import Rest
+from gong.checker.verifier.conditions import RemainingHistory
 from gong.checker.verifier.verify import verify
 from gong.history import History, Operation, Outcome
 from gong.history.columns import Columns
@@ -77,12 +77,12 @@ def plain(kind: str) -> list[tuple[list[Operation], Model, Columns]]:
 @pytest.mark.parametrize(
     ("kind", "way"),
     [
-        *((kind, Way.ANY) for kind in ALL),
-        *((kind, Way.DIVE) for kind in DIVED),
-        *((kind, Way.BEAM) for kind in ("cas-register", "equal stack", "counter-of-amounts")),
+        *((kind, Strategy.ANY) for kind in ALL),
+        *((kind, Strategy.DIVE) for kind in DIVED),
+        *((kind, Strategy.BEAM) for kind in ("cas-register", "equal stack", "counter-of-amounts")),
     ],
 )
-def test_a_sweep_finds_only_valid_orders_and_finds_most_of_them(kind: str, way: Way) -> None:
+def test_a_sweep_finds_only_valid_orders_and_finds_most_of_them(kind: str, way: Strategy) -> None:
     answers: Counter[tuple[bool, bool]] = Counter()
     for part, model, columns in plain(kind):
         found = swept_order(columns, model, way)
@@ -115,7 +115,7 @@ def test_a_dive_gets_through_a_long_history_of_five_clients(
     history = history_of(Cell(name, 5, 2_000, values, unknown, "valid"))
     columns, model = columns_of(history), find_model(name.split(maxsplit=1)[0])
     assert columns is not None
-    assert swept_order(columns, model, Way.DIVE) is not None
+    assert swept_order(columns, model, Strategy.DIVE) is not None
 
 
 @pytest.mark.parametrize("kind", ALL)
@@ -182,7 +182,7 @@ def test_any_window_reports_only_real_violations_and_yields_a_certificate(
 @pytest.mark.parametrize("kind", ALL)
 def test_the_verifier_leaves_out_no_order_that_matters(kind: str) -> None:
     for part, model in islice(drawn(kind), COUNT):
-        assert has_order(Rest(part, model), 10**6) is exhaustive(part, model), part
+        assert has_order(RemainingHistory(part, model), 10**6) is exhaustive(part, model), part
 
 
 @pytest.mark.slow

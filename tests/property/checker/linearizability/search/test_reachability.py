@@ -11,7 +11,7 @@ import pytest
 
 from gong.checker import Budget, Linearizable, VerdictKind, check
 from gong.checker.budget import Meter
-from gong.checker.linearizability.search.lowering import Answer, lower, native_search, run
+from gong.checker.linearizability.search.lowering import NativeResult, lower, native_search, run
 from gong.checker.linearizability.search.prepare import prepare
 from gong.checker.linearizability.witness import validate_order
 from gong.history import Operation, Outcome
@@ -63,8 +63,8 @@ def test_each_prefix_gets_the_same_verdict_with_and_without_lookahead(name: str)
         for end in range(1, problem.live_count + 1):
             ahead = run(native, table, lowered, meter, end=end)
             plain = run(native, table, lowered, meter, end=end, look_ahead=False)
-            assert isinstance(ahead, Answer)
-            assert isinstance(plain, Answer)
+            assert isinstance(ahead, NativeResult)
+            assert isinstance(plain, NativeResult)
             assert ahead.status == plain.status, (end, operations)
 
 

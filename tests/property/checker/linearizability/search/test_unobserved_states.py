@@ -14,7 +14,13 @@ from msgspec import structs
 from gong.checker import Budget, NotLinearizable, VerdictKind, check, find_model
 from gong.checker.budget import Meter
 from gong.checker.linearizability.search import culprit
-from gong.checker.linearizability.search.lowering import NO_STATE, Answer, lower, native_search, run
+from gong.checker.linearizability.search.lowering import (
+    NO_STATE,
+    NativeResult,
+    lower,
+    native_search,
+    run,
+)
 from gong.checker.linearizability.search.prepare import prepare
 from gong.checker.linearizability.search.unobserved_states import merge_unobserved_states
 from gong.harness.workloads import Imaginary, find_workload, simulate
@@ -97,8 +103,8 @@ def test_unobserved_writes_with_unknown_outcome_do_not_multiply_the_work() -> No
     meter = Meter(Budget())
     few = run(native, problem.table, merged, meter)
     many = run(native, problem.table, apart, meter)
-    assert isinstance(few, Answer)
-    assert isinstance(many, Answer)
+    assert isinstance(few, NativeResult)
+    assert isinstance(many, NativeResult)
     assert few.status == many.status == "stuck"
     assert few.event == many.event
     assert few.configurations * 3 < many.configurations

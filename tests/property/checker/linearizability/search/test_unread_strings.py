@@ -12,7 +12,7 @@ import pytest
 
 from gong.checker import find_model
 from gong.checker.budget import Budget, Meter
-from gong.checker.linearizability.search.lowering import Answer, lower, native_search, run
+from gong.checker.linearizability.search.lowering import NativeResult, lower, native_search, run
 from gong.checker.linearizability.search.prepare import prepare
 from gong.checker.linearizability.search.unread_strings import merge_unread_strings
 from gong.checker.linearizability.witness import validate_order
@@ -40,7 +40,7 @@ def test_the_search_agrees_with_brute_force() -> None:
             continue
         merged, lowered = found
         answer = run(native, merged.table, lowered, Meter(Budget()))
-        assert isinstance(answer, Answer)
+        assert isinstance(answer, NativeResult)
         assert (answer.status == "found") == exhaustive(part, model), (seed, part)
         if answer.status == "found":
             order = [problem.operations[number].index for number in answer.order]
@@ -65,8 +65,8 @@ def test_unread_strings_do_not_multiply_the_work() -> None:
     assert found is not None
     few = run(native, found[0].table, found[1], Meter(Budget()))
     many = run(native, problem.table, lower(problem), Meter(Budget()), look_ahead=False)
-    assert isinstance(few, Answer)
-    assert isinstance(many, Answer)
+    assert isinstance(few, NativeResult)
+    assert isinstance(many, NativeResult)
     assert few.status == many.status == "stuck"
     assert few.configurations < 100 < many.configurations
 
@@ -86,5 +86,5 @@ def test_an_append_that_an_overwrite_hides_does_not_stand_in_for_an_equal_one_th
     assert native is not None
     assert found is not None
     answer = run(native, found[0].table, found[1], Meter(Budget()))
-    assert isinstance(answer, Answer)
+    assert isinstance(answer, NativeResult)
     assert answer.status == "found"

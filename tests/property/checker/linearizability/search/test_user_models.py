@@ -13,7 +13,7 @@ from gong.checker import ILLEGAL, Budget, Linearizable, Model, NotLinearizable, 
 from gong.checker.budget import Meter
 from gong.checker.linearizability.search import attempts
 from gong.checker.linearizability.search.few_states import with_proven_effects
-from gong.checker.linearizability.search.greedy.search import Greedy
+from gong.checker.linearizability.search.greedy.search import GreedySearch
 from gong.checker.linearizability.search.guessed_declarations import Guesser
 from gong.checker.linearizability.search.guesses import GuessedSearch
 from gong.checker.linearizability.search.like_collections import AsCollection
@@ -21,9 +21,9 @@ from gong.checker.linearizability.search.lowering import lower, native_search, r
 from gong.checker.linearizability.search.prepare import prepare
 from gong.checker.linearizability.search.rounds import FirstLook
 from gong.checker.linearizability.search.windows import stuck_near
-from gong.checker.linearizability.search.wing_gong import Found
+from gong.checker.linearizability.search.wing_gong import SearchAccepted
 from gong.checker.linearizability.shrink import shrinker
-from gong.checker.linearizability.shrink.recheck import look
+from gong.checker.linearizability.shrink.recheck import find_violation
 from gong.checker.linearizability.witness import validate_order
 from gong.checker.support.shrink_steps import Rule
 from gong.history import Outcome
@@ -83,11 +83,11 @@ def test_an_order_from_guesses_is_a_linearization(name, seeds):
         lowered = lower(problem)
         run(NATIVE, problem.table, lowered, FirstLook(meter, problem.table, steps=seed % 12))
         guesser = Guesser(problem.table, lowered)
-        greedy = Greedy(problem, guesser.observers())
+        greedy = GreedySearch(problem, guesser.observers())
         results = (
             GuessedSearch(NATIVE, problem, guesser).run(meter),
             AsCollection(problem, guesser.observers()).order(),
-            Found(greedy.order()) if greedy.run(meter) else None,
+            SearchAccepted(greedy.order()) if greedy.run(meter) else None,
         )
         for found in filter(None, results):
             assert validate_order(history, model, indices(problem, found.order)) is None, seed
@@ -228,12 +228,12 @@ def test_a_stale_read_after_bursts_is_proved_with_or_without_declarations():
 
 
 def test_a_stale_read_shrinks_to_one_burst_even_if_each_recheck_uses_up_its_time(monkeypatch):
-    def slow_look(work, facts, meter):
-        found = look(work, facts, meter)
+    def slow_recheck(work, facts, meter):
+        found = find_violation(work, facts, meter)
         meter.share(10**12)
         return found
 
-    monkeypatch.setattr(shrinker, "look", slow_look)
+    monkeypatch.setattr(shrinker, "find_violation", slow_recheck)
     monkeypatch.setattr(
         import_module("gong.checker.linearizability.shrink.cut_down"), "SHRINKING_S_MAX", 120
     )

@@ -9,10 +9,10 @@ import random
 import pytest
 
 from gong.checker.linearizability.shrink.deletions import apply
-from gong.checker.linearizability.shrink.shrinker import exactly
-from gong.checker.linearizability.shrink.work import Facts, Tally, Work, is_optional
+from gong.checker.linearizability.shrink.shrinker import effective_step
+from gong.checker.linearizability.shrink.work import CountState, Facts, Work, is_optional
 from gong.checker.support.shrink_steps import Rule
-from gong.checker.verifier.conditions import Rest
+from gong.checker.verifier.conditions import RemainingHistory
 from gong.history import Operation
 from tests.support.checker.deletions import (
     LETTERS,
@@ -120,7 +120,7 @@ def test_the_verifier_accepts_each_step_and_leaves_the_same(name: str) -> None:
         model = random_model(rng, kind)
         history = missing_history(rng, kind) if misses else random_history(rng, model)
         facts, work = Facts(model, history), Work(history, model.initial)
-        rest = Rest(history, model)
+        rest = RemainingHistory(history, model)
         for _ in range(8):
             step = random_step(rng, work)
             if step.rule is Rule.KEY or (step.rule is Rule.UNOBSERVED and step.operations is None):
@@ -129,7 +129,7 @@ def test_the_verifier_accepts_each_step_and_leaves_the_same(name: str) -> None:
             if after == work:
                 continue
             used += 1
-            step = exactly(step, work, after)
+            step = effective_step(step, work, after)
             assert rest.take(step) is None, (model.initial, step, work.operations)
             assert _left_to_shrink(after) == _left_to_verify(rest), (step, work.operations)
             work = after
@@ -137,9 +137,9 @@ def test_the_verifier_accepts_each_step_and_leaves_the_same(name: str) -> None:
 
 
 def _left_to_shrink(work: Work) -> tuple[object, dict[int, float | None]]:
-    state = work.initial.count if isinstance(work.initial, Tally) else work.initial
+    state = work.initial.count if isinstance(work.initial, CountState) else work.initial
     return state, {o.index: None if is_optional(o) else o.return_ for o in work.operations}
 
 
-def _left_to_verify(rest: Rest) -> tuple[object, dict[int, float | None]]:
+def _left_to_verify(rest: RemainingHistory) -> tuple[object, dict[int, float | None]]:
     return rest.initial, {i.index: i.end if i.is_required else None for i in rest.items.values()}

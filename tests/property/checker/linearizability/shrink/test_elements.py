@@ -3,9 +3,9 @@
 import os
 import random
 
-from gong.checker.linearizability.shrink.elements import only
+from gong.checker.linearizability.shrink.elements import restrict
 from gong.checker.support.shrink_steps import Rule, Step
-from gong.checker.verifier.conditions import Rest
+from gong.checker.verifier.conditions import RemainingHistory
 from tests.support.checker.brute_force import exhaustive
 from tests.support.checker.generators import KINDS, histories
 
@@ -20,13 +20,13 @@ def test_a_legal_history_is_legal_for_any_of_its_elements() -> None:
         for part in histories(name, 300 * BUDGET, seed=5):
             model = KINDS[name].model.with_initial(rng.choice(([], [1])))
             chosen = rng.sample([1, 2, 3, 4], rng.choice((1, 1, 2)))
-            left, narrow = only(part, model, chosen)
+            left, narrow = restrict(part, model, chosen)
             if exhaustive(part, model):
                 legal += 1
                 assert exhaustive(left, narrow), (part, chosen)
             else:
                 illegal += not exhaustive(left, narrow)
-            rest = Rest(part, model)
+            rest = RemainingHistory(part, model)
             assert rest.take(Step(rule=Rule.ELEMENTS, elements=tuple(chosen))) is None
             assert rest.initial == narrow.initial
             assert {i: item.action for i, item in rest.items.items()} == {
@@ -34,4 +34,7 @@ def test_a_legal_history_is_legal_for_any_of_its_elements() -> None:
             }
     assert legal > 200 * BUDGET
     assert illegal > 30 * BUDGET
-    assert Rest([], KINDS["stack"].model).take(Step(rule=Rule.ELEMENTS, elements=(1,))) is not None
+    assert (
+        RemainingHistory([], KINDS["stack"].model).take(Step(rule=Rule.ELEMENTS, elements=(1,)))
+        is not None
+    )

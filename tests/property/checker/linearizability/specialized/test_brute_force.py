@@ -37,7 +37,7 @@ KV = find_model("kv")
 def judge(part: list[Operation], model: Model) -> Accepted | Refuted | Declined:
     answer: Accepted | Refuted | Declined = Declined("no engine")
     for engine in key_engines(model):
-        answer = engine.judge(part, model)
+        answer = engine.decide(part, model)
         if not isinstance(answer, Declined):
             break
     return answer
@@ -106,7 +106,7 @@ def test_collections_with_equal_items_are_all_decided(name: str) -> None:
     answers: Counter[str] = Counter()
     for number in range(500 * BUDGET):
         part, model = equal_items(random.Random(f"{name} {number}"), name)
-        answers[assert_right_answer(part, model, ExactCollectionSearch().judge(part, model))] += 1
+        answers[assert_right_answer(part, model, ExactCollectionSearch().decide(part, model))] += 1
     assert min(answers["accepted"], answers["refuted"]) > 50 * BUDGET
     assert not answers["declined"]
 
@@ -124,7 +124,7 @@ def test_strings_of_equal_pieces_are_all_decided(
     for number in range(500 * BUDGET):
         part = texts(random.Random(f"pieces {number}"), 10, names)
         if any(operation.f == "append" for operation in part):
-            answers[assert_right_answer(part, KV, EqualPieces().judge(part, KV))] += 1
+            answers[assert_right_answer(part, KV, EqualPieces().decide(part, KV))] += 1
     assert answers["accepted"] > 300 * BUDGET
     assert answers["refuted"] > 15 * BUDGET
     assert not answers["declined"]
@@ -136,7 +136,7 @@ def test_parts_of_stack_histories_get_the_right_verdict(monkeypatch: pytest.Monk
     answers: Counter[str] = Counter()
     for number in range(500 * BUDGET):
         part, model = equal_items(random.Random(f"part {number}"), "stack")
-        answers[assert_right_answer(part, model, ExactCollectionSearch().judge(part, model))] += 1
+        answers[assert_right_answer(part, model, ExactCollectionSearch().decide(part, model))] += 1
     assert min(answers["accepted"], answers["refuted"]) > 50 * BUDGET
 
 
@@ -153,7 +153,7 @@ def test_sets_of_few_elements_are_all_decided() -> None:
     answers: Counter[str] = Counter()
     for number in range(500 * BUDGET):
         part, model = few_elements(random.Random(number))
-        answers[assert_right_answer(part, model, FewElements().judge(part, model))] += 1
+        answers[assert_right_answer(part, model, FewElements().decide(part, model))] += 1
     assert min(answers["accepted"], answers["refuted"]) > 100 * BUDGET
     assert not answers["declined"]
 
@@ -172,7 +172,7 @@ def test_verdicts_on_long_histories_of_few_elements_match_the_general_search() -
         at = rng.choice(looks)
         seen = {*part[at].output} ^ {rng.randrange(3)}
         part[at] = structs.replace(part[at], output=sorted(seen))
-        answer = FewElements().judge(part, kind.model)
+        answer = FewElements().decide(part, kind.model)
         assert not isinstance(answer, Declined)
         is_legal = bool(check(part, kind.model, engine="native", shrink=False))
         assert is_legal is isinstance(answer, Accepted), number

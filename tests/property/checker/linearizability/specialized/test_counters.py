@@ -98,7 +98,7 @@ def long_sums(rng: random.Random) -> list[Operation]:
 
 def assert_right(part: list[Operation], model: Model, engine: KeyEngine | None = None) -> str:
     """The engine's answer, which is that of trying every order; its core is illegal by itself."""
-    answer = (engine or EqualSteps()).judge(part, model)
+    answer = (engine or EqualSteps()).decide(part, model)
     if engine is not None and isinstance(answer, Declined):
         return "declined"
     return assert_right_answer(part, model, answer)
@@ -158,7 +158,7 @@ def test_sums_of_several_amounts_are_all_decided() -> None:
     for seed in range(1000 * BUDGET):
         part, model = random_amounts(random.Random(f"sums {seed}"))
         sign = -1 if any(o.f == "add" and o.value < 0 for o in part) else 1
-        rules[assert_right_answer(part, model, rising_sums.judge(part, model, sign))] += 1
+        rules[assert_right_answer(part, model, rising_sums.search_sums(part, model, sign))] += 1
     assert set(rules) == {"accepted", "search"}
     assert min(rules.values()) > 200 * BUDGET
 
@@ -170,7 +170,7 @@ def test_verdicts_on_long_sums_match_the_general_search() -> None:
     answers: Counter[str] = Counter()
     for number in range(100 * BUDGET):
         part = long_sums(random.Random(number))
-        answer = rising_sums.judge(part, COUNTER, 1)
+        answer = rising_sums.search_sums(part, COUNTER, 1)
         is_legal = bool(check(part, COUNTER, engine="native", shrink=False))
         assert is_legal is isinstance(answer, Accepted), number
         assert (

@@ -18,7 +18,7 @@ from gong.checker.linearizability.per_key.one_key import Found
 from gong.checker.linearizability.search import general
 from gong.checker.linearizability.search.lowering import native_search
 from gong.checker.linearizability.shrink.deletions import apply
-from gong.checker.linearizability.shrink.recheck import remembering
+from gong.checker.linearizability.shrink.recheck import model_for_core
 from gong.checker.linearizability.shrink.work import Facts, Work
 from gong.checker.linearizability.specialized.collections.exact_search import ExactCollectionSearch
 from gong.checker.linearizability.specialized.lists.equal_pieces import EqualPieces
@@ -53,7 +53,7 @@ def found_until(last: int, part: list[Operation], model: Model) -> Found:
     facts = Facts(model, part)
     work = apply(Step(rule=Rule.UNTIL, operation=last), Work(part, model.initial), facts)
     meter = Meter(Budget(time_limit_s=0.5))
-    return general.judge(list(work.operations), remembering(facts, work.initial), meter)[1]
+    return general.search_key(list(work.operations), model_for_core(facts, work.initial), meter)[1]
 
 
 @pytest.mark.parametrize(
@@ -66,7 +66,7 @@ def test_early_pruning_misses_no_order_and_blames_no_earlier_response(
     answers: Counter[type] = Counter()
     for _ in range(COUNT):
         part = drawn(rng, name)
-        answer = engine.judge(part, model)
+        answer = engine.decide(part, model)
         assert not isinstance(answer, Declined), part
         if isinstance(answer, Accepted):
             assert validate_order(part, model, answer.order) is None, part

@@ -12,7 +12,7 @@ import gong
 from gong.checker.budget import Budget
 from gong.checker.errors import OperationError
 from gong.checker.follow_up.other_keys import with_violated_keys
-from gong.checker.linearizability.columnar.operations import IS_NATIVE, View
+from gong.checker.linearizability.columnar.operations import IS_NATIVE, NativeHistory
 from gong.checker.linearizability.search.partition import partition
 from gong.checker.linearizability.versioned.native import order_natively
 from gong.checker.linearizability.versioned.order import find_order
@@ -103,7 +103,7 @@ def test_the_replay_accepts_no_order_that_python_rejects(name):
 
     model, seen = gong.find_model(name), Counter()
     for seed, history in histories(name, most=6):
-        random, view = Random(seed), View(on_columns(history).columns, model)
+        random, view = Random(seed), NativeHistory(on_columns(history).columns, model)
         for _ in range(10):
             order = sorted(range(len(history)), key=lambda index: index + random.uniform(0, 2))
             if random.random() < 0.3:

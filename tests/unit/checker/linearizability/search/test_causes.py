@@ -4,7 +4,7 @@ from gong.checker import Counterexample, Model, NotLinearizable, check, find_mod
 from gong.checker.linearizability.search.causes import explain
 from gong.checker.linearizability.search.lowering import native_search
 from gong.checker.linearizability.search.prepare import prepare
-from gong.checker.linearizability.search.wing_gong import Stuck
+from gong.checker.linearizability.search.wing_gong import SearchStuck
 from gong.history import Operation
 from tests.support.strategies import operation, timeline
 
@@ -116,15 +116,17 @@ def test_where_not_all_states_are_known_none_is_called_the_only_one() -> None:
     history = timeline(("write", 1, None, 0, 1), ("read", None, 5, 2, 3))
     problem = prepare(history, REGISTER)
     after_write = problem.table.number(1)
-    some = explain(problem, Stuck(1, [after_write], are_all=False)).counterexample.explanation
+    some = explain(problem, SearchStuck(1, [after_write], are_all=False)).counterexample.explanation
     assert some.endswith("When step 1 completed, the value could be 1, for example.")
-    none = explain(problem, Stuck(1, [], are_all=False)).counterexample.explanation
+    none = explain(problem, SearchStuck(1, [], are_all=False)).counterexample.explanation
     assert none.endswith("but step 1 fits into none.")
     unexplored = explain(
-        problem, Stuck(1, [after_write], is_explored=False)
+        problem, SearchStuck(1, [after_write], is_explored=False)
     ).counterexample.explanation
     assert unexplored.endswith("When step 1 completed, the value could only be 1.")
-    late = explain(problem, Stuck(1, [], is_first=False, are_all=False)).counterexample.explanation
+    late = explain(
+        problem, SearchStuck(1, [], is_first=False, are_all=False)
+    ).counterexample.explanation
     assert late.startswith(
         "No valid order: no order explains all the results that had arrived when step 1 completed."
     )

@@ -15,7 +15,7 @@ from gong.checker import Action, Budget, Linearizable, Undecided, check
 from gong.checker.budget import Meter
 from gong.checker.errors import StepError
 from gong.checker.linearizability.search import attempts
-from gong.checker.linearizability.search.greedy.search import Greedy
+from gong.checker.linearizability.search.greedy.search import GreedySearch
 from gong.checker.linearizability.search.guessed_declarations import Guesser
 from gong.checker.linearizability.search.guesses import GuessedSearch
 from gong.checker.linearizability.search.lowering import lower, native_search, run
@@ -162,7 +162,7 @@ def greedy_search(history, model):
     lowered = lower(problem)
     run(native_search(), problem.table, lowered, FirstLook(meter, problem.table, 3))
     guesser = Guesser(problem.table, lowered)
-    greedy = Greedy(problem, guesser.observers())
+    greedy = GreedySearch(problem, guesser.observers())
     greedy.run(meter)
     return guesser, greedy
 

@@ -18,7 +18,7 @@ from gong.checker import (
 from gong.checker.budget import Budget, Meter
 from gong.checker.linearizability.search.lowering import native_search
 from gong.checker.linearizability.search.prepare import prepare
-from gong.checker.linearizability.search.wing_gong import Found, search
+from gong.checker.linearizability.search.wing_gong import SearchAccepted, search
 from gong.checker.models.cas_register import CasRegister
 from gong.history import Operation
 from tests.support.checker.brute_force import brute_force
@@ -201,7 +201,7 @@ def test_a_search_without_backtracking_calls_the_model_once_per_pair() -> None:
         random.Random(3), CAS, ask_cas_register, operations=3_000, processes=4
     )
     problem = prepare(operations, Counting().with_initial(0))
-    assert isinstance(search(problem, Meter(Budget())), Found)
+    assert isinstance(search(problem, Meter(Budget())), SearchAccepted)
     distinct_states, distinct_actions = 6, len(problem.table.actions)
     assert calls <= distinct_states * distinct_actions
 

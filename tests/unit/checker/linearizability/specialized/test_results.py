@@ -23,7 +23,7 @@ from gong.checker.linearizability.specialized.collections.greedy_matching import
 )
 from gong.checker.linearizability.specialized.contradiction import first_stuck
 from gong.checker.linearizability.specialized.counters import rising_sums
-from gong.checker.linearizability.specialized.lowered import Lowered
+from gong.checker.linearizability.specialized.lowered import ExactProblem
 from gong.checker.linearizability.witness import validate_order
 from gong.history import Operation
 from tests.support.checker.generators import KINDS, histories
@@ -38,7 +38,7 @@ LIST = find_model("append-list")
 def judge(part: list[Operation], model: Model) -> Accepted | Refuted | Declined:
     answer: Accepted | Refuted | Declined = Declined("no engine")
     for engine in key_engines(model):
-        answer = engine.judge(part, model)
+        answer = engine.decide(part, model)
         if not isinstance(answer, Declined):
             break
     return answer
@@ -170,8 +170,8 @@ def test_equal_items_are_distinguished_by_the_removals_that_could_take_them() ->
     )
     assert accepts(part, QUEUE)
     guess = GreedyDuplicateMatching(DistinctQueue())
-    assert isinstance(guess.judge(part, QUEUE), Accepted)
-    assert "no order was found" in reason_of(guess.judge(part[:3] + part[4:], QUEUE))
+    assert isinstance(guess.decide(part, QUEUE), Accepted)
+    assert "no order was found" in reason_of(guess.decide(part[:3] + part[4:], QUEUE))
 
 
 @pytest.mark.skipif(native_search() is None, reason="no native engine in this build")
@@ -201,15 +201,15 @@ def test_a_violation_stands_if_time_runs_out_before_its_onset_is_found(
         ("poll", None, 2, 4, 5),
         ("poll", None, 1, 6, 7),
     )
-    search = Lowered._search
+    search = ExactProblem._search
 
-    def only_the_whole(history: Lowered, *bounds: int, **others: int) -> object:
+    def only_the_whole(history: ExactProblem, *bounds: int, **others: int) -> object:
         if bounds:
             raise LimitReached
         return search(history, **others)
 
     assert refutation(part, PRIORITY)[:2] == ("search", (0, 1, 2))
-    monkeypatch.setattr(Lowered, "_search", only_the_whole)
+    monkeypatch.setattr(ExactProblem, "_search", only_the_whole)
     assert refutation(part, PRIORITY)[:2] == ("search", (0, 1, 2, 3))
 
 
@@ -219,7 +219,7 @@ def test_a_native_part_of_another_version_is_named(monkeypatch: pytest.MonkeyPat
     equal_items._native_search.cache_clear()
     part = timeline(("push", 3, None, 0, 1), ("push", 3, None, 2, 3))
     with pytest.raises(UnsupportedError, match="reinstall gong"):
-        ExactCollectionSearch().judge(part, STACK)
+        ExactCollectionSearch().decide(part, STACK)
 
 
 @pytest.mark.skipif(native_search() is None, reason="no native engine in this build")
@@ -227,7 +227,9 @@ def test_a_priority_queue_that_began_with_one_of_several_contents_is_left_to_the
     model = copy(PRIORITY)
     model.initial = frozenset([(1,), (2,)])
     part = timeline(("insert", 3, None, 0, 1), ("insert", 3, None, 2, 3))
-    assert "initial contents are not known" in reason_of(ExactCollectionSearch().judge(part, model))
+    assert "initial contents are not known" in reason_of(
+        ExactCollectionSearch().decide(part, model)
+    )
 
 
 @pytest.mark.skipif(native_search() is None, reason="no native engine in this build")
@@ -236,8 +238,8 @@ def test_an_item_that_was_never_inserted_needs_no_priority(found: object) -> Non
     inserted = timeline(("insert", 1, None, 0, 9), ("insert", 1, None, 1, 10))
     (taken,) = timeline(("poll", None, found, 20, 21))
     taken = structs.replace(taken, index=2)
-    assert isinstance(ExactCollectionSearch().judge(inserted, PRIORITY), Accepted)
-    assert isinstance(ExactCollectionSearch().judge([*inserted, taken], PRIORITY), Refuted)
+    assert isinstance(ExactCollectionSearch().decide(inserted, PRIORITY), Accepted)
+    assert isinstance(ExactCollectionSearch().decide([*inserted, taken], PRIORITY), Refuted)
 
 
 def test_a_read_is_explained_by_a_combination_of_different_amounts(
