@@ -34,16 +34,17 @@ async def crash(
     if not nodes:
         return
     coverage = cluster.stats.crash_points
-    if point:
-        coverage.note_fault(how.replace(" ", "-"), point)
     coverage.unrecovered = f"{how} {point}{', soon after a recovery' if is_relapse else ''}".strip()
     cluster.begin(*nodes, details={"crash_point": coverage.unrecovered})
     await (cluster.kill(*nodes) if how == "kill" else cluster.cut_power(*nodes))
+    fault, tears = "kill" if how == "kill" else "power-cut", how == "torn write"
     for disk in cluster.disks(*nodes):
-        # After a kill the kernel writes everything back, so each loss belongs to one crash.
-        await (
-            disk.sync() if how == "kill" else disk.cut_power(survivors, tears=how == "torn write")
-        )
+        if how == "kill":  # the kernel writes everything back, so each loss belongs to one crash
+            await disk.sync()
+        elif (await disk.cut_power(survivors, tears=tears)).is_torn and tears:
+            fault = "torn-write"  # a write within one block cannot be torn
+    if point:
+        coverage.note_fault(fault, point)
 
 
 async def _gather(

@@ -32,6 +32,8 @@ class Survey:
     """The file operations that the first few writes have caused."""
     missed: set[str] = field(default_factory=set)
     """The points that a trial has tried to reach in vain."""
+    turns: Counter[tuple[str, bool]] = field(default_factory=Counter)
+    """How often each fault has been chosen for a recovery, and for other work, even if in vain."""
     writes: int = 0
     """The number of bulk writes so far, including those of the trials."""
     writes_max: int | None = None
@@ -61,7 +63,11 @@ class Cell(NamedTuple):
 
 
 def least_tried(
-    coverage: CrashCoverage, faults: Sequence[str], points: Collection[str], random: Random
+    coverage: CrashCoverage,
+    turns: Counter[tuple[str, bool]],
+    faults: Sequence[str],
+    points: Collection[str],
+    random: Random,
 ) -> Cell | None:
     """Return the next cell of the table of faults and points, or None if none of them fit together.
 
@@ -69,11 +75,9 @@ def least_tried(
     take turns, and each visits every file operation before it returns to one in another context.
     """
     met, dull = coverage.met + coverage.met_earlier, uneventful(coverage.seen)
-    turns, of_operation, writes = Counter[str](), Counter[object](), Counter[str]()
-    of_file = Counter[str]()
+    of_file, of_operation, writes = Counter[str](), Counter[object](), Counter[str]()
     for (fault, point), tries in met.items():
         of_file[_path(point)] += tries
-        turns[fault] += tries if point in points else 0
         of_operation[_effect(fault, point)] += tries
     for point, count in coverage.seen.items():
         call, _, path = operations_at(point)[1].partition(" ")
@@ -81,7 +85,9 @@ def least_tried(
     possible = {fault for point in points for fault in faults_at(point)}
     if not (fitting := [fault for fault in faults if fault in possible]):
         return None
-    fault = min(fitting, key=lambda each: (turns[each], random.random()))
+    is_recovery = all(point.endswith(IN_RECOVERY) for point in points)
+    fault = min(fitting, key=lambda each: (turns[each, is_recovery], random.random()))
+    turns[fault, is_recovery] += 1
 
     def rank(point: str) -> tuple[float, ...]:
         # A point that has come up only once may belong to the first use of the data directory.

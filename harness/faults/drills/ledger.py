@@ -23,6 +23,8 @@ from gong.node.runtime.nursery import bare_errors
 
 _DELETE_SHARE: Final = 0.1
 """A faulty compaction may bring a deleted key back."""
+_LATEST_MAX: Final = 12
+"""A crash loses the latest writes, but a compaction may damage any."""
 _RETRY_S: Final = 0.05
 """The first pause after a request that failed. Each further pause is twice as long."""
 
@@ -113,7 +115,7 @@ class Ledger:
         keys = list(self.keys.written)
         if len(keys) <= count:
             return keys[::-1]
-        latest = max(1, count // 2)
+        latest = min(_LATEST_MAX, max(1, count // 2))
         between = random.sample(keys[1:-latest], max(0, count - latest - 1))
         return [*reversed(keys[-latest:]), keys[0], *between]
 

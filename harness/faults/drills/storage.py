@@ -18,7 +18,7 @@ from gong.harness.faults.control import ClusterControl
 from gong.harness.faults.coverage.crashes import POINT_FAULTS
 from gong.harness.faults.coverage.housekeeping import CRASHES, Cause, Cell, least_tried
 from gong.harness.faults.drills.storage_trial import StorageTrial
-from gong.harness.faults.drills.work import BATCH, IDLE, READS, WRITES
+from gong.harness.faults.drills.work import BATCH, BULK_WRITES, IDLE, READS, WRITES, WRITES_PER_STEP
 from gong.harness.faults.fault import Need
 from gong.harness.faults.moments.watch import FILE, Choice
 from gong.harness.faults.plan import Moment, Step
@@ -36,8 +36,6 @@ GROUPS: Final[Mapping[str, tuple[str, ...]]] = {
 """For each of the `POINT_FAULTS`, the other kinds with which a test names it or leaves it out."""
 _FOR_CUTS: Final = ("partition", "partition-one", "partition-half", "kill-all", "power-cut-all")
 """A system that cannot lose all nodes at once may rely on the others for what one has not stored."""
-_WRITES_PER_STEP: Final = 200
-"""A survey reads in between, because the next write of a key hides that a compaction has damaged it."""
 _PATIENCE: Final = 3
 """A trial performs up to this many times the work that has reached its point on average."""
 _NEW_VICTIM_SHARE: Final = 0.25
@@ -111,7 +109,7 @@ class SoleWitness(StorageTrial):
     def _surveys(self) -> Iterator[Step]:
         survey, known = self._cluster.stats.survey, set[str]()
         while (written := survey.amounts[WRITES]) < self._writes_max:
-            amount = min(written, _WRITES_PER_STEP, self._writes_max - written)
+            amount = min(written, WRITES_PER_STEP, self._writes_max - written)
             yield self._survey_step(WRITES, max(BATCH, round(amount)))
             before, known = known, survey.operations(WRITES)
             survey.early = survey.early or known
@@ -145,7 +143,7 @@ class SoleWitness(StorageTrial):
     def _least_tried(self, points: Collection[str], random: Random) -> Cell | None:
         stats = self._cluster.stats
         reachable = dict.fromkeys(point for point in points if point not in stats.survey.missed)
-        return least_tried(stats.crash_points, self.faults(), reachable, random)
+        return least_tried(stats.crash_points, stats.survey.turns, self.faults(), reachable, random)
 
     def _strike(
         self, cell: Cell, random: Random, repeats: float, idle_s: float
@@ -174,7 +172,7 @@ class SoleWitness(StorageTrial):
 class Housekeeping(SoleWitness):
     """Writes megabytes and waits for minutes, and then breaks the rare work that this has caused."""
 
-    writes = 2000
+    writes = BULK_WRITES
 
     def _surveys(self) -> Iterator[Step]:
         yield from super()._surveys()

@@ -71,10 +71,10 @@ class StorageTrial(Drill):
         is_serving = False
         if self._writers:
             await self._isolate(cluster, self._writers)
-            is_serving = await self._find_server(cluster, self._writers, reading, is_read=True)
+            is_serving = await self._work.find_server(reading, outside=self._writers, is_read=True)
         if not is_serving:
             await cluster.undo()
-            await self._find_server(cluster, (), reading, is_read=True)
+            await self._work.find_server(reading, is_read=True)
         cluster.stats.crash_points.unrecovered = ""
         await self._work.read(2 * BATCH, reading)
         await cluster.events.learn_crash_points()
@@ -84,23 +84,6 @@ class StorageTrial(Drill):
         if cluster.targets and (victim := cluster.host_of(cluster.targets[0])) != self._work.victim:
             self._work = Work(cluster, self.ledger, victim)
         return self._work.victim
-
-    async def _find_server(
-        self,
-        cluster: ClusterControl,
-        outside: Sequence[int],
-        random: Random,
-        *,
-        is_read: bool = False,
-    ) -> bool:
-        """Wait for a failover. Only the leader of some systems accepts requests."""
-        victim = self._work.victim
-        if not cluster.running(victim):
-            return False
-        nodes = [victim, *(node for node in cluster.nodes if node not in (victim, *outside))]
-        server = await self.ledger.find_server(nodes, random, is_read=is_read)
-        self._work.server = server or victim
-        return server is not None
 
     async def _survey(
         self,
@@ -127,7 +110,7 @@ class StorageTrial(Drill):
         self, cluster: ClusterControl, random: Random, work: str, *, drops_cache: bool
     ) -> None:
         if not self._writers:
-            await self._find_server(cluster, (), random)
+            await self._work.find_server(random)
         if work == WRITES:  # the first of these may already reach the point
             await self._work.write(BATCH // 4, random)
         else:
@@ -152,7 +135,7 @@ class StorageTrial(Drill):
         minority = len(others) // 2
         self._resets = resets and cluster.supports(Ability.BREAK)
         await self._isolate(cluster, others[:minority])
-        if await self._find_server(cluster, others[:minority], random):
+        if await self._work.find_server(random, outside=others[:minority]):
             self._writers = others[len(others) - minority :]
         else:
             await cluster.undo()

@@ -1,6 +1,6 @@
 """The work with which a drill makes a server flush, compact and take its snapshots."""
 
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Collection
 from random import Random
 from typing import Final
 
@@ -17,6 +17,10 @@ IDLE: Final = "idle time"
 """The kinds of work other than the adapter's methods of maintenance, whose names have no spaces."""
 BATCH: Final = 12
 """So many writes give a checkpoint something to do, and a crash something to lose."""
+WRITES_PER_STEP: Final = 200
+"""A drill reads in between, because the next write of a key hides that a compaction has damaged it."""
+BULK_WRITES: Final = 2000
+"""They amount to about 15 MB. A search chooses its own number."""
 _CLIENTS: Final = 3
 """While the server syncs one request, two more can form a batch. Each crash leaves that many outcomes
 unknown, which makes the history harder to check."""
@@ -32,6 +36,17 @@ class Work:
     def __init__(self, cluster: ClusterControl, ledger: Ledger, victim: int) -> None:
         self._cluster, self._ledger = cluster, ledger
         self.victim = self.server = victim
+
+    async def find_server(
+        self, random: Random, *, outside: Collection[int] = (), is_read: bool = False
+    ) -> bool:
+        """Wait for a failover, and return whether a node serves. In some systems, only the leader does."""
+        if not self._cluster.running(self.victim):
+            return False
+        others = [node for node in self._cluster.nodes if node not in (self.victim, *outside)]
+        server = await self._ledger.find_server([self.victim, *others], random, is_read=is_read)
+        self.server = server or self.victim
+        return server is not None
 
     async def perform(self, work: str, amount: float, random: Random) -> None:
         """Send so many requests, wait for so many seconds, or call a method of maintenance once."""

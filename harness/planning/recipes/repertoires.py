@@ -39,6 +39,7 @@ FOR_DATABASES: Final = Repertoire(
     opening=(opening.Basics(), opening.Burst()),
     recipes=(
         *FOR_PROTOCOLS.recipes,
+        storage_drills.BulkData(),
         races.Contention(),
         races.LockRaces(),
         races.Starvation(),

@@ -3,23 +3,25 @@
 from dataclasses import replace
 from typing import ClassVar, Final
 
+from gong.harness.faults.drills.bulk import KillAfterBulk
 from gong.harness.faults.drills.storage import GROUPS, Housekeeping, SoleWitness
 from gong.harness.faults.drills.work import BATCH
 from gong.harness.planning.costs import Costs
 from gong.harness.planning.episodes.plans import FAILOVER_S
 from gong.harness.planning.memory import RECIPE
-from gong.harness.planning.recipe import Drawn, OfTheRest, Recipe
+from gong.harness.planning.recipe import Drawn, Fixed, OfTheRest, Recipe
 from gong.harness.planning.recipes.profile import Profile, share_of_methods
 from gong.harness.planning.situation import Situation
+from gong.harness.workloads.write_once import WRITE_ONCE_WORKLOADS
 
 _TRIALS: Final = (1 + len(GROUPS), 60)
 """Even a costly system gets the survey and one turn of each fault."""
 _LARGE: Final = 2
-"""A request with a large value costs about as much as this many others."""
+"""On gong's file system, a request with a large value costs about as much as this many others."""
 _TRIAL_S: Final = 15.0
 """The time limit allows this for each trial. Most take far less, and the run ends with the last one."""
 _WRITES_MAX: Final = 8000
-"""That is about 70 MB. The history holds each value several times, and its check must load it."""
+"""That is about 60 MB. The history holds each value several times, and its check must load it."""
 _OWN_WRITES_MAX: Final = 500
 """A longer history of a user's model might stay undecided."""
 _SIZES: Final = 8
@@ -116,6 +118,41 @@ class RareHousekeeping(SoleWitnesses):
         idle_s = min(_IDLE_MAX_S, grown_s / (nodes * costs.node_second_s))
         writes = 2 * grown_s / (_LARGE * costs.operation_s)
         return self._drawn(situation, for_trials_s=part_s, writes=writes, idle_s=idle_s)
+
+
+class BulkData(Recipe):
+    """For a compaction that loses data or brings old values back, even without a fault."""
+
+    name = "bulk data"
+    after_runs = 8
+    profile = replace(SoleWitnesses.profile, has_main_workload=False)
+
+    def suits(self, situation: Situation) -> bool:
+        """Require a workload whose values gong may make large."""
+        is_own = situation.draft.system.test.own_workload is not None
+        has_values = situation.options.workload in WRITE_ONCE_WORKLOADS and not is_own
+        return situation.is_open and has_values and KillAfterBulk in situation.allowed
+
+    def share(self, situation: Situation) -> Fixed:
+        """Take more time with a single node, whose bugs are mostly in its storage."""
+        return Fixed(0.15 if situation.options.replicas == 1 else 0.04)
+
+    def draw(self, situation: Situation) -> Drawn:
+        """Spend a run's allowance on writes, and more in each further run."""
+        situation = _with_few_nodes(situation)
+        memory, nodes = situation.choices.memory, situation.options.replicas
+        costs = memory.costs or Costs()
+        cpu_s = costs.allowance_s(nodes) * (1 + memory.tries(RECIPE)[self.name] % _SIZES)
+        writes = min(_WRITES_MAX, round(cpu_s / costs.operation_s))
+        drawn = self.profile.draw([KillAfterBulk.name], situation)
+        return replace(
+            drawn,
+            replicas=nodes,
+            trials=1,
+            drill_writes=writes,
+            write_once_keys=drawn.write_once_keys and writes,
+            time_limit_s=_TRIAL_S * _TRIALS[0],
+        )
 
 
 def _with_few_nodes(situation: Situation) -> Situation:

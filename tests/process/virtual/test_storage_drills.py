@@ -54,7 +54,7 @@ def test_a_correct_store_meets_each_fault_and_passes_and_the_run_repeats(tmp_pat
     finished = run(tmp_path, "Maintained", "sole-witness", trials=9)
     finished.assert_passed()
     assert finished.result["warnings"] == []
-    assert injected(finished.result) == {*POINT_FAULTS}
+    assert injected(finished.result) >= {*POINT_FAULTS} - {"torn-write"}  # its records fit a block
     assert launch(prepare_replay(finished.path, {})).result["replay"] == "identical"
 
 
@@ -69,7 +69,9 @@ def test_a_read_fails_in_a_compaction(tmp_path, workload):
 
 
 def test_a_node_crashes_again_after_it_has_appended_to_a_torn_log(tmp_path):
-    result = run(tmp_path, "Plain", only("torn-write"), "bug=torn-log", trials=10).result
+    result = run(
+        tmp_path, "Plain", "sole-witness,-kill,-disk-error,-disk-full", "bug=torn-log", trials=14
+    ).result
     assert result["verdict"] == "not-linearizable"
 
 
@@ -78,6 +80,12 @@ def test_a_compaction_is_broken_that_needs_much_data_or_idle_minutes(tmp_path, t
     settings = "bug=early-truncation", f"trigger={trigger}"
     nemesis = only("kill", "housekeeping")
     result = run(tmp_path, "Plain", nemesis, *settings, drill_writes=writes).result
+    assert result["verdict"] == "not-linearizable"
+
+
+def test_bulk_writes_reach_a_compaction_whose_loss_shows_after_a_restart(tmp_path):
+    settings = "bug=dropped-key", "trigger=size"
+    result = run(tmp_path, "Plain", "kill-after-bulk", *settings, trials=1, drill_writes=200).result
     assert result["verdict"] == "not-linearizable"
 
 

@@ -39,6 +39,8 @@ class Store:
                 values = self._load()
             if self._bug == "early-truncation":
                 self._write("log", "w", {})
+            if self._bug == "dropped-key":
+                values = dict(list(values.items())[::2])
             self._replace(values)
 
     def _compact_regularly(self):
