@@ -6,7 +6,12 @@ from dataclasses import dataclass, field
 from random import Random
 from typing import Final, NamedTuple
 
-from gong.harness.cluster.disk.tripwire import IN_RECOVERY, operations_at, uneventful
+from gong.harness.cluster.disk.tripwire import (
+    IN_RECOVERY,
+    follows_metadata,
+    operations_at,
+    uneventful,
+)
 from gong.harness.faults.coverage.crashes import CrashCoverage, faults_at
 
 CRASHES: Final = ("kill", "power-cut")
@@ -94,8 +99,9 @@ def least_tried(
         tries = met[fault, point] + (coverage.seen[point] < 2)
         # An error does the most harm in the files that hold the data, and those are written most.
         # Without the discount, each fault would spend its first turn on the log.
-        weight = writes[_path(point)] / (1 + of_file[_path(point)]) ** 2
-        promise = point not in dull if fault in CRASHES else weight
+        promise = writes[_path(point)] / (1 + of_file[_path(point)]) ** 2
+        if fault in CRASHES:
+            promise = 0 if point in dull else 2 if follows_metadata(point) else 1
         return tries, of_operation[_effect(fault, point)], -promise, random.random()
 
     chosen = min((point for point in points if fault in faults_at(point)), key=rank)
