@@ -5,19 +5,26 @@ Start with `client` and `kv`. `session` retries requests safely, and `routing` p
 `commands` has `gong kv` and `gong admin`, and `admin` has the logic of the latter.
 """
 
-from gong.clients.client import Client as Client, open_client as open_client
-from gong.clients.errors import (
-    ClientError as ClientError,
-    Indeterminate as Indeterminate,
-    NoRoom as NoRoom,
-    NoSpace as NoSpace,
-    Overloaded as Overloaded,
-    Rejected as Rejected,
-)
-from gong.clients.handle import Handle as Handle
-from gong.clients.kv import KvClient as KvClient, KvSession as KvSession
-from gong.clients.recording import (
-    RecordingClient as RecordingClient,
-    RecordingSession as RecordingSession,
-)
-from gong.clients.shards import shard_of as shard_of
+from gong.clients.client import Client, open_client
+from gong.clients.errors import ClientError, Indeterminate, NoRoom, NoSpace, Overloaded, Rejected
+from gong.clients.handle import Handle
+from gong.clients.kv import KvClient, KvSession
+from gong.clients.recording import RecordingClient, RecordingSession
+from gong.clients.shards import shard_of
+
+__all__ = [
+    "Client",
+    "ClientError",
+    "Handle",
+    "Indeterminate",
+    "KvClient",
+    "KvSession",
+    "NoRoom",
+    "NoSpace",
+    "Overloaded",
+    "RecordingClient",
+    "RecordingSession",
+    "Rejected",
+    "open_client",
+    "shard_of",
+]

@@ -2,6 +2,37 @@
 
 from pathlib import Path
 
+__all__ = [
+    "ClusterMismatch",
+    "ConfigError",
+    "CorruptRecord",
+    "Damaged",
+    "Diverged",
+    "DoesNotRead",
+    "ForeignBytes",
+    "FrameTooLarge",
+    "LinkReplaced",
+    "MalformedFrame",
+    "NoSpace",
+    "NodeError",
+    "NotTrusted",
+    "OldCopy",
+    "ProtocolViolation",
+    "Removed",
+    "SettingsDiffer",
+    "StorageError",
+    "TooManyConnections",
+    "TooManyFiles",
+    "TooMuchHeld",
+    "TooSlow",
+    "TurnedAway",
+    "UnknownTag",
+    "VersionMismatch",
+    "WireError",
+    "WrongPeer",
+    "WrongPort",
+]
+
 
 class NodeError(Exception):
     """The base class of errors from which a replica cannot recover by itself."""

@@ -1,6 +1,6 @@
 """A Griffe extension that tells the API reference which names a package exports.
 
-gong's packages import their names on first use, so they have no `__all__` in their source. They
+Some packages import their names on first use, so they have no `__all__` in their source. They
 mark each export for type checkers with `import NAME as NAME`, which this extension reads too.
 """
 

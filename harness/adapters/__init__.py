@@ -4,13 +4,18 @@ The included adapters reach the rest of the harness only through the names below
 adapters may import too.
 """
 
-from gong.harness.cluster.in_image import ContainerImage as ContainerImage
-from gong.harness.cluster.interface import (
-    DEFECTS as DEFECTS,
-    Node as Node,
-    NotExecuted as NotExecuted,
-    System as System,
-    search_path as search_path,
-)
-from gong.harness.cluster.session import DualMethod as DualMethod
-from gong.harness.errors import StartError as StartError
+from gong.harness.cluster.in_image import ContainerImage
+from gong.harness.cluster.interface import DEFECTS, Node, NotExecuted, System, search_path
+from gong.harness.cluster.session import DualMethod
+from gong.harness.errors import StartError
+
+__all__ = [
+    "DEFECTS",
+    "ContainerImage",
+    "DualMethod",
+    "Node",
+    "NotExecuted",
+    "StartError",
+    "System",
+    "search_path",
+]

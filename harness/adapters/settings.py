@@ -6,6 +6,8 @@ from typing import Final
 
 from gong.harness.adapters import System
 
+__all__ = ["Configurable"]
+
 _NAME: Final = re.compile(r"[A-Za-z_][A-Za-z0-9_.-]*")
 
 

@@ -10,22 +10,30 @@
 the built-in ones, and `selection`, `aimed` and `when` interpret the names in `--faults`.
 """
 
-from gong.harness.cluster.network.interface import Ability as Ability
-from gong.harness.cluster.supervisor import ChangeRefused as ChangeRefused
-from gong.harness.faults.control import ClusterControl as ClusterControl
-from gong.harness.faults.fault import (
-    Fault as Fault,
-    Need as Need,
-    Placement as Placement,
-    Role as Role,
-    Strategy as Strategy,
-)
-from gong.harness.faults.interface import (
-    FaultStats as FaultStats,
-    Kill as Kill,
-    Nemesis as Nemesis,
-    Target as Target,
-)
-from gong.harness.faults.kinds import KINDS as KINDS
-from gong.harness.faults.moments.watch import Choice as Choice
-from gong.harness.faults.plan import Moment as Moment, Step as Step
+from gong.harness.cluster.network.interface import Ability
+from gong.harness.cluster.supervisor import ChangeRefused
+from gong.harness.faults.control import ClusterControl
+from gong.harness.faults.fault import Fault, Need, Placement, Role, Strategy
+from gong.harness.faults.interface import FaultStats, Kill, Nemesis, Target
+from gong.harness.faults.kinds import KINDS
+from gong.harness.faults.moments.watch import Choice
+from gong.harness.faults.plan import Moment, Step
+
+__all__ = [
+    "KINDS",
+    "Ability",
+    "ChangeRefused",
+    "Choice",
+    "ClusterControl",
+    "Fault",
+    "FaultStats",
+    "Kill",
+    "Moment",
+    "Need",
+    "Nemesis",
+    "Placement",
+    "Role",
+    "Step",
+    "Strategy",
+    "Target",
+]

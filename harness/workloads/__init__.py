@@ -31,77 +31,114 @@ Start reading with `load`, which defines what a load is, and then `catalogue` an
 combinators are in `order`, `pace`, `choice`, `clients` and `change`.
 """
 
-from gong.harness.workloads.catalogue import (
-    WORKLOADS as WORKLOADS,
-    find_workload as find_workload,
-)
+from gong.harness.workloads.catalogue import WORKLOADS, find_workload
 from gong.harness.workloads.change import (
-    filter_requests as filter_requests,
-    map_requests as map_requests,
-    on_update as on_update,
-    rename as rename,
-    trace as trace,
-    validate as validate,
+    filter_requests,
+    map_requests,
+    on_update,
+    rename,
+    trace,
+    validate,
 )
-from gong.harness.workloads.choice import (
-    mix as mix,
-    shortest as shortest,
-    soonest as soonest,
-)
+from gong.harness.workloads.choice import mix, shortest, soonest
 from gong.harness.workloads.clients import (
-    concurrency_limit as concurrency_limit,
-    each_client as each_client,
-    each_process as each_process,
-    on_clients as on_clients,
-    process_limit as process_limit,
-    reserve as reserve,
+    concurrency_limit,
+    each_client,
+    each_process,
+    on_clients,
+    process_limit,
+    reserve,
 )
-from gong.harness.workloads.gate import Gate as Gate
-from gong.harness.workloads.keys import (
-    Keys as Keys,
-    hot as hot,
-    uniform as uniform,
-    zipf as zipf,
-)
+from gong.harness.workloads.gate import Gate
+from gong.harness.workloads.keys import Keys, hot, uniform, zipf
 from gong.harness.workloads.load import (
-    Answered as Answered,
-    Context as Context,
-    Load as Load,
-    LoadError as LoadError,
-    NotYet as NotYet,
-    Request as Request,
-    Source as Source,
-    Step as Step,
+    Answered,
+    Context,
+    Load,
+    LoadError,
+    NotYet,
+    Request,
+    Source,
+    Step,
 )
 from gong.harness.workloads.order import (
-    all_ok as all_ok,
-    concat as concat,
-    cycle as cycle,
-    flip_flop as flip_flop,
-    limit as limit,
-    phases as phases,
-    repeat as repeat,
-    synchronize as synchronize,
-    until_ok as until_ok,
+    all_ok,
+    concat,
+    cycle,
+    flip_flop,
+    limit,
+    phases,
+    repeat,
+    synchronize,
+    until_ok,
 )
 from gong.harness.workloads.pace import (
-    cycle_times as cycle_times,
-    delay as delay,
-    log as log,
-    open_loop as open_loop,
-    sleep as sleep,
-    stagger as stagger,
-    time_limit as time_limit,
+    cycle_times,
+    delay,
+    log,
+    open_loop,
+    sleep,
+    stagger,
+    time_limit,
 )
-from gong.harness.workloads.playing import (
-    Played as Played,
-    Worker as Worker,
-    play as play,
-)
-from gong.harness.workloads.simulating import (
-    Imaginary as Imaginary,
-    Simulated as Simulated,
-    SimulatedService as SimulatedService,
-    simulate as simulate,
-)
-from gong.harness.workloads.workload import Workload as Workload, WorkloadError as WorkloadError
+from gong.harness.workloads.playing import Played, Worker, play
+from gong.harness.workloads.simulating import Imaginary, Simulated, SimulatedService, simulate
+from gong.harness.workloads.workload import Workload, WorkloadError
+
+__all__ = [
+    "WORKLOADS",
+    "Answered",
+    "Context",
+    "Gate",
+    "Imaginary",
+    "Keys",
+    "Load",
+    "LoadError",
+    "NotYet",
+    "Played",
+    "Request",
+    "Simulated",
+    "SimulatedService",
+    "Source",
+    "Step",
+    "Worker",
+    "Workload",
+    "WorkloadError",
+    "all_ok",
+    "concat",
+    "concurrency_limit",
+    "cycle",
+    "cycle_times",
+    "delay",
+    "each_client",
+    "each_process",
+    "filter_requests",
+    "find_workload",
+    "flip_flop",
+    "hot",
+    "limit",
+    "log",
+    "map_requests",
+    "mix",
+    "on_clients",
+    "on_update",
+    "open_loop",
+    "phases",
+    "play",
+    "process_limit",
+    "rename",
+    "repeat",
+    "reserve",
+    "shortest",
+    "simulate",
+    "sleep",
+    "soonest",
+    "stagger",
+    "synchronize",
+    "time_limit",
+    "trace",
+    "uniform",
+    "until_ok",
+    "validate",
+    "zipf",
+]

@@ -23,3 +23,5 @@ prefixed with `inside(n)`. With namespaces, a port has the same address for its 
 peers and the clients. The addresses that a server advertises to clients therefore work, once
 `way(CLIENTS, n, port)` has been called for them.
 """
+
+__all__ = []

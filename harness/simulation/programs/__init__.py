@@ -7,23 +7,34 @@ Start reading at `simulation.py` and `hosts.py`; docs/databases/simulating-your-
 for users.
 """
 
-from gong.harness.simulation.programs.boundary import (
-    NotSimulatedError as NotSimulatedError,
-    SharedStateWarning as SharedStateWarning,
-)
-from gong.harness.simulation.programs.hosts import (
-    Host as Host,
-    HostCrashed as HostCrashed,
-    Life as Life,
-    Program as Program,
-)
-from gong.harness.simulation.programs.scheduling import SchedulingError as SchedulingError
+from gong.harness.simulation.programs.boundary import NotSimulatedError, SharedStateWarning
+from gong.harness.simulation.programs.hosts import Host, HostCrashed, Life, Program
+from gong.harness.simulation.programs.scheduling import SchedulingError
 from gong.harness.simulation.programs.simulation import (
-    CALM as CALM,
-    Simulated as Simulated,
-    Simulation as Simulation,
-    TooLongError as TooLongError,
-    simulate as simulate,
+    CALM,
+    Simulated,
+    Simulation,
+    TooLongError,
+    simulate,
 )
-from gong.harness.simulation.programs.watchdog import Hung as Hung
-from gong.node.runtime.persistence.disk import Disk as Disk, DiskFile as DiskFile, OsDisk as OsDisk
+from gong.harness.simulation.programs.watchdog import Hung
+from gong.node.runtime.persistence.disk import Disk, DiskFile, OsDisk
+
+__all__ = [
+    "CALM",
+    "Disk",
+    "DiskFile",
+    "Host",
+    "HostCrashed",
+    "Hung",
+    "Life",
+    "NotSimulatedError",
+    "OsDisk",
+    "Program",
+    "SchedulingError",
+    "SharedStateWarning",
+    "Simulated",
+    "Simulation",
+    "TooLongError",
+    "simulate",
+]

@@ -106,7 +106,8 @@ class _MovedPackage(Loader):
         vars(module).update(__getattr__=partial(getattr, new), __dir__=partial(dir, new))
         public = [name for name in dir(new) if not name.startswith("_")]
         public += RENAMED.get(self._name.removeprefix("gong."), ())
-        vars(module)["__all__"] = getattr(new, "__all__", public)
+        is_lazy = "__dir__" in vars(new)  # see `gong.on_demand`
+        vars(module)["__all__"] = new.__all__ if is_lazy else public
 
 
 def _later_finders() -> list[Any]:
