@@ -29,7 +29,8 @@ Action on_ipc_control(World& world, Thread& thread) {
 
 Action on_message_queue(World&, Thread& thread) {
   throw Refusal{
-      thread.describe() + " calls " + std::string(thread.call.type->name) + thread.on_file(thread.call.integer(0)) +
+      thread.describe() + " calls " + std::string(thread.call.type->name) +
+      thread.on_file(thread.call.integer(arg::kDescriptor)) +
       ", but virtual time lacks POSIX message queues. Let the program use a socket or a pipe, or run it in real time"};
 }
 
@@ -75,7 +76,7 @@ const std::vector<CallType> kGeneralCalls = {
     CALL(rt_sigqueueinfo, on_kill, Cost::kFree),
     CALL(rt_tgsigqueueinfo, on_kill, Cost::kFree),
     CALL(pidfd_send_signal, on_kill, Cost::kFree),
-    CALL(rt_sigaction, on_fault_action, Cost::kFree, {SIGSEGV}, 0),
+    CALL(rt_sigaction, on_fault_action, Cost::kFree, {SIGSEGV}, arg::rt_sigaction::kSignal),
     CALL(execve, on_unchanged, Cost::kFree),
     CALL(execveat, on_unchanged, Cost::kFree),
 
@@ -91,7 +92,7 @@ const std::vector<CallType> kGeneralCalls = {
     CALL(msgget, on_ipc_get, Cost::kFree),
     CALL(shmctl, on_ipc_control, Cost::kFree, {IPC_STAT, IPC_SET}),
     CALL(msgctl, on_ipc_control, Cost::kFree, {IPC_STAT, IPC_SET}),
-    CALL(semctl, on_ipc_control, Cost::kFree, {IPC_STAT, IPC_SET}, 2),
+    CALL(semctl, on_ipc_control, Cost::kFree, {IPC_STAT, IPC_SET}, arg::semctl::kCommand),
     CALL(setitimer, on_setitimer, Cost::kFree),
     CALL(getitimer, on_getitimer, Cost::kFree),
     CALL(timer_create, on_timer_create, Cost::kFree),
@@ -102,7 +103,7 @@ const std::vector<CallType> kGeneralCalls = {
     CALL(timerfd_gettime, on_timerfd_gettime, Cost::kFree),
 
     CALL(getrandom, on_getrandom, Cost::kFree),
-    CALL(mmap, on_map_code, Cost::kFree, {PROT_READ | PROT_EXEC}, 2),
+    CALL(mmap, on_map_code, Cost::kFree, {PROT_READ | PROT_EXEC}, arg::mmap::kProtection),
     CALL(munmap, on_unchanged, Cost::kFree),
     CALL(getrusage, on_getrusage, Cost::kFree),
     CALL(times, on_times, Cost::kFree),

@@ -34,12 +34,12 @@ void stall_if_client(World& world, Thread& thread) {
 
 Action control_client_stalls(World& world, Thread& thread) {
   const Call& call = thread.call;
-  switch (call.integer(1)) {
-    case kMarkThread: thread.is_client = call.integer(2) != 0; return respond(0);
+  switch (call.integer(arg::client_stalls::kCommand)) {
+    case kMarkThread: thread.is_client = call.integer(arg::client_stalls::kIsClient) != 0; return respond(0);
     case kBegin:
-      world.client_stalls = {.one_in = call.integer(2),
-                             .longest = std::max(call.integer(3), 2) * kMillisecond,
-                             .are_long = call.integer(4) != 0,
+      world.client_stalls = {.one_in = call.integer(arg::client_stalls::kOneIn),
+                             .longest = std::max(call.integer(arg::client_stalls::kLongestMs), 2) * kMillisecond,
+                             .are_long = call.integer(arg::client_stalls::kAreLong) != 0,
                              .process = thread.process->id,
                              .main_thread = thread.id};
       return respond(0);

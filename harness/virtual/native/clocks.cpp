@@ -111,22 +111,27 @@ Time time_left(const World& world, const Thread& thread) {
 }
 
 Action on_clock_gettime(World& world, Thread& thread) {
-  const int clock = thread.call.integer(0);
+  const int clock = thread.call.integer(arg::clock_gettime::kClock);
   if (clock > CLOCK_TAI) return respond(-EINVAL);
   const Time time = is_cpu_clock(clock)    ? thread.process->cpu_time
                     : is_wall_clock(clock) ? read_wall_clock(world, thread)
                                            : world.clock->read();
-  return respond(thread.write(thread.call[1], to_timespec(time)));
+  return respond(thread.write(thread.call[arg::clock_gettime::kTime], to_timespec(time)));
 }
 
 Action on_gettimeofday(World& world, Thread& thread) {
-  if (thread.call[1] != 0) thread.write(thread.call[1], uint64_t{0});  // the obsolete time zone
-  return respond(thread.call[0] == 0 ? 0 : thread.write(thread.call[0], to_timeval(read_wall_clock(world, thread))));
+  if (thread.call[arg::gettimeofday::kZone] != 0)
+    thread.write(thread.call[arg::gettimeofday::kZone], uint64_t{0});  // the obsolete time zone
+  return respond(thread.call[arg::gettimeofday::kTime] == 0
+                     ? 0
+                     : thread.write(thread.call[arg::gettimeofday::kTime], to_timeval(read_wall_clock(world, thread))));
 }
 
 Action on_time(World& world, Thread& thread) {
   const time_t seconds = read_wall_clock(world, thread) / kSecond;
-  return respond(thread.call[0] != 0 && thread.write(thread.call[0], seconds) < 0 ? -EFAULT : seconds);
+  return respond(thread.call[arg::time::kTime] != 0 && thread.write(thread.call[arg::time::kTime], seconds) < 0
+                     ? -EFAULT
+                     : seconds);
 }
 
 Action on_set_clock(World&, Thread&) { return respond(-EPERM); }
@@ -135,10 +140,10 @@ Action on_set_clock(World&, Thread&) { return respond(-EPERM); }
 // call.
 Action on_adjtimex(World& world, Thread& thread) {
   const bool has_clock = thread.call.type->number == SYS_clock_adjtime;
-  const uint64_t address = thread.call[has_clock ? 1 : 0];
+  const uint64_t address = thread.call[has_clock ? arg::clock_adjtime::kState : arg::adjtimex::kState];
   const auto request = thread.read<timex>(address);
   if (!request) return respond(-EFAULT);
-  if (has_clock && thread.call.integer(0) != CLOCK_REALTIME) return respond(-EOPNOTSUPP);
+  if (has_clock && thread.call.integer(arg::clock_adjtime::kClock) != CLOCK_REALTIME) return respond(-EOPNOTSUPP);
   if (request->modes != 0 && request->modes != ADJ_OFFSET_SS_READ) return respond(-EPERM);
   timex state;
   std::memset(&state, 0, sizeof state);
@@ -161,12 +166,13 @@ Action on_ipc_status(World& world, Thread& thread) {
     };
     const Call& call = thread.call;
     switch (call.type->number) {
-      case SYS_semctl: return replace(call[3], {offsetof(semid_ds, sem_otime), offsetof(semid_ds, sem_ctime)});
+      case SYS_semctl:
+        return replace(call[arg::semctl::kStatus], {offsetof(semid_ds, sem_otime), offsetof(semid_ds, sem_ctime)});
       case SYS_shmctl:
-        return replace(call[2],
+        return replace(call[arg::shmctl::kStatus],
                        {offsetof(shmid_ds, shm_atime), offsetof(shmid_ds, shm_dtime), offsetof(shmid_ds, shm_ctime)});
       default:
-        return replace(call[2],
+        return replace(call[arg::shmctl::kStatus],
                        {offsetof(msqid_ds, msg_stime), offsetof(msqid_ds, msg_rtime), offsetof(msqid_ds, msg_ctime)});
     }
   });

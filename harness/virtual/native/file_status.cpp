@@ -212,11 +212,14 @@ Action on_stat(World& world, Thread& thread) {
   if (thread.pretended) owner = pretended_owner(world, thread, *file);
   if (!is_rewritten && !owner) return proceed();
   const long number = call.type->number;
-  const uint64_t address = call[number == SYS_statx ? 4 : number == SYS_newfstatat ? 2 : 1];
+  const uint64_t address = call[number == SYS_statx        ? arg::statx::kStatus
+                                : number == SYS_newfstatat ? arg::newfstatat::kStatus
+                                                           : arg::stat::kStatus];
   // A descriptor needs no check of permissions, so the supervisor can respond itself, which saves a stop.
-  const bool is_fstat = number == SYS_fstat || (number == SYS_newfstatat && call.integer(3) == AT_EMPTY_PATH);
+  const bool is_fstat =
+      number == SYS_fstat || (number == SYS_newfstatat && call.integer(arg::newfstatat::kFlags) == AT_EMPTY_PATH);
   if (struct stat status; is_fstat && call.names[0].path.empty() && !file->is_on_disk &&
-                          fstat(*thread.process->copy_descriptor(call.integer(0)), &status) == 0) {
+                          fstat(*thread.process->copy_descriptor(call.integer(arg::kDescriptor)), &status) == 0) {
     timespec born;
     rewrite_status(world, status, born, owner);
     return respond(thread.write(address, status));

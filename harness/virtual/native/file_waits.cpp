@@ -42,8 +42,8 @@ long finish_opening(World& world, Thread& thread, int access, long result) {
 
 // Returns the lock for which a thread has called F_SETLKW.
 std::optional<LockWait> wanted_lock(World& world, const Thread& thread) {
-  const int number = thread.call.integer(0);
-  const auto lock = thread.read<struct flock>(thread.call[2]);
+  const int number = thread.call.integer(arg::kDescriptor);
+  const auto lock = thread.read<struct flock>(thread.call[arg::fcntl::kArgument]);
   const auto file = look_up(world.files, thread, {number});
   if (!lock || !file) return std::nullopt;
   off_t start = lock->l_whence == SEEK_END ? file->real.stx_size : 0;
@@ -97,7 +97,7 @@ Action open_named_pipe(World& world, Thread& thread, int flags) {
 
 Action on_file_lock(World& world, Thread& thread) {
   Call& call = thread.call;
-  const int command = call.integer(1);
+  const int command = call.integer(arg::fcntl::kCommand);
   if (call.type->number == SYS_flock) return command & (LOCK_NB | LOCK_UN) ? proceed() : on_lock_wait(world, thread);
   if (command != F_SETLKW) return command == F_OFD_SETLKW ? on_lock_wait(world, thread) : proceed();
   if (std::exchange(call.was_attempted, false) && !call.has_news) return block_and_retry(world, call);
@@ -114,7 +114,7 @@ Action on_file_lock(World& world, Thread& thread) {
 // A terminal accepts nothing while a signal is pending, so a write cannot be attempted. The watchdog refuses a write
 // that does not fit into the terminal's buffer.
 Action write_to_terminal(World&, Thread& thread) {
-  if (!watch(thread, thread.call.integer(0), POLLOUT) || is_any_ready(thread)) return proceed();
+  if (!watch(thread, thread.call.integer(arg::kDescriptor), POLLOUT) || is_any_ready(thread)) return proceed();
   return thread.call.has_news ? deliver_signals(thread.call, kRestartIfAllowed) : block();
 }
 

@@ -32,14 +32,14 @@ bool is_closed(const FileWatcher& watcher) {
 }
 
 Action on_inotify_init(World& world, Thread& thread) {
-  const int flags = thread.call.type->number == SYS_inotify_init1 ? thread.call.integer(0) : 0;
+  const int flags = thread.call.type->number == SYS_inotify_init1 ? thread.call.integer(arg::inotify_init1::kFlags) : 0;
   if (flags & ~(IN_NONBLOCK | IN_CLOEXEC)) return respond(-EINVAL);
   std::erase_if(world.files.watchers, [](const auto& each) { return is_closed(each.second); });
   Registers registers = thread.call.registers;
   registers.set_number(SYS_socket);
-  registers.set_argument(0, AF_UNIX);
-  registers.set_argument(1, SOCK_SEQPACKET | flags);
-  registers.set_argument(2, 0);
+  registers.set_argument(arg::socket::kFamily, AF_UNIX);
+  registers.set_argument(arg::socket::kType, SOCK_SEQPACKET | flags);
+  registers.set_argument(arg::socket::kProtocol, 0);
   return attempt(registers, [&world, &thread](long result) {
     if (result < 0) return result;
     Descriptor kernel(check(inotify_init1(IN_NONBLOCK | IN_CLOEXEC), "use inotify (fs.inotify.max_user_instances)"));
@@ -50,7 +50,7 @@ Action on_inotify_init(World& world, Thread& thread) {
 }
 
 FileWatcher* watcher_of(World& world, const Thread& thread) {
-  const std::optional<FileStatus> socket = look_up(world.files, thread, {thread.call.integer(0)});
+  const std::optional<FileStatus> socket = look_up(world.files, thread, {thread.call.integer(arg::kDescriptor)});
   if (!socket || socket->id().first != world.files.sockets) return nullptr;
   const auto found = world.files.watchers.find(socket->id().second);
   return found == world.files.watchers.end() ? nullptr : &found->second;
@@ -80,14 +80,14 @@ Action watch_file_on_disk(World& world, Thread& thread, const FileName& name) {
   }
   Registers registers = call.registers;
   registers.set_number(SYS_faccessat);
-  registers.set_argument(0, AT_FDCWD);
-  registers.set_argument(2, R_OK);
+  registers.set_argument(arg::faccessat::kDirectory, AT_FDCWD);
+  registers.set_argument(arg::faccessat::kMode, R_OK);
   return attempt(registers, [&world, &thread, name, began = world.now()](long result) {
     FileWatcher* watcher = watcher_of(world, thread);
     if (result < 0 || watcher == nullptr) return result < 0 ? result : -EBADF;
     const bool have_others_run = world.now() != began;
     const Descriptor place = have_others_run ? Descriptor() : open_named_file(world.files, thread, name);
-    return place ? add_watch(world, *watcher, place, thread.call[2]) : kRestartAlways;
+    return place ? add_watch(world, *watcher, place, thread.call[arg::inotify_add_watch::kMask]) : kRestartAlways;
   });
 }
 
@@ -95,17 +95,19 @@ Action on_inotify_add_watch(World& world, Thread& thread) {
   const Call& call = thread.call;
   FileWatcher* watcher = watcher_of(world, thread);
   if (watcher == nullptr) return proceed();
-  const FileName name{AT_FDCWD, read_path(thread, call[1]), !(call[2] & IN_DONT_FOLLOW)};
+  const FileName name{AT_FDCWD, read_path(thread, call[arg::inotify_add_watch::kPath]),
+                      !(call[arg::inotify_add_watch::kMask] & IN_DONT_FOLLOW)};
   const std::optional<FileStatus> file = name.path.empty() ? std::nullopt : look_up(world.files, thread, name);
   if (!file) return respond(-ENOENT);
   if (file->is_on_disk) return watch_file_on_disk(world, thread, name);
-  return respond(add_watch(world, *watcher, open_named_file(world.files, thread, name), call[2]));
+  return respond(
+      add_watch(world, *watcher, open_named_file(world.files, thread, name), call[arg::inotify_add_watch::kMask]));
 }
 
 Action on_inotify_rm_watch(World& world, Thread& thread) {
   FileWatcher* watcher = watcher_of(world, thread);
   if (watcher == nullptr) return proceed();
-  const int number = thread.call.integer(1);
+  const int number = thread.call.integer(arg::inotify_rm_watch::kWatch);
   if (inotify_rm_watch(*watcher->kernel, number) < 0) return respond(-errno);
   watcher->shared_files.erase(number);  // the program must get IN_IGNORED
   return respond(0);

@@ -52,8 +52,8 @@ bool is_only_for_sockets(const Call& call) {
 std::optional<Read> read_of(const Thread& thread) {
   const Call& call = thread.call;
   const long number = call.type->number;
-  const uint64_t address = call[1], count = call[2];
-  const off_t offset = call[3];
+  const uint64_t address = call[arg::read_write::kBuffer], count = call[arg::read_write::kCount];
+  const off_t offset = call[arg::read_write::kOffset];
   Read read;
   if (number == SYS_pread64 || number == SYS_preadv || (number == SYS_preadv2 && offset != -1)) {
     if (offset < 0) return std::nullopt;
@@ -91,7 +91,7 @@ bool is_on_disk(const std::optional<FileStatus>& file) { return file && file->is
 int open_flags(const Thread& thread) {
   const Call& call = thread.call;
   if (call.type->name == "creat") return O_WRONLY | O_CREAT | O_TRUNC;
-  if (call.type->number == SYS_openat2) return thread.read<int>(call[2]).value_or(0);
+  if (call.type->number == SYS_openat2) return thread.read<int>(call[arg::openat2::kHow]).value_or(0);
   return call.integer(call.type->files[0].path + 1);
 }
 
@@ -117,10 +117,10 @@ Registers open_for_appending(const Call& call, int flags) {
   const int path = call.type->files[0].path;
   Registers registers = call.registers;
   registers.set_number(SYS_openat);
-  registers.set_argument(0, call.names[0].directory);
-  registers.set_argument(1, call[path]);
-  registers.set_argument(2, (flags & ~O_TRUNC) | O_APPEND);
-  registers.set_argument(3,
+  registers.set_argument(arg::openat::kDirectory, call.names[0].directory);
+  registers.set_argument(arg::openat::kPath, call[path]);
+  registers.set_argument(arg::openat::kFlags, (flags & ~O_TRUNC) | O_APPEND);
+  registers.set_argument(arg::openat::kMode,
                          call.type->number == SYS_openat2 ? 0666 : call[path + (call.type->name == "creat" ? 1 : 2)]);
   return registers;
 }
@@ -171,7 +171,8 @@ Action on_move(World& world, Thread& thread) {
     const Call& call = thread.call;
     const FileName &to = call.names[0], &from = call.names[1];
     std::optional<unsigned> rename_flags;
-    if (call.type->name.starts_with("rename")) rename_flags = call.type->number == SYS_renameat2 ? call[4] : 0;
+    if (call.type->name.starts_with("rename"))
+      rename_flags = call.type->number == SYS_renameat2 ? call[arg::renameat2::kFlags] : 0;
     if (result == -EXDEV && rename_flags && !call.was_attempted && make_renamable(world, thread, from, to))
       return kRestartAlways;
     if (result == -EBUSY || result == -EXDEV)
@@ -223,7 +224,8 @@ Action on_chown(World& world, Thread& thread) {
 
 // The kernel would reject an access control list that names a pretended user.
 Action on_set_attribute(World& world, Thread& thread) {
-  const bool is_ignored = thread.pretended && read_path(thread, thread.call[1]).starts_with("system.posix_acl_");
+  const bool is_ignored =
+      thread.pretended && read_path(thread, thread.call[arg::setxattr::kName]).starts_with("system.posix_acl_");
   return is_ignored && named_file(world, thread) ? respond(0) : on_change<Change::kStatus>(world, thread);
 }
 
@@ -253,12 +255,12 @@ Action on_set_times(World& world, Thread& thread) {
 
 // A sync has already cost virtual time. Only a file system of the run, such as gong's disk, must also see it.
 Action on_sync(World& world, Thread& thread) {
-  const auto file = look_up(world.files, thread, {thread.call.integer(0)});
+  const auto file = look_up(world.files, thread, {thread.call.integer(arg::kDescriptor)});
   return kind_of(world.files, file) == FileKind::kStored ? respond(0) : proceed();
 }
 
 Action on_fcntl(World& world, Thread& thread) {
-  const int command = thread.call.integer(1);
+  const int command = thread.call.integer(arg::fcntl::kCommand);
   const bool asks_for_signals =
       command == F_SETOWN || command == F_SETOWN_EX || command == F_SETLEASE || command == F_NOTIFY;
   return asks_for_signals ? on_set_owner(world, thread) : on_file_lock(world, thread);
@@ -314,7 +316,7 @@ constexpr FileArgument entry_at(int index, int flags = -1) { return {index, inde
 
 std::vector<CallType> file_calls() {
   Handler* const on_attribute = on_change<Change::kStatus>;
-#define FILE_CALL(name, handler, ...) CALL(name, handler, Cost::kFile, {}, 0, {__VA_ARGS__})
+#define FILE_CALL(name, handler, ...) CALL(name, handler, Cost::kFile, {}, arg::kDescriptor, {__VA_ARGS__})
   return {
       CALL(fsync, on_sync, Cost::kSync),
       CALL(fdatasync, on_sync, Cost::kSync),
@@ -402,7 +404,7 @@ Cost inspect_names(World& world, Thread& thread) {
 
 Cost inspect_descriptor(World& world, Thread& thread) {
   Call& call = thread.call;
-  const int number = call.integer(0);
+  const int number = call.integer(arg::kDescriptor);
   const Cost cost = call.type->cost;
   if (!is_only_for_sockets(call)) {
     const Descriptor copy = world.files.may_have_disks ? Descriptor() : thread.process->copy_descriptor(number);
@@ -455,7 +457,8 @@ Action on_file_read(World& world, Thread& thread) {
 
 // The kernel would copy the real contents of a file that gong replaces. Programs fall back to `read`.
 Action on_sendfile(World& world, Thread& thread) {
-  const FileKind source = kind_of(world.files, look_up(world.files, thread, {thread.call.integer(1)}));
+  const FileKind source =
+      kind_of(world.files, look_up(world.files, thread, {thread.call.integer(arg::sendfile::kSource)}));
   if (source == FileKind::kRandomDevice || source == FileKind::kProc) return respond(-EINVAL);
   return on_send(world, thread);
 }
@@ -465,7 +468,8 @@ Action on_file_write(World& world, Thread& thread) {
   const Call& call = thread.call;
   if (call.file == FileKind::kTerminal && call.type->cost == Cost::kSend && may_block(thread))
     return write_to_terminal(world, thread);
-  const bool is_empty = (call.type->number == SYS_write || call.type->number == SYS_pwrite64) && call[2] == 0;
+  const bool is_empty =
+      (call.type->number == SYS_write || call.type->number == SYS_pwrite64) && call[arg::read_write::kCount] == 0;
   if (call.file == FileKind::kStored && !is_empty) note_change(world, call.status, Change::kContents);
   return proceed();
 }

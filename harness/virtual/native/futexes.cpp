@@ -30,7 +30,7 @@ std::string shared_name(const Thread& thread, uint64_t address) {
 // Returns the threads that wait for the word at `address` of the caller, in the order of their arrival.
 std::vector<Thread*> waiters(World& world, const Thread& caller, uint64_t address, uint32_t bits,
                              bool is_for_lock = false) {
-  const bool is_private = caller.call[1] & FUTEX_PRIVATE_FLAG;
+  const bool is_private = caller.call[arg::futex::kOperation] & FUTEX_PRIVATE_FLAG;
   std::optional<std::string> name;
   std::vector<Thread*> found;
   for (const auto& thread : world.threads) {
@@ -65,30 +65,34 @@ int wake_waiters(World& world, const Thread& caller, uint64_t address, int limit
 Action wait_for_futex(World& world, Thread& thread, bool is_absolute, uint32_t bits) {
   Call& call = thread.call;
   if (!call.futex) {
-    const Time timeout = call[3] == 0 ? kNever : read_timespec(thread, call[3]);
+    const Time timeout = call[arg::futex::kTimeout] == 0 ? kNever : read_timespec(thread, call[arg::futex::kTimeout]);
     if (timeout < 0) return respond(timeout);
-    if (bits == 0 || call[0] % sizeof(uint32_t) != 0) return respond(-EINVAL);
-    const auto value = thread.read<uint32_t>(call[0]);
-    if (value != static_cast<uint32_t>(call[2])) return respond(value ? -EAGAIN : -EFAULT);
-    call.deadline = is_absolute ? Deadline{timeout, (call[1] & FUTEX_CLOCK_REALTIME) != 0} : after(world, timeout);
-    call.futex = FutexWait{call[0], *value, bits, (call[1] & FUTEX_PRIVATE_FLAG) != 0, ++world.last_id};
+    if (bits == 0 || call[arg::futex::kWord] % sizeof(uint32_t) != 0) return respond(-EINVAL);
+    const auto value = thread.read<uint32_t>(call[arg::futex::kWord]);
+    if (value != static_cast<uint32_t>(call[arg::futex::kValue])) return respond(value ? -EAGAIN : -EFAULT);
+    call.deadline = is_absolute ? Deadline{timeout, (call[arg::futex::kOperation] & FUTEX_CLOCK_REALTIME) != 0}
+                                : after(world, timeout);
+    call.futex = FutexWait{call[arg::futex::kWord], *value, bits,
+                           (call[arg::futex::kOperation] & FUTEX_PRIVATE_FLAG) != 0, ++world.last_id};
     call.on_interruption = [&call] { return call.futex->is_woken ? std::optional<long>(0) : std::nullopt; };
   }
   if (call.futex->is_woken) return respond(0);
   if (has_expired(world, thread)) return respond(-ETIMEDOUT);
-  return call.has_news ? deliver_signals(call, call[3] == 0 ? kRestartIfAllowed : kRestartUnlessHandled) : block();
+  return call.has_news
+             ? deliver_signals(call, call[arg::futex::kTimeout] == 0 ? kRestartIfAllowed : kRestartUnlessHandled)
+             : block();
 }
 
 long requeue(World& world, const Thread& caller) {
   const Call& call = caller.call;
   long count = 0;
-  for (Thread* thread : waiters(world, caller, call[0], FUTEX_BITSET_MATCH_ANY)) {
-    if (count >= long{call.integer(2)} + call.integer(3)) break;
+  for (Thread* thread : waiters(world, caller, call[arg::futex_requeue::kWord], FUTEX_BITSET_MATCH_ANY)) {
+    if (count >= long{call.integer(arg::futex_requeue::kCount)} + call.integer(arg::futex_requeue::kSecondCount)) break;
     // Another process knows the second word under another address. It is woken instead, which futex(2) allows.
-    if (count++ < call.integer(2) || thread->process != caller.process) {
+    if (count++ < call.integer(arg::futex_requeue::kCount) || thread->process != caller.process) {
       wake_waiter(world, *thread);
     } else {
-      thread->call.futex->address = call[4];
+      thread->call.futex->address = call[arg::futex_requeue::kSecondWord];
     }
   }
   return count;
@@ -97,7 +101,7 @@ long requeue(World& world, const Thread& caller) {
 // The word of a priority-inheriting futex holds the ID of its owner. Threads have no priorities in virtual time, so
 // only the hand-over of the lock matters; see futex(2).
 std::vector<Thread*> lock_waiters(World& world, const Thread& caller) {
-  return waiters(world, caller, caller.call[0], FUTEX_BITSET_MATCH_ANY, /*is_for_lock=*/true);
+  return waiters(world, caller, caller.call[arg::futex::kWord], FUTEX_BITSET_MATCH_ANY, /*is_for_lock=*/true);
 }
 
 void hand_over(World& world, Thread& waiter, uint32_t flags) {
@@ -107,7 +111,7 @@ void hand_over(World& world, Thread& waiter, uint32_t flags) {
 
 // Returns -EAGAIN if another thread has the lock.
 long try_to_lock(World& world, const Thread& thread) {
-  const uint64_t address = thread.call[0];
+  const uint64_t address = thread.call[arg::futex::kWord];
   if (address % sizeof(uint32_t) != 0) return -EINVAL;
   const auto word = thread.read<uint32_t>(address);
   if (!word) return -EFAULT;
@@ -121,11 +125,12 @@ long try_to_lock(World& world, const Thread& thread) {
 Action wait_for_lock(World& world, Thread& thread, bool is_wall) {
   Call& call = thread.call;
   if (!call.futex) {
-    const Time timeout = call[3] == 0 ? kNever : read_timespec(thread, call[3]);
+    const Time timeout = call[arg::futex::kTimeout] == 0 ? kNever : read_timespec(thread, call[arg::futex::kTimeout]);
     const long result = timeout < 0 ? timeout : try_to_lock(world, thread);
     if (result != -EAGAIN) return respond(result);
     call.deadline = Deadline{timeout, is_wall};
-    call.futex = FutexWait{call[0], 0, FUTEX_BITSET_MATCH_ANY, (call[1] & FUTEX_PRIVATE_FLAG) != 0, ++world.last_id};
+    call.futex = FutexWait{call[arg::futex::kWord], 0, FUTEX_BITSET_MATCH_ANY,
+                           (call[arg::futex::kOperation] & FUTEX_PRIVATE_FLAG) != 0, ++world.last_id};
     call.futex->is_for_lock = true;
     call.on_interruption = [&call] { return call.futex->is_woken ? std::optional<long>(0) : std::nullopt; };
   }
@@ -135,11 +140,11 @@ Action wait_for_lock(World& world, Thread& thread, bool is_wall) {
 }
 
 long unlock(World& world, const Thread& thread) {
-  const auto word = thread.read<uint32_t>(thread.call[0]);
+  const auto word = thread.read<uint32_t>(thread.call[arg::futex::kWord]);
   if (!word) return -EFAULT;
   if (static_cast<pid_t>(*word & FUTEX_TID_MASK) != thread.own_id) return -EPERM;
   const std::vector<Thread*> queue = lock_waiters(world, thread);
-  if (queue.empty()) return thread.write<uint32_t>(thread.call[0], 0);
+  if (queue.empty()) return thread.write<uint32_t>(thread.call[arg::futex::kWord], 0);
   hand_over(world, *queue[0], 0);
   return 0;
 }
@@ -149,23 +154,31 @@ long unlock(World& world, const Thread& thread) {
 Action on_futex(World& world, Thread& thread) {
   const Call& call = thread.call;
   constexpr uint32_t kAny = FUTEX_BITSET_MATCH_ANY;
-  switch (call.integer(1) & FUTEX_CMD_MASK) {
+  switch (call.integer(arg::futex::kOperation) & FUTEX_CMD_MASK) {
     case FUTEX_WAIT: return wait_for_futex(world, thread, false, kAny);
-    case FUTEX_WAIT_BITSET: return wait_for_futex(world, thread, true, call[5]);
-    case FUTEX_WAKE: return respond(wake_waiters(world, thread, call[0], call.integer(2), kAny));
-    case FUTEX_WAKE_BITSET: return respond(wake_waiters(world, thread, call[0], call.integer(2), call[5]));
+    case FUTEX_WAIT_BITSET: return wait_for_futex(world, thread, true, call[arg::futex::kBits]);
+    case FUTEX_WAKE:
+      return respond(wake_waiters(world, thread, call[arg::futex::kWord], call.integer(arg::futex::kValue), kAny));
+    case FUTEX_WAKE_BITSET:
+      return respond(wake_waiters(world, thread, call[arg::futex::kWord], call.integer(arg::futex::kValue),
+                                  call[arg::futex::kBits]));
     case FUTEX_CMP_REQUEUE:
-      if (thread.read<uint32_t>(call[0]) != static_cast<uint32_t>(call[5])) return respond(-EAGAIN);
+      if (thread.read<uint32_t>(call[arg::futex_requeue::kWord]) !=
+          static_cast<uint32_t>(call[arg::futex_requeue::kExpected]))
+        return respond(-EAGAIN);
       [[fallthrough]];
     case FUTEX_REQUEUE: return respond(requeue(world, thread));
     case FUTEX_WAKE_OP:  // the kernel changes the second word, whose waiters are woken whatever the comparison says
       return attempt({}, [&world, &thread, &call](long result) -> long {
         if (result < 0) return result;
-        const int woken = wake_waiters(world, thread, call[0], call.integer(2), kAny);
-        return woken + wake_waiters(world, thread, call[4], call.integer(3), kAny);
+        const int woken = wake_waiters(world, thread, call[arg::futex_requeue::kWord],
+                                       call.integer(arg::futex_requeue::kCount), kAny);
+        return woken + wake_waiters(world, thread, call[arg::futex_requeue::kSecondWord],
+                                    call.integer(arg::futex_requeue::kSecondCount), kAny);
       });
     case FUTEX_LOCK_PI: return wait_for_lock(world, thread, /*is_wall=*/true);
-    case kLockWithClock: return wait_for_lock(world, thread, (call[1] & FUTEX_CLOCK_REALTIME) != 0);
+    case kLockWithClock:
+      return wait_for_lock(world, thread, (call[arg::futex::kOperation] & FUTEX_CLOCK_REALTIME) != 0);
     case FUTEX_TRYLOCK_PI: return respond(try_to_lock(world, thread));
     case FUTEX_UNLOCK_PI: return respond(unlock(world, thread));
     case FUTEX_WAIT_REQUEUE_PI:  // only versions of glibc before 2.25 use this

@@ -25,8 +25,9 @@ void restore_fault_action(World& world, Thread& thread) {
 }  // namespace
 
 Action on_fault_action(World&, Thread& thread) {
-  const auto action = thread.read<SignalAction>(thread.call[1]);
-  if (action && thread.call[3] == sizeof action->mask) thread.process->fault_action = *action;
+  const auto action = thread.read<SignalAction>(thread.call[arg::rt_sigaction::kAction]);
+  if (action && thread.call[arg::rt_sigaction::kMaskSize] == sizeof action->mask)
+    thread.process->fault_action = *action;
   return proceed();
 }
 

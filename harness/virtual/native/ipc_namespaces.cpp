@@ -25,9 +25,9 @@ struct IpcNamespace {
 };
 
 Action on_unshare(World& world, Thread& thread) {
-  if (!(thread.call[0] & CLONE_NEWIPC)) return proceed();
+  if (!(thread.call[arg::unshare::kFlags] & CLONE_NEWIPC)) return proceed();
   Registers registers = thread.call.registers;
-  registers.set_argument(0, thread.call[0] & ~uint64_t{CLONE_NEWIPC});
+  registers.set_argument(arg::unshare::kFlags, thread.call[arg::unshare::kFlags] & ~uint64_t{CLONE_NEWIPC});
   return attempt(registers, [&world, &thread](long result) {
     if (result != 0) return result;
     thread.process->ipc = std::make_shared<IpcNamespace>();
@@ -40,7 +40,8 @@ Action on_ipc_get(World&, Thread& thread) {
   IpcNamespace* space = thread.process->ipc.get();
   if (space == nullptr) return proceed();
   Registers registers = thread.call.registers;
-  if (const key_t key = thread.call.integer(0); key != IPC_PRIVATE) registers.set_argument(0, key ^ space->salt);
+  if (const key_t key = thread.call.integer(arg::shmget::kKey); key != IPC_PRIVATE)
+    registers.set_argument(arg::shmget::kKey, key ^ space->salt);
   return attempt(registers, [space, call = thread.call.type->number](long result) {
     if (result >= 0) space->objects.emplace(call, result);
     return result;

@@ -156,7 +156,7 @@ Action on_list_directory(World& world, Thread& thread) {
   if (!file || file->type() != S_IFDIR || file->real.stx_nlink == 0) return proceed();
   FileRecord* record = note_change(world, file, Change::kNone);
   if (record == nullptr) return proceed();
-  const Descriptor directory = thread.process->copy_descriptor(call.integer(0));
+  const Descriptor directory = thread.process->copy_descriptor(call.integer(arg::kDescriptor));
   off_t position = lseek(*directory, 0, SEEK_CUR);
   if (position < 0) return proceed();
   auto& [listed, entries] = world.files.last_listing;
@@ -168,13 +168,13 @@ Action on_list_directory(World& world, Thread& thread) {
   auto entry = std::ranges::upper_bound(entries, position, {}, &DirectoryEntry::position);
   for (; entry != entries.end(); ++entry) {
     group += encode_entry(*entry);
-    if (bytes.size() + group.size() > static_cast<unsigned>(call[2])) break;
+    if (bytes.size() + group.size() > static_cast<unsigned>(call[arg::getdents::kSize])) break;
     if (entry + 1 != entries.end() && entry[1].position == entry->position) continue;
     bytes += std::exchange(group, "");
     position = entry->position;
   }
   if (bytes.empty()) return respond(group.empty() ? 0 : -EINVAL);
-  if (!thread.write_bytes(call[1], bytes)) return respond(-EFAULT);
+  if (!thread.write_bytes(call[arg::getdents::kBuffer], bytes)) return respond(-EFAULT);
   check(lseek(*directory, position, SEEK_SET), "move through a directory");
   return respond(bytes.size());
 }

@@ -300,7 +300,7 @@ bool hit_breakpoint(World& world, Thread& thread) {
 
 void follow_lock_stall(Thread& thread) {
   if (thread.call.type->number == SYS_futex) {
-    const bool is_wait = (thread.call.integer(1) & FUTEX_CMD_MASK) != FUTEX_WAKE;
+    const bool is_wait = (thread.call.integer(arg::futex::kOperation) & FUTEX_CMD_MASK) != FUTEX_WAKE;
     if (is_wait && thread.hand_over == Thread::HandOver::kExpected) thread.hand_over = Thread::HandOver::kBegun;
   } else {
     thread.hand_over = Thread::HandOver::kNone;

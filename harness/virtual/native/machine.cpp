@@ -133,7 +133,7 @@ Action read_random_bytes(const Thread& thread, const Read& read) {
 }
 
 Action read_proc_file(World& world, Thread& thread, const Read& read) {
-  const Descriptor file = thread.process->copy_descriptor(thread.call.integer(0));
+  const Descriptor file = thread.process->copy_descriptor(thread.call.integer(arg::kDescriptor));
   const size_t offset = read.offset ? *read.offset : lseek(*file, 0, SEEK_CUR);
   const std::optional<std::string> contents = steady_contents(world, thread, file);
   if (!contents || (contents->empty() && offset == 0)) return proceed();  // the kernel knows why it cannot be read
@@ -144,19 +144,23 @@ Action read_proc_file(World& world, Thread& thread, const Read& read) {
 }
 
 Action on_getrandom(World&, Thread& thread) {
-  return respond(fill_with_random_bytes(thread, thread.call[0], thread.call[1]));
+  return respond(
+      fill_with_random_bytes(thread, thread.call[arg::getrandom::kBuffer], thread.call[arg::getrandom::kSize]));
 }
 
 Action on_getrusage(World&, Thread& thread) {
   rusage usage{};
-  if (thread.call.integer(0) != RUSAGE_CHILDREN) usage.ru_utime = to_timeval(thread.process->cpu_time);
+  if (thread.call.integer(arg::getrusage::kWho) != RUSAGE_CHILDREN)
+    usage.ru_utime = to_timeval(thread.process->cpu_time);
   usage.ru_maxrss = kResidentKilobytes;
-  return respond(thread.write(thread.call[1], usage));
+  return respond(thread.write(thread.call[arg::getrusage::kUsage], usage));
 }
 
 Action on_times(World& world, Thread& thread) {
   const tms usage{thread.process->cpu_time / kClockTick, 0, 0, 0};
-  return respond(thread.call[0] != 0 && thread.write(thread.call[0], usage) < 0 ? -EFAULT : world.now() / kClockTick);
+  return respond(thread.call[arg::times::kUsage] != 0 && thread.write(thread.call[arg::times::kUsage], usage) < 0
+                     ? -EFAULT
+                     : world.now() / kClockTick);
 }
 
 Action on_sysinfo(World& world, Thread& thread) {
@@ -168,30 +172,32 @@ Action on_sysinfo(World& world, Thread& thread) {
   shown.freeram = real.totalram / 2;
   shown.mem_unit = real.mem_unit;
   shown.procs = 1;
-  return respond(thread.write(thread.call[0], shown));
+  return respond(thread.write(thread.call[arg::sysinfo::kInfo], shown));
 }
 
 Action on_statfs(World&, Thread& thread) {
   return attempt({}, [&thread](long result) {
-    auto system = thread.read<struct statfs>(thread.call[1]);
+    auto system = thread.read<struct statfs>(thread.call[arg::stat::kStatus]);
     if (result != 0 || !system) return result;
     // gong's disk counts its own files, and has the free space of the machine unless a fault has filled it.
     const bool is_disk = system->f_type == kFuseMagic;
     if (!is_disk || system->f_bavail > 0) system->f_bfree = system->f_bavail = system->f_blocks / 2;
     if (!is_disk) system->f_ffree = system->f_files / 2;
     system->f_fsid = {};
-    return thread.write(thread.call[1], *system);
+    return thread.write(thread.call[arg::stat::kStatus], *system);
   });
 }
 
 Action on_sched_getaffinity(World&, Thread& thread) {
   const uint64_t first_only = 1;
-  if (static_cast<unsigned>(thread.call[1]) < sizeof first_only) return respond(-EINVAL);
-  return respond(thread.write(thread.call[2], first_only) < 0 ? -EFAULT : static_cast<long>(sizeof first_only));
+  if (static_cast<unsigned>(thread.call[arg::sched_getaffinity::kSize]) < sizeof first_only) return respond(-EINVAL);
+  return respond(thread.write(thread.call[arg::sched_getaffinity::kMask], first_only) < 0
+                     ? -EFAULT
+                     : static_cast<long>(sizeof first_only));
 }
 
 Action on_getcpu(World&, Thread& thread) {
-  for (int index : {0, 1}) {
+  for (int index : {arg::getcpu::kProcessor, arg::getcpu::kNode}) {
     if (thread.call[index] != 0) thread.write(thread.call[index], 0U);
   }
   return respond(0);

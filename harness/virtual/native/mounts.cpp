@@ -77,21 +77,23 @@ void add_file_system(World& world, const Mount& mount, std::vector<std::string> 
 
 Action on_mount(World& world, Thread& thread) {
   constexpr uint64_t kChanges = MS_BIND | MS_REMOUNT | MS_MOVE | MS_SHARED | MS_PRIVATE | MS_SLAVE | MS_UNBINDABLE;
-  const std::string type = read_path(thread, thread.call[2]);
-  const uint64_t flags = thread.call[3] & ((thread.call[3] & MS_MGC_MSK) == MS_MGC_VAL ? ~MS_MGC_MSK : ~0ULL);
+  const std::string type = read_path(thread, thread.call[arg::mount::kType]);
+  const uint64_t flags = thread.call[arg::mount::kFlags] &
+                         ((thread.call[arg::mount::kFlags] & MS_MGC_MSK) == MS_MGC_VAL ? ~MS_MGC_MSK : ~0ULL);
   if (!type.starts_with("fuse")) world.files.may_have_other_root = true;
   if (flags & kChanges) return proceed();
   return attempt({}, [&world, &thread, type](long result) {
     if (result != 0) return result;
     const std::vector<Mount> mounts = parse_mounts(thread.proc("mountinfo"));
     if (mounts.empty() || mounts.back().type != type) return result;
-    add_file_system(world, mounts.back(), lower_layers(world.files, thread, read_path(thread, thread.call[4])));
+    add_file_system(world, mounts.back(),
+                    lower_layers(world.files, thread, read_path(thread, thread.call[arg::mount::kOptions])));
     return result;
   });
 }
 
 Action on_fsopen(World&, Thread& thread) {
-  thread.file_system_type = read_path(thread, thread.call[0]);
+  thread.file_system_type = read_path(thread, thread.call[arg::fsopen::kType]);
   return proceed();
 }
 

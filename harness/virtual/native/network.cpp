@@ -18,7 +18,9 @@ Refusal outside_connection(const Thread& thread, const std::string& target) {
           ", which is outside the run. In virtual time, programs can only reach programs that the run has started"};
 }
 
-Address address_of_call(const Thread& thread) { return Address::read(thread, thread.call[1], thread.call.integer(2)); }
+Address address_of_call(const Thread& thread) {
+  return Address::read(thread, thread.call[arg::connect::kAddress], thread.call.integer(arg::connect::kAddressSize));
+}
 
 Action on_bind(World& world, Thread& thread) {
   const Address address = address_of_call(thread);
@@ -79,14 +81,16 @@ Action on_getpeername(World& world, Thread& thread) {
   const Descriptor socket = socket_of(thread);
   const Address peer = Address::of(socket, getpeername);
   const int port = peer.is_internet() ? settings_of(world, socket).peer_port : 0;
-  const int room = port == 0 ? -1 : thread.read<int>(thread.call[2]).value_or(-1);
+  const int room = port == 0 ? -1 : thread.read<int>(thread.call[arg::getpeername::kAddressSize]).value_or(-1);
   if (room < 0) return proceed();
   const std::string bytes(peer.with_port(port).bytes, std::min<size_t>(room, peer.size));
-  return respond(thread.write_bytes(thread.call[1], bytes) ? thread.write(thread.call[2], peer.size) : -EFAULT);
+  return respond(thread.write_bytes(thread.call[arg::getpeername::kAddress], bytes)
+                     ? thread.write(thread.call[arg::getpeername::kAddressSize], peer.size)
+                     : -EFAULT);
 }
 
 Action on_ioctl(World& world, Thread& thread) {
-  const int request = thread.call.integer(1);
+  const int request = thread.call.integer(arg::ioctl::kRequest);
   return request == FIOSETOWN || request == SIOCSPGRP ? on_set_owner(world, thread)
                                                       : on_timestamp_request(world, thread);
 }
@@ -119,7 +123,7 @@ Action connect_stream(World& world, Thread& thread, const Descriptor& socket, co
   if (result != -EALREADY) return respond(result);
   if (has_timed_out(world, thread, socket, SO_SNDTIMEO)) return respond(-EINPROGRESS);
   if (thread.call.has_news) return deliver_signals(thread.call, kRestartIfAllowed);
-  watch(thread, thread.call.integer(0), POLLOUT);
+  watch(thread, thread.call.integer(arg::kDescriptor), POLLOUT);
   return block();
 }
 

@@ -114,7 +114,7 @@ std::optional<long> send_datagrams(World& world, Thread& thread, const std::vect
   for (long index = 0; index < std::ssize(messages); ++index) {
     const long result = send_datagram(world, thread, socket, messages[index], targets[index]);
     if (call.type->number != SYS_sendmmsg || result < 0) return index == 0 ? result : index;
-    thread.write<unsigned>(call[1] + index * sizeof(mmsghdr) + offsetof(mmsghdr, msg_len), result);
+    thread.write<unsigned>(call[arg::mmsg::kMessages] + index * sizeof(mmsghdr) + offsetof(mmsghdr, msg_len), result);
   }
   return messages.size();
 }

@@ -161,9 +161,10 @@ Action on_order(World& world, Thread& thread) {
   struct Arguments {
     int64_t first, second, third, fourth;
   };
-  const auto [first, second, third, fourth] = thread.read<Arguments>(thread.call[3]).value_or(Arguments{});
-  const auto order = static_cast<Order>(thread.call.integer(2));
-  const int id = thread.call.integer(0);
+  const auto [first, second, third, fourth] =
+      thread.read<Arguments>(thread.call[arg::sockopt::kValue]).value_or(Arguments{});
+  const auto order = static_cast<Order>(thread.call.integer(arg::sockopt::kOption));
+  const int id = thread.call.integer(arg::kDescriptor);
   auto& relays = world.network.relays;
   if (order == Order::kOpen) relays[id] = std::make_shared<Relay>();
   if (!relays.contains(id)) return respond(-ENOPROTOOPT);
@@ -187,7 +188,9 @@ Action on_order(World& world, Thread& thread) {
     case Order::kFlush: relay.send_capture(); break;
     case Order::kPass: let_pass(relay, first, second); break;
     case Order::kHandOver: hand_over(relay, first); break;
-    case Order::kCreateHub: open_hub(relay, thread.read_bytes(thread.call[3], thread.call.integer(4))); break;
+    case Order::kCreateHub:
+      open_hub(relay, thread.read_bytes(thread.call[arg::sockopt::kValue], thread.call.integer(arg::sockopt::kSize)));
+      break;
     case Order::kOwn: relay.hub.value().owners[htonl(first)] = second; break;
     case Order::kShareLocalhost: relay.sharing_localhost.insert(first); break;
     case Order::kSilence: silence_connections(world, relay, first, second); break;
@@ -202,9 +205,10 @@ Action on_order(World& world, Thread& thread) {
 }
 
 Action on_hits_request(World& world, Thread& thread) {
-  const auto relay = world.network.relays.find(thread.call.integer(0));
-  return respond(relay == world.network.relays.end() ? -ENOPROTOOPT
-                                                     : thread.write(thread.call[3], relay->second->hits));
+  const auto relay = world.network.relays.find(thread.call.integer(arg::kDescriptor));
+  return respond(relay == world.network.relays.end()
+                     ? -ENOPROTOOPT
+                     : thread.write(thread.call[arg::sockopt::kValue], relay->second->hits));
 }
 
 Time next_delivery(const World& world) {

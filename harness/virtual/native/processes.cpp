@@ -284,9 +284,10 @@ void stop_process(World& world, const Thread& thread, int signal) {
 Action on_kill(World& world, Thread& thread) {
   const Call& call = thread.call;
   const bool has_two_ids = call.type->number == SYS_tgkill || call.type->number == SYS_rt_tgsigqueueinfo;
-  const int signal = call.integer(has_two_ids ? 2 : 1);
+  const int signal = call.integer(has_two_ids ? arg::tgkill::kSignal : arg::kill::kSignal);
   if (signal == 0) return proceed();
-  const Thread* target = has_two_ids && signal != SIGCONT ? thread_known_to(world, thread, call.integer(1)) : nullptr;
+  const Thread* target =
+      has_two_ids && signal != SIGCONT ? thread_known_to(world, thread, call.integer(arg::tgkill::kThread)) : nullptr;
   return attempt({}, [&world, signal, only = target ? target->id : 0](long result) {
     if (signal == SIGKILL) reap_dying(world);
     if (signal == SIGCONT) notice_children(world);

@@ -22,9 +22,11 @@ std::optional<uint64_t> find_function(const Binary& library) {
 }  // namespace
 
 Action on_map_code(World& world, Thread& thread) {
-  const uint64_t size = thread.call[1], flags = thread.call[3], start = thread.call[5];
+  const uint64_t size = thread.call[arg::mmap::kSize], flags = thread.call[arg::mmap::kFlags],
+                 start = thread.call[arg::mmap::kOffset];
   if (random_number_code().empty() || (flags & (MAP_TYPE | MAP_ANONYMOUS)) != MAP_PRIVATE) return proceed();
-  const std::string link = "/proc/" + std::to_string(thread.id) + "/fd/" + std::to_string(thread.call.integer(4));
+  const std::string link =
+      "/proc/" + std::to_string(thread.id) + "/fd/" + std::to_string(thread.call.integer(arg::mmap::kDescriptor));
   const std::string path = read_link(link);
   if (!path.substr(path.rfind('/') + 1).starts_with("libstdc++")) return proceed();
   const Binary* library = binary_of(world.files, link);

@@ -20,8 +20,9 @@ Action show_caller_as_owner(World&, Thread& thread) {
   return attempt({}, [&thread](long result) {
     const Call& call = thread.call;
     const long number = call.type->number;
-    uint64_t place = call[number == SYS_newfstatat ? 2 : 1] + offsetof(struct stat, st_uid);
-    if (number == SYS_statx) place = call[4] + offsetof(struct statx, stx_uid);
+    uint64_t place =
+        call[number == SYS_newfstatat ? arg::newfstatat::kStatus : arg::stat::kStatus] + offsetof(struct stat, st_uid);
+    if (number == SYS_statx) place = call[arg::statx::kStatus] + offsetof(struct statx, stx_uid);
     // The container maps the real user to 0, and the files of the machine's other users appear as root's.
     if (const std::optional<Owner> real = thread.read<Owner>(place); result == 0 && real) {
       thread.write(place, real->user == 0 ? thread.pretended->owner() : Owner{0, 0});
@@ -32,23 +33,24 @@ Action show_caller_as_owner(World&, Thread& thread) {
 
 Action keep_owner(World&, Thread& thread) {
   if (!thread.pretended) return proceed();
-  const int user_index = thread.call.type->number == SYS_fchownat ? 2 : 1;
+  const int user_index = thread.call.type->number == SYS_fchownat ? arg::fchownat::kUser : arg::chown::kUser;
   Registers registers = thread.call.registers;
   for (const int index : {user_index, user_index + 1}) registers.set_argument(index, kUnchangedId);
   return attempt(registers, [](long result) { return result; });
 }
 
 Action show_pretended_peer(World& world, Thread& thread) {
-  if (!thread.pretended || thread.call.integer(1) != SOL_SOCKET) return proceed();
+  if (!thread.pretended || thread.call.integer(arg::sockopt::kLevel) != SOL_SOCKET) return proceed();
   return attempt({}, [&world, &thread](long result) {
-    const std::optional<ucred> peer = thread.read<ucred>(thread.call[3]);
-    if (result != 0 || !peer || thread.read<socklen_t>(thread.call[4]) != sizeof(ucred)) return result;
+    const std::optional<ucred> peer = thread.read<ucred>(thread.call[arg::sockopt::kValue]);
+    if (result != 0 || !peer || thread.read<socklen_t>(thread.call[arg::sockopt::kSize]) != sizeof(ucred))
+      return result;
     // A peer in another container has no ID for the thread, so the supervisor asks the socket itself.
     const std::string status = thread.proc("status");
     const Descriptor process(syscall(SYS_pidfd_open, std::atoi(status.c_str() + status.find("\nTgid:") + 6), 0));
-    const Descriptor socket(syscall(SYS_pidfd_getfd, *process, thread.call.integer(0), 0));
+    const Descriptor socket(syscall(SYS_pidfd_getfd, *process, thread.call.integer(arg::kDescriptor), 0));
     const std::optional<ucred> shown = pretended_peer(world, thread, socket);
-    return shown ? thread.write(thread.call[3], *shown) : result;
+    return shown ? thread.write(thread.call[arg::sockopt::kValue], *shown) : result;
   });
 }
 
@@ -60,7 +62,7 @@ const std::vector<CallType>& calls_in_real_time() {
         CALL(statx, show_caller_as_owner, Cost::kFree),
         CALL(fchown, keep_owner, Cost::kFree),
         CALL(fchownat, keep_owner, Cost::kFree),
-        CALL(getsockopt, show_pretended_peer, Cost::kFree, {SO_PEERCRED}, 2),
+        CALL(getsockopt, show_pretended_peer, Cost::kFree, {SO_PEERCRED}, arg::sockopt::kOption),
 #ifdef SYS_stat  // newer architectures lack these
         CALL(stat, show_caller_as_owner, Cost::kFree),
         CALL(lstat, show_caller_as_owner, Cost::kFree),

@@ -54,12 +54,14 @@ std::string option_bytes(const Descriptor& socket, Option option) {
 // A spare socket lets the kernel validate the value and round it, as it would for the program's own.
 long keep_option(World& world, const Thread& thread, const Descriptor& socket, Option option) {
   const Call& call = thread.call;
-  if (call.integer(4) < 0) return -EINVAL;
-  const size_t size = std::min<size_t>(call.integer(4), kOptionBytesMax);
-  const std::string value = thread.read_bytes(call[3], size);
+  if (call.integer(arg::sockopt::kSize) < 0) return -EINVAL;
+  const size_t size = std::min<size_t>(call.integer(arg::sockopt::kSize), kOptionBytesMax);
+  const std::string value = thread.read_bytes(call[arg::sockopt::kValue], size);
   if (value.size() < size) return -EFAULT;
   const Descriptor spare = open_socket(AF_INET, SOCK_STREAM);
-  if (setsockopt(*spare, call.integer(1), call.integer(2), value.data(), size) < 0) return -errno;
+  if (setsockopt(*spare, call.integer(arg::sockopt::kLevel), call.integer(arg::sockopt::kOption), value.data(), size) <
+      0)
+    return -errno;
   settings_of(world, socket).options[option] = option_bytes(spare, option);
   if (option == Option{SOL_SOCKET, SO_LINGER}) {  // without a time, `close` does not wait, but resets the connection
     const auto wanted = socket_option<linger>(spare, SO_LINGER);
@@ -147,8 +149,8 @@ std::optional<int> kept_option(const World& world, ino_t socket, int level, int 
 }
 
 Action on_setsockopt(World& world, Thread& thread) {
-  if (thread.call.integer(1) == kLevelOfLinks) return on_order(world, thread);
-  Option option{thread.call.integer(1), thread.call.integer(2)};
+  if (thread.call.integer(arg::sockopt::kLevel) == kLevelOfLinks) return on_order(world, thread);
+  Option option{thread.call.integer(arg::sockopt::kLevel), thread.call.integer(arg::sockopt::kOption)};
   if (const int name = option.second; option.first == SOL_SOCKET) {
     if (name == SO_RCVBUFFORCE) option.second = SO_RCVBUF;
     if (name == SO_RCVLOWAT) world.network.has_low_water_marks = true;
@@ -164,12 +166,15 @@ Action on_setsockopt(World& world, Thread& thread) {
 
 Action on_getsockopt(World& world, Thread& thread) {
   const Call& call = thread.call;
-  if (call.integer(1) == kLevelOfLinks) return on_hits_request(world, thread);
-  std::optional<std::string> value = virtual_option(world, thread, {call.integer(1), call.integer(2)});
-  const int room = value ? thread.read<int>(call[4]).value_or(-1) : -1;
+  if (call.integer(arg::sockopt::kLevel) == kLevelOfLinks) return on_hits_request(world, thread);
+  std::optional<std::string> value =
+      virtual_option(world, thread, {call.integer(arg::sockopt::kLevel), call.integer(arg::sockopt::kOption)});
+  const int room = value ? thread.read<int>(call[arg::sockopt::kSize]).value_or(-1) : -1;
   if (room < 0) return proceed();
   value->resize(std::min<size_t>(room, value->size()));
-  return respond(thread.write_bytes(call[3], *value) ? thread.write<socklen_t>(call[4], value->size()) : -EFAULT);
+  return respond(thread.write_bytes(call[arg::sockopt::kValue], *value)
+                     ? thread.write<socklen_t>(call[arg::sockopt::kSize], value->size())
+                     : -EFAULT);
 }
 
 }  // namespace gong

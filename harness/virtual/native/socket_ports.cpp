@@ -89,7 +89,7 @@ void note_receiver(World& world, const Thread& thread, const Descriptor& socket)
   network.has_udp_ports |= is_udp(socket) && own.port() != kNameServerPort;
   note_owner(world, thread, is_udp(socket) ? IPPROTO_UDP : IPPROTO_TCP, own, container);
   if (!socket_option<int>(socket, SO_REUSEPORT)) return;
-  network.sharing[{container, own.port()}][inode_of(socket)] = {thread.process, thread.call.integer(0)};
+  network.sharing[{container, own.port()}][inode_of(socket)] = {thread.process, thread.call.integer(arg::kDescriptor)};
   if (network.sharing_seed == 0) network.sharing_seed = world.stream("receivers").next();
 }
 

@@ -97,8 +97,9 @@ Action on_timestamp_request(World& world, Thread& thread) {
   start_timestamps(world);
   note_moment(world);  // the first request of a socket returns the present time
   return attempt({}, [&world, &thread](long result) {
-    const bool is_timeval = (thread.call[1] & 0xffff) == kTimestampRequests[0];
-    if (result == 0) convert_timestamp(world, thread, thread.call[2], is_timeval ? kMicrosecond : 1);
+    const bool is_timeval = (thread.call[arg::ioctl::kRequest] & 0xffff) == kTimestampRequests[0];
+    if (result == 0)
+      convert_timestamp(world, thread, thread.call[arg::ioctl::kArgument], is_timeval ? kMicrosecond : 1);
     return result;
   });
 }

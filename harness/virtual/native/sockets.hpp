@@ -133,7 +133,9 @@ inline Descriptor open_socket(int family, int type) {
 }
 
 // Returns a copy of the descriptor that is the first argument of a thread's call.
-inline Descriptor socket_of(const Thread& thread) { return thread.process->copy_descriptor(thread.call.integer(0)); }
+inline Descriptor socket_of(const Thread& thread) {
+  return thread.process->copy_descriptor(thread.call.integer(arg::kDescriptor));
+}
 
 inline ino_t inode_of(const Descriptor& socket) {
   struct stat status;

@@ -9,6 +9,7 @@
 #include <memory>
 #include <optional>
 
+#include "arguments.hpp"
 #include "files.hpp"
 #include "processor.hpp"
 
@@ -141,6 +142,7 @@ struct Call {
   // Is called if a signal handler ends the call. It may return another result than EINTR.
   std::function<std::optional<long>()> on_interruption;
 
+  // These return an argument; arguments.hpp names the indexes.
   uint64_t operator[](int index) const { return registers.argument(index); }
   int integer(int index) const { return static_cast<int>(registers.argument(index)); }
 };

@@ -48,11 +48,12 @@ void arm(const World& world, Timer& timer, Time value, Time interval, bool is_ab
 // `timer_settime` and `timerfd_settime` have the same arguments.
 long set_timer(const World& world, const Thread& thread, Timer& timer) {
   const Call& call = thread.call;
-  const Time interval = read_timespec(thread, call[2]), value = read_timespec(thread, call[2] + sizeof(timespec));
+  const Time interval = read_timespec(thread, call[arg::timer_settime::kSetting]),
+             value = read_timespec(thread, call[arg::timer_settime::kSetting] + sizeof(timespec));
   if (interval < 0 || value < 0) return std::min(interval, value);
   const itimerspec before = setting_of(world, timer);
-  arm(world, timer, value, interval, call[1] & TIMER_ABSTIME);
-  return call[3] == 0 ? 0 : thread.write(call[3], before);
+  arm(world, timer, value, interval, call[arg::timer_settime::kFlags] & TIMER_ABSTIME);
+  return call[arg::timer_settime::kOldSetting] == 0 ? 0 : thread.write(call[arg::timer_settime::kOldSetting], before);
 }
 
 // The ID of a timer descriptor is kept as the interval of the kernel's timer. A copy of the descriptor could identify
@@ -134,37 +135,39 @@ void fire_timers(World& world) {
 Action on_alarm(World& world, Thread& thread) {
   Timer& timer = interval_timer(world, thread, ITIMER_REAL);
   const Time before = remaining(world, timer);
-  arm(world, timer, static_cast<unsigned>(thread.call[0]) * kSecond, 0, false);
+  arm(world, timer, static_cast<unsigned>(thread.call[arg::alarm::kSeconds]) * kSecond, 0, false);
   return respond(before == 0 ? 0 : std::max<Time>(1, (before + kSecond / 2) / kSecond));
 }
 
 Action on_getitimer(World& world, Thread& thread) {
-  if (static_cast<unsigned>(thread.call[0]) > ITIMER_PROF) return respond(-EINVAL);
-  const Timer& timer = interval_timer(world, thread, thread.call.integer(0));
-  return respond(
-      thread.write(thread.call[1], itimerval{to_timeval(timer.interval), to_timeval(remaining(world, timer))}));
+  if (static_cast<unsigned>(thread.call[arg::getitimer::kTimer]) > ITIMER_PROF) return respond(-EINVAL);
+  const Timer& timer = interval_timer(world, thread, thread.call.integer(arg::getitimer::kTimer));
+  return respond(thread.write(thread.call[arg::getitimer::kSetting],
+                              itimerval{to_timeval(timer.interval), to_timeval(remaining(world, timer))}));
 }
 
 Action on_setitimer(World& world, Thread& thread) {
   const Call& call = thread.call;
-  if (static_cast<unsigned>(call[0]) > ITIMER_PROF) return respond(-EINVAL);
-  const Time interval = call[1] == 0 ? 0 : read_timeval(thread, call[1]);
-  const Time value = call[1] == 0 ? 0 : read_timeval(thread, call[1] + sizeof(timeval));
+  if (static_cast<unsigned>(call[arg::setitimer::kTimer]) > ITIMER_PROF) return respond(-EINVAL);
+  const Time interval = call[arg::setitimer::kSetting] == 0 ? 0 : read_timeval(thread, call[arg::setitimer::kSetting]);
+  const Time value =
+      call[arg::setitimer::kSetting] == 0 ? 0 : read_timeval(thread, call[arg::setitimer::kSetting] + sizeof(timeval));
   if (interval < 0 || value < 0) return respond(std::min(interval, value));
-  Timer& timer = interval_timer(world, thread, call.integer(0));
+  Timer& timer = interval_timer(world, thread, call.integer(arg::setitimer::kTimer));
   const itimerval before{to_timeval(timer.interval), to_timeval(remaining(world, timer))};
   arm(world, timer, value, value == 0 ? 0 : interval, false);
-  return respond(call[2] == 0 ? 0 : thread.write(call[2], before));
+  return respond(call[arg::setitimer::kOldSetting] == 0 ? 0 : thread.write(call[arg::setitimer::kOldSetting], before));
 }
 
 Action on_timer_create(World& world, Thread& thread) {
   return attempt({}, [&world, &thread](long result) {
     if (result != 0) return result;
     const Call& call = thread.call;
-    Timer timer{Timer::Kind::kPosix, thread.process, thread.read<int>(call[2]).value_or(0), call.integer(0)};
+    Timer timer{Timer::Kind::kPosix, thread.process, thread.read<int>(call[arg::timer_create::kTimer]).value_or(0),
+                call.integer(arg::timer_create::kClock)};
     timer.event.sigev_signo = SIGALRM;
     timer.event.sigev_value.sival_int = timer.id;
-    timer.event = thread.read<sigevent>(call[1]).value_or(timer.event);
+    timer.event = thread.read<sigevent>(call[arg::timer_create::kEvent]).value_or(timer.event);
     if (timer.event.sigev_notify == SIGEV_THREAD_ID) {
       const Thread* receiver = thread_known_to(world, thread, timer.event._sigev_un._tid);
       timer.event._sigev_un._tid = receiver ? receiver->id : 0;
@@ -175,24 +178,25 @@ Action on_timer_create(World& world, Thread& thread) {
 }
 
 Action on_timer_settime(World& world, Thread& thread) {
-  Timer* timer = find_timer(world, thread, Timer::Kind::kPosix, thread.call.integer(0));
+  Timer* timer = find_timer(world, thread, Timer::Kind::kPosix, thread.call.integer(arg::timer_settime::kTimer));
   return respond(timer ? set_timer(world, thread, *timer) : -EINVAL);
 }
 
 Action on_timer_gettime(World& world, Thread& thread) {
-  const Timer* timer = find_timer(world, thread, Timer::Kind::kPosix, thread.call.integer(0));
-  return respond(timer ? thread.write(thread.call[1], setting_of(world, *timer)) : -EINVAL);
+  const Timer* timer = find_timer(world, thread, Timer::Kind::kPosix, thread.call.integer(arg::timer_gettime::kTimer));
+  return respond(timer ? thread.write(thread.call[arg::timer_gettime::kSetting], setting_of(world, *timer)) : -EINVAL);
 }
 
 Action on_timer_delete(World& world, Thread& thread) {
-  if (const Timer* timer = find_timer(world, thread, Timer::Kind::kPosix, thread.call.integer(0))) {
+  if (const Timer* timer =
+          find_timer(world, thread, Timer::Kind::kPosix, thread.call.integer(arg::timer_delete::kTimer))) {
     world.timers.erase(world.timers.begin() + (timer - world.timers.data()));
   }
   return proceed();
 }
 
 Action on_timerfd_settime(World& world, Thread& thread) {
-  const int number = thread.call.integer(0);
+  const int number = thread.call.integer(arg::kDescriptor);
   const Descriptor copy = thread.process->copy_descriptor(number);
   int id = id_of(copy);
   if (id < 0) return proceed();
@@ -212,10 +216,11 @@ Action on_timerfd_settime(World& world, Thread& thread) {
 }
 
 Action on_timerfd_gettime(World& world, Thread& thread) {
-  const int id = id_of(thread.process->copy_descriptor(thread.call.integer(0)));
+  const int id = id_of(thread.process->copy_descriptor(thread.call.integer(arg::kDescriptor)));
   if (id < 0) return proceed();
   const Timer* timer = find_timer(world, thread, Timer::Kind::kDescriptor, id);
-  return respond(thread.write(thread.call[1], timer ? setting_of(world, *timer) : itimerspec{}));
+  return respond(
+      thread.write(thread.call[arg::timer_gettime::kSetting], timer ? setting_of(world, *timer) : itimerspec{}));
 }
 
 }  // namespace gong

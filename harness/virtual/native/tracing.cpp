@@ -39,7 +39,8 @@ constexpr int kReadsPerCall = 2;
 
 // Other memory is left out, because the moment at which an allocator returns it can differ between two runs.
 bool unmaps_file(const Thread& thread) {
-  const unsigned long page = getpagesize(), start = thread.call[0], size = (thread.call[1] + page - 1) / page * page;
+  const unsigned long page = getpagesize(), start = thread.call[arg::mmap::kAddress],
+                      size = (thread.call[arg::mmap::kSize] + page - 1) / page * page;
   char path[80], first;
   std::snprintf(path, sizeof path, "/proc/%d/map_files/%lx-%lx", thread.id, start, start + size);
   return readlink(path, &first, 1) > 0;
@@ -262,7 +263,7 @@ class Turn {
     if (is_crash_of_init(thread_, signal)) {  // it exits with the status that Docker would show
       Registers registers = thread_.registers();
       registers.prepare_call(thread_.process->vdso_code + vdso_function("system_call"), SYS_exit_group);
-      registers.set_argument(0, 128 + signal);
+      registers.set_argument(arg::exit_group::kStatus, 128 + signal);
       thread_.set_registers(registers);
       return true;
     }

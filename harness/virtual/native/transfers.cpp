@@ -20,9 +20,9 @@ int flags_index(const Call& call) {
     case SYS_recvfrom:
     case SYS_sendto:
     case SYS_recvmmsg:
-    case SYS_sendmmsg: return 3;
+    case SYS_sendmmsg: return arg::sendto::kFlags;
     case SYS_recvmsg:
-    case SYS_sendmsg: return 2;
+    case SYS_sendmsg: return arg::sendmsg::kFlags;
     default: return 0;
   }
 }
@@ -55,22 +55,23 @@ Action attempt_receive(World& world, Thread& thread) {
 // A blocking `recvmmsg` waits for all its messages. As on Linux, it looks at its timeout only after a message.
 Action attempt_whole_batch(World& world, Thread& thread) {
   Call& call = thread.call;
-  const Time timeout = call[4] == 0 ? kNever : read_timespec(thread, call[4]);
+  const Time timeout = call[arg::mmsg::kTimeout] == 0 ? kNever : read_timespec(thread, call[arg::mmsg::kTimeout]);
   if (timeout < 0) return respond(timeout);
   Registers registers = call.registers;
-  registers.set_argument(1, call[1] + call.transferred * sizeof(mmsghdr));
-  registers.set_argument(2, call[2] - call.transferred);
-  registers.set_argument(3, call[3] | MSG_WAITFORONE);
-  registers.set_argument(4, 0);
+  registers.set_argument(arg::mmsg::kMessages, call[arg::mmsg::kMessages] + call.transferred * sizeof(mmsghdr));
+  registers.set_argument(arg::mmsg::kCount, call[arg::mmsg::kCount] - call.transferred);
+  registers.set_argument(arg::mmsg::kFlags, call[arg::mmsg::kFlags] | MSG_WAITFORONE);
+  registers.set_argument(arg::mmsg::kTimeout, 0);
   return attempt(registers, [&world, &thread, &call, timeout](long result) -> long {
     if (result <= 0) return call.transferred == 0 || would_block(result) ? result : call.transferred;
     convert_timestamps(world, thread, call.transferred, result);
     call.transferred += result;
     call.on_interruption = [&call] { return call.transferred; };
     const Time left = std::max<Time>(0, timeout - (world.now() - call.began));
-    const bool has_enough = call.transferred == static_cast<unsigned>(call[2]) || (call[3] & MSG_WAITFORONE);
+    const bool has_enough = call.transferred == static_cast<unsigned>(call[arg::mmsg::kCount]) ||
+                            (call[arg::mmsg::kFlags] & MSG_WAITFORONE);
     if (!has_enough && left > 0) return kRestartUnlessHandled;
-    if (call[4] != 0) thread.write(call[4], to_timespec(left));
+    if (call[arg::mmsg::kTimeout] != 0) thread.write(call[arg::mmsg::kTimeout], to_timespec(left));
     return call.transferred;
   });
 }
@@ -85,11 +86,11 @@ Action attempt_whole_transfer(World& world, Thread& thread, bool is_send) {
     const bool is_write = call.type->number == SYS_write || call.type->number == SYS_writev;
     registers = call.registers;
     registers->set_number(is_write ? SYS_write : is_send ? SYS_sendto : SYS_recvfrom);
-    registers->set_argument(1, reinterpret_cast<uint64_t>(rest.iov_base));
-    registers->set_argument(2, rest.iov_len);
-    registers->set_argument(3, flags_of(call) & ~(MSG_MORE | MSG_FASTOPEN));
-    registers->set_argument(4, 0);
-    registers->set_argument(5, 0);
+    registers->set_argument(arg::sendto::kBuffer, reinterpret_cast<uint64_t>(rest.iov_base));
+    registers->set_argument(arg::sendto::kSize, rest.iov_len);
+    registers->set_argument(arg::sendto::kFlags, flags_of(call) & ~(MSG_MORE | MSG_FASTOPEN));
+    registers->set_argument(arg::sendto::kAddress, 0);
+    registers->set_argument(arg::sendto::kAddressSize, 0);
   }
   return attempt(registers, [&world, &thread, &call](long result) -> long {
     if (result <= 0) return call.transferred == 0 || would_block(result) ? result : call.transferred;
@@ -125,9 +126,10 @@ bool is_unnamed_pipe(const Call& call) {
 std::optional<bool> must_wait(const World& world, const Call& call, const Descriptor& copy, bool is_send) {
   const long number = call.type->number;
   const bool is_plain = number == SYS_read || number == SYS_write || (number == SYS_recvfrom && flags_of(call) == 0);
-  if (!is_plain || call.has_news || call.transferred > 0 || call.integer(2) <= 0) return std::nullopt;
+  if (!is_plain || call.has_news || call.transferred > 0 || call.integer(arg::read_write::kCount) <= 0)
+    return std::nullopt;
   const bool is_pipe = is_unnamed_pipe(call);
-  if (is_send && !(is_pipe && call[2] <= PIPE_BUF)) return std::nullopt;
+  if (is_send && !(is_pipe && call[arg::read_write::kCount] <= PIPE_BUF)) return std::nullopt;
   if (!is_pipe && (world.network.has_low_water_marks || !Address::of(copy, getpeername).is_internet()))
     return std::nullopt;
   pollfd state{*copy, static_cast<short>(is_send ? POLLOUT : POLLIN | POLLPRI), 0};
@@ -140,7 +142,7 @@ std::optional<bool> must_wait(const World& world, const Call& call, const Descri
 
 Action transfer(World& world, Thread& thread, bool is_send) {
   Call& call = thread.call;
-  if (!watch(thread, call.integer(0), is_send ? POLLOUT : POLLIN)) return proceed();
+  if (!watch(thread, call.integer(arg::kDescriptor), is_send ? POLLOUT : POLLIN)) return proceed();
   const Descriptor& copy = thread.watched.back().copy;
   const auto is_late = [&] { return has_timed_out(world, thread, copy, is_send ? SO_SNDTIMEO : SO_RCVTIMEO); };
   const bool has_just_blocked = std::exchange(call.was_attempted, false) && !call.has_news;
@@ -177,7 +179,7 @@ int flags_of(const Call& call) { return flags_index(call) == 0 ? 0 : call.intege
 bool may_block(Thread& thread) {
   Call& call = thread.call;
   if (!call.may_block) {
-    const int mode = fcntl(*thread.process->copy_descriptor(call.integer(0)), F_GETFL);
+    const int mode = fcntl(*thread.process->copy_descriptor(call.integer(arg::kDescriptor)), F_GETFL);
     call.may_block = !(flags_of(call) & MSG_DONTWAIT) && !(mode & O_NONBLOCK);
   }
   return *call.may_block;
@@ -191,23 +193,26 @@ std::vector<Message> messages_of(const Thread& thread) {
     std::copy_n(bytes.data(), buffers.size() * sizeof(iovec), reinterpret_cast<char*>(buffers.data()));
     return buffers;
   };
-  const iovec only{reinterpret_cast<void*>(call[1]), call[2]};
+  const iovec only{reinterpret_cast<void*>(call[arg::read_write::kBuffer]), call[arg::read_write::kCount]};
   size_t count = 0;
   switch (call.type->number) {
     case SYS_read:
     case SYS_write:
     case SYS_recvfrom: return {Message{{only}}};
-    case SYS_sendto: return {Message{{only}, {reinterpret_cast<void*>(call[4]), static_cast<unsigned>(call[5])}}};
+    case SYS_sendto:
+      return {Message{{only},
+                      {reinterpret_cast<void*>(call[arg::sendto::kAddress]),
+                       static_cast<unsigned>(call[arg::sendto::kAddressSize])}}};
     case SYS_readv:
-    case SYS_writev: return {Message{buffers_at(call[1], call[2])}};
+    case SYS_writev: return {Message{buffers_at(call[arg::read_write::kBuffer], call[arg::read_write::kCount])}};
     case SYS_sendmsg:
     case SYS_recvmsg: count = 1; break;
     case SYS_sendmmsg:
-    case SYS_recvmmsg: count = std::min<unsigned>(call[2], IOV_MAX); break;
+    case SYS_recvmmsg: count = std::min<unsigned>(call[arg::mmsg::kCount], IOV_MAX); break;
   }
   std::vector<Message> messages;
   while (messages.size() < count) {
-    const auto header = thread.read<msghdr>(call[1] + messages.size() * sizeof(mmsghdr));
+    const auto header = thread.read<msghdr>(call[arg::mmsg::kMessages] + messages.size() * sizeof(mmsghdr));
     if (!header) break;
     messages.push_back({buffers_at(reinterpret_cast<uint64_t>(header->msg_iov), header->msg_iovlen),
                         {header->msg_name, header->msg_namelen},

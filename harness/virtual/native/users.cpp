@@ -35,7 +35,7 @@ Action if_pretended(World&, Thread& thread) {
 using IdRule = std::optional<Ids>(const Call& call, Ids ids, bool is_privileged);
 
 std::optional<Ids> set_one(const Call& call, Ids ids, bool is_privileged) {
-  const unsigned id = call[0];
+  const unsigned id = call[arg::setuid::kId];
   if (id == kUnchangedId || !(is_privileged || id == ids.real || id == ids.saved)) return std::nullopt;
   return is_privileged ? Ids{id, id, id, id} : Ids{ids.real, id, ids.saved, id};
 }
@@ -43,15 +43,18 @@ std::optional<Ids> set_one(const Call& call, Ids ids, bool is_privileged) {
 unsigned given_or(unsigned id, unsigned current) { return id == kUnchangedId ? current : id; }
 
 std::optional<Ids> set_two(const Call& call, Ids ids, bool is_privileged) {
-  const unsigned real = given_or(call[0], ids.real), effective = given_or(call[1], ids.effective);
+  const unsigned real = given_or(call[arg::resuid::kReal], ids.real),
+                 effective = given_or(call[arg::resuid::kEffective], ids.effective);
   if (!is_privileged && ((real != ids.real && real != ids.effective) || !ids.contains(effective))) return std::nullopt;
-  const bool saves = call.integer(0) != -1 || given_or(call[1], ids.real) != ids.real;
+  const bool saves =
+      call.integer(arg::resuid::kReal) != -1 || given_or(call[arg::resuid::kEffective], ids.real) != ids.real;
   return Ids{real, effective, saves ? effective : ids.saved, effective};
 }
 
 std::optional<Ids> set_three(const Call& call, Ids ids, bool is_privileged) {
-  const unsigned real = given_or(call[0], ids.real), effective = given_or(call[1], ids.effective);
-  const unsigned saved = given_or(call[2], ids.saved);
+  const unsigned real = given_or(call[arg::resuid::kReal], ids.real),
+                 effective = given_or(call[arg::resuid::kEffective], ids.effective);
+  const unsigned saved = given_or(call[arg::resuid::kSaved], ids.saved);
   if (!is_privileged && !(ids.contains(real) && ids.contains(effective) && ids.contains(saved))) return std::nullopt;
   return Ids{real, effective, saved, effective};
 }
@@ -82,7 +85,7 @@ long set_group(const Thread& thread, Credentials& own) {
 template <Ids Credentials::* kIds, int kCapability>
 long set_id_for_files(const Thread& thread, Credentials& own) {
   Ids& ids = own.*kIds;
-  const unsigned old = ids.for_files, id = given_or(thread.call[0], old);
+  const unsigned old = ids.for_files, id = given_or(thread.call[arg::setuid::kId], old);
   if (own.can(kCapability) || ids.contains(id)) ids.for_files = id;
   return old;
 }
@@ -96,15 +99,16 @@ template <Ids Credentials::* kIds>
 long get_three(const Thread& thread, Credentials& own) {
   const Call& call = thread.call;
   const Ids& ids = own.*kIds;
-  return std::min(
-      {thread.write(call[0], ids.real), thread.write(call[1], ids.effective), thread.write(call[2], ids.saved)});
+  return std::min({thread.write(call[arg::resuid::kReal], ids.real),
+                   thread.write(call[arg::resuid::kEffective], ids.effective),
+                   thread.write(call[arg::resuid::kSaved], ids.saved)});
 }
 
 long set_groups(const Thread& thread, Credentials& own) {
-  const unsigned count = thread.call[0];
+  const unsigned count = thread.call[arg::groups::kCount];
   if (!own.can(CAP_SETGID)) return -EPERM;
   if (count > NGROUPS_MAX) return -EINVAL;
-  const std::string bytes = thread.read_bytes(thread.call[1], count * sizeof(gid_t));
+  const std::string bytes = thread.read_bytes(thread.call[arg::groups::kGroups], count * sizeof(gid_t));
   if (bytes.size() < count * sizeof(gid_t)) return -EFAULT;
   own.groups.resize(count);
   std::ranges::copy(bytes, reinterpret_cast<char*>(own.groups.data()));
@@ -113,16 +117,16 @@ long set_groups(const Thread& thread, Credentials& own) {
 }
 
 long get_groups(const Thread& thread, Credentials& own) {
-  const long room = thread.call.integer(0), count = own.groups.size();
+  const long room = thread.call.integer(arg::groups::kCount), count = own.groups.size();
   if (room == 0) return count;
   if (room < count) return -EINVAL;
   const std::string_view bytes(reinterpret_cast<const char*>(own.groups.data()), count * sizeof(gid_t));
-  return thread.write_bytes(thread.call[1], bytes) ? count : -EFAULT;
+  return thread.write_bytes(thread.call[arg::groups::kGroups], bytes) ? count : -EFAULT;
 }
 
 // Returns how many words of 32 capabilities the caller of `capget` or `capset` uses, or 0 for an unknown version.
 int capability_words(const Thread& thread) {
-  switch (thread.read<uint32_t>(thread.call[0]).value_or(0)) {
+  switch (thread.read<uint32_t>(thread.call[arg::capabilities::kHeader]).value_or(0)) {
     case _LINUX_CAPABILITY_VERSION_1: return 1;
     case _LINUX_CAPABILITY_VERSION_2:
     case _LINUX_CAPABILITY_VERSION_3: return 2;
@@ -131,15 +135,16 @@ int capability_words(const Thread& thread) {
 }
 
 Action on_capget(World& world, Thread& thread) {
-  const auto header = thread.read<__user_cap_header_struct>(thread.call[0]);
+  const auto header = thread.read<__user_cap_header_struct>(thread.call[arg::capabilities::kHeader]);
   const Thread* target = header && header->pid != 0 ? thread_known_to(world, thread, header->pid) : &thread;
   const int words = capability_words(thread);
-  if (target == nullptr || !target->pretended || words == 0 || thread.call[1] == 0) return proceed();
+  if (target == nullptr || !target->pretended || words == 0 || thread.call[arg::capabilities::kSets] == 0)
+    return proceed();
   const Credentials& shown = *target->pretended;
   for (int word = 0; word < words; ++word) {
     const auto part = [word](uint64_t set) { return static_cast<uint32_t>(set >> 32 * word); };
     const __user_cap_data_struct sets{part(shown.effective), part(shown.permitted), part(shown.inheritable)};
-    if (thread.write(thread.call[1] + word * sizeof sets, sets) < 0) return respond(-EFAULT);
+    if (thread.write(thread.call[arg::capabilities::kSets] + word * sizeof sets, sets) < 0) return respond(-EFAULT);
   }
   return respond(0);
 }
@@ -149,7 +154,8 @@ long set_capabilities(const Thread& thread, Credentials& own) {
   if (words == 0) return -EINVAL;
   uint64_t effective = 0, permitted = 0, inheritable = 0;
   for (int word = 0; word < words; ++word) {
-    const auto sets = thread.read<__user_cap_data_struct>(thread.call[1] + word * sizeof(__user_cap_data_struct));
+    const auto sets = thread.read<__user_cap_data_struct>(thread.call[arg::capabilities::kSets] +
+                                                          word * sizeof(__user_cap_data_struct));
     if (!sets) return -EFAULT;
     effective |= uint64_t{sets->effective} << 32 * word;
     permitted |= uint64_t{sets->permitted} << 32 * word;
@@ -183,8 +189,8 @@ long control_ambient_set(Credentials& own, uint64_t command, uint64_t capability
 }
 
 long control_capabilities(const Thread& thread, Credentials& own) {
-  const uint64_t argument = thread.call[1];
-  switch (thread.call.integer(0)) {
+  const uint64_t argument = thread.call[arg::prctl::kFirst];
+  switch (thread.call.integer(arg::prctl::kOperation)) {
     case PR_GET_KEEPCAPS: return (own.secure_bits & SECBIT_KEEP_CAPS) != 0;
     case PR_SET_KEEPCAPS:
       own.secure_bits = (own.secure_bits & ~SECBIT_KEEP_CAPS) | (argument != 0 ? SECBIT_KEEP_CAPS : 0);
@@ -199,13 +205,14 @@ long control_capabilities(const Thread& thread, Credentials& own) {
       if (!own.can(CAP_SETPCAP)) return -EPERM;
       own.bounding &= ~capability_bit(argument);
       return capability_bit(argument) ? 0 : -EINVAL;
-    default: return control_ambient_set(own, argument, thread.call[2]);
+    default: return control_ambient_set(own, argument, thread.call[arg::prctl::kSecond]);
   }
 }
 
 Action on_prctl(World& world, Thread& thread) {
-  if (thread.call.integer(0) == kClientStalls) return control_client_stalls(world, thread);
-  if (thread.call.integer(0) != kPretendRoot) return if_pretended<control_capabilities>(world, thread);
+  const int operation = thread.call.integer(arg::prctl::kOperation);
+  if (operation == kClientStalls) return control_client_stalls(world, thread);
+  if (operation != kPretendRoot) return if_pretended<control_capabilities>(world, thread);
   if (thread.pretended) return respond(-EPERM);
   Credentials& root = thread.pretended.emplace();
   const std::string status = thread.proc("status");

@@ -75,8 +75,8 @@ bool is_awaited(const World& world, const Thread& parent, const Thread& child) {
   constexpr int kByDescriptor = 3;  // P_PIDFD
   const Call& call = parent.call;
   const bool is_wait4 = call.type->number == SYS_wait4;
-  const int id = call.integer(is_wait4 ? 0 : 1);
-  int type = call.integer(0);
+  const int id = call.integer(is_wait4 ? arg::wait4::kId : arg::waitid::kId);
+  int type = call.integer(arg::waitid::kIdType);
   if (is_wait4) type = id == -1 ? P_ALL : id > 0 ? P_PID : P_PGID;
   switch (type) {
     case P_ALL: return true;
@@ -98,8 +98,9 @@ bool is_awaited(const World& world, const Thread& parent, const Thread& child) {
 std::optional<long> report_stop(const World& world, const Thread& parent) {
   const Call& call = parent.call;
   const bool is_wait4 = call.type->number == SYS_wait4;
-  const int flags = call.integer(is_wait4 ? 2 : 3);
-  const uint64_t status = call[is_wait4 ? 1 : 2], usage = call[is_wait4 ? 3 : 4];
+  const int flags = call.integer(is_wait4 ? arg::wait4::kFlags : arg::waitid::kFlags);
+  const uint64_t status = call[is_wait4 ? arg::wait4::kStatus : arg::waitid::kInfo],
+                 usage = call[is_wait4 ? arg::wait4::kUsage : arg::waitid::kUsage];
   if (!(flags & WUNTRACED)) return std::nullopt;
   for (const auto& child : world.threads) {
     Process& process = *child->process;
@@ -152,13 +153,14 @@ Action on_sleep(World& world, Thread& thread) {
   Call& call = thread.call;
   if (!call.deadline) {
     const bool has_clock = call.type->number == SYS_clock_nanosleep;
-    const int clock = has_clock ? call.integer(0) : CLOCK_MONOTONIC;
-    const bool is_absolute = has_clock && (call[1] & TIMER_ABSTIME);
-    const Time time = read_timespec(thread, call[has_clock ? 2 : 0]);
+    const int clock = has_clock ? call.integer(arg::clock_nanosleep::kClock) : CLOCK_MONOTONIC;
+    const bool is_absolute = has_clock && (call[arg::clock_nanosleep::kFlags] & TIMER_ABSTIME);
+    const Time time = read_timespec(thread, call[has_clock ? arg::clock_nanosleep::kTime : arg::nanosleep::kTime]);
     if (time < 0) return respond(time);
     if (is_cpu_clock(clock) || clock > CLOCK_TAI) return respond(-EINVAL);
     call.deadline = is_absolute ? Deadline{time, is_wall_clock(clock)} : after(world, time);
-    if (const uint64_t rest = call[has_clock ? 3 : 1]; rest != 0 && !is_absolute) {
+    if (const uint64_t rest = call[has_clock ? arg::clock_nanosleep::kRemaining : arg::nanosleep::kRemaining];
+        rest != 0 && !is_absolute) {
       call.on_interruption = [&world, &thread, rest] {
         thread.write(rest, to_timespec(time_left(world, thread)));
         return std::nullopt;
@@ -172,21 +174,23 @@ Action on_sleep(World& world, Thread& thread) {
 Action on_epoll_wait(World& world, Thread& thread) {
   const Call& call = thread.call;
   const bool has_timespec = call.type->number == SYS_epoll_pwait2;
-  const Timeout timeout{3, has_timespec ? Timeout::Unit::kTimespec : Timeout::Unit::kMilliseconds};
-  if (!timeout.start(world, thread) || call.integer(2) <= 0) return proceed();
+  const Timeout timeout{arg::epoll_wait::kTimeout,
+                        has_timespec ? Timeout::Unit::kTimespec : Timeout::Unit::kMilliseconds};
+  if (!timeout.start(world, thread) || call.integer(arg::epoll_wait::kCount) <= 0) return proceed();
   // With a pending signal, the supervisor must not poll: a signalfd looks at the signals of whichever process polls it,
   // and epoll would drop the event.
-  if (call.has_news || !watch(thread, call.integer(0), POLLIN)) return attempt(timeout.removed(call));
+  if (call.has_news || !watch(thread, call.integer(arg::kDescriptor), POLLIN)) return attempt(timeout.removed(call));
   if (is_any_ready(thread) || !is_epoll(thread.watched[0].copy)) return proceed();
   return has_expired(world, thread) ? respond(0) : block();
 }
 
 Action on_poll(World& world, Thread& thread) {
   const Call& call = thread.call;
-  const Timeout timeout{2, call.type->number == SYS_ppoll ? Timeout::Unit::kTimespec : Timeout::Unit::kMilliseconds};
-  const size_t count = static_cast<unsigned>(call[1]);
+  const Timeout timeout{arg::poll::kTimeout,
+                        call.type->number == SYS_ppoll ? Timeout::Unit::kTimespec : Timeout::Unit::kMilliseconds};
+  const size_t count = static_cast<unsigned>(call[arg::poll::kCount]);
   if (!timeout.start(world, thread) || count > kDescriptorsMax) return proceed();
-  const std::string bytes = thread.read_bytes(call[0], count * sizeof(pollfd));
+  const std::string bytes = thread.read_bytes(call[arg::poll::kEntries], count * sizeof(pollfd));
   std::vector<pollfd> entries(bytes.size() / sizeof(pollfd));
   const std::string_view view(reinterpret_cast<char*>(entries.data()), entries.size() * sizeof(pollfd));
   std::copy_n(bytes.data(), view.size(), reinterpret_cast<char*>(entries.data()));
@@ -195,26 +199,29 @@ Action on_poll(World& world, Thread& thread) {
     if (entry.fd >= 0) is_valid &= watch(thread, entry.fd, entry.events);
     entry.revents = 0;
   }
-  return await_descriptors(world, thread, timeout, is_valid, [&] { thread.write_bytes(call[0], view); });
+  return await_descriptors(world, thread, timeout, is_valid,
+                           [&] { thread.write_bytes(call[arg::poll::kEntries], view); });
 }
 
 Action on_select(World& world, Thread& thread) {
   const Call& call = thread.call;
-  const Timeout timeout{4, call.type->number == SYS_pselect6 ? Timeout::Unit::kTimespec : Timeout::Unit::kTimeval};
-  if (!timeout.start(world, thread) || call.integer(0) < 0) return proceed();
-  const size_t count = std::min<size_t>(call.integer(0), kDescriptorsMax), size = (count + 63) / 64 * 8;
+  const Timeout timeout{arg::select::kTimeout,
+                        call.type->number == SYS_pselect6 ? Timeout::Unit::kTimespec : Timeout::Unit::kTimeval};
+  if (!timeout.start(world, thread) || call.integer(arg::select::kCount) < 0) return proceed();
+  const size_t count = std::min<size_t>(call.integer(arg::select::kCount), kDescriptorsMax),
+               size = (count + 63) / 64 * 8;
   constexpr short kEvents[] = {POLLIN, POLLOUT, POLLPRI};
   bool is_valid = true;
   for (int set = 0; set < 3; ++set) {
-    if (call[set + 1] == 0) continue;
-    const std::string bits = thread.read_bytes(call[set + 1], size);
+    if (call[arg::select::kReadSet + set] == 0) continue;
+    const std::string bits = thread.read_bytes(call[arg::select::kReadSet + set], size);
     is_valid &= bits.size() == size;
     for (size_t number = 0; is_valid && number < count; ++number) {
       if (bits[number / 8] >> number % 8 & 1) is_valid &= watch(thread, number, kEvents[set]);
     }
   }
   const auto clear_sets = [&] {
-    for (int set = 1; set <= 3; ++set) {
+    for (int set = arg::select::kReadSet; set <= arg::select::kExceptSet; ++set) {
       if (call[set] != 0) thread.write_bytes(call[set], std::string(size, '\0'));
     }
   };
@@ -230,7 +237,7 @@ Action on_signal_wait(World& world, Thread& thread) {
   const Call& call = thread.call;
   Registers registers = call.registers;
   if (call.type->number == SYS_rt_sigtimedwait) {
-    const Timeout timeout{2, Timeout::Unit::kTimespec};
+    const Timeout timeout{arg::rt_sigtimedwait::kTimeout, Timeout::Unit::kTimespec};
     if (!timeout.start(world, thread)) return proceed();
     registers = timeout.removed(call);
   }
@@ -242,7 +249,8 @@ Action on_child_wait(World& world, Thread& thread) {
   if (const std::optional<long> result = report_stop(world, thread)) return respond(*result);
   if (thread.call.was_attempted && !thread.call.has_news) return block();
   return attempt({}, [&thread](long result) {
-    const uint64_t usage = thread.call[thread.call.type->number == SYS_wait4 ? 3 : 4];
+    const uint64_t usage =
+        thread.call[thread.call.type->number == SYS_wait4 ? arg::wait4::kUsage : arg::waitid::kUsage];
     if (result >= 0 && usage != 0) thread.write(usage, rusage{});
     return result;
   });
@@ -252,7 +260,7 @@ Action on_lock_wait(World& world, Thread& thread) {
   Call& call = thread.call;
   Registers registers = call.registers;
   if (call.type->number == SYS_semtimedop) {
-    const Timeout timeout{3, Timeout::Unit::kTimespec};
+    const Timeout timeout{arg::semtimedop::kTimeout, Timeout::Unit::kTimespec};
     if (!timeout.start(world, thread)) return proceed();
     registers = timeout.removed(call);
   }
