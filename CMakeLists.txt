@@ -102,8 +102,9 @@ endif()
 # The supervisor of runs in virtual time, an executable that is also installed beside gong.node._native. It spends its
 # time in the kernel, so it needs little optimisation.
 if(CMAKE_SYSTEM_NAME STREQUAL "Linux" AND CMAKE_SYSTEM_PROCESSOR MATCHES "^(x86_64|aarch64)$" AND GONG_HAS_GLIBC)
-  file(GLOB sources CONFIGURE_DEPENDS harness/virtual/native/*.cpp)
+  file(GLOB_RECURSE sources CONFIGURE_DEPENDS harness/virtual/native/*.cpp)
   add_executable(supervisor ${sources})
+  target_include_directories(supervisor PRIVATE harness/virtual/native)
   set_target_properties(supervisor PROPERTIES
     OUTPUT_NAME gong-supervisor RUNTIME_OUTPUT_DIRECTORY ${CMAKE_CURRENT_BINARY_DIR}/node)
   gong_options(supervisor -O1)

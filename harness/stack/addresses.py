@@ -1,7 +1,7 @@
 """Give the roles of a stack the addresses that its application expects, such as `db:5432`.
 
 In virtual time, the names of the Nth role resolve to 127.0.1.N. The supervisor leads connections to
-that address to one of the role's nodes; see `harness/virtual/native/network_names.cpp`.
+that address to one of the role's nodes; see `harness/virtual/native/network/names.cpp`.
 
 In a stack that has containers, each node has an address of its own instead, as under Compose; see
 `gong.harness.cluster.network.hub`.

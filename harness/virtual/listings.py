@@ -1,6 +1,6 @@
 """The listings of directories that a run stores, so that its replay does not see later files.
 
-`native/listings.cpp` writes and uses them.
+`native/files/listings.cpp` writes and uses them.
 """
 
 import os

@@ -1,7 +1,7 @@
 """Start a Python program under the supervisor from a snapshot in which its imports are done.
 
 A single run starts from a snapshot too, so that it is identical to the same run in a search.
-`native/snapshot.cpp` saves and restores the process.
+`native/processes/snapshot.cpp` saves and restores the process.
 """
 
 from collections.abc import Iterator, Sequence

@@ -32,13 +32,13 @@ def _needs_compiler():
 
 @pytest.mark.parametrize("folder", PROGRAMS)
 def test_a_part_compiles_without_the_newer_constants_of_the_kernel(folder):
-    compiler = ["c++", "-std=c++20", "-xc++", "-"]
+    compiler = ["c++", "-std=c++20", f"-I{ROOT / folder}", "-xc++", "-"]
     source = "#include <linux/magic.h>\n#include <sys/syscall.h>\n#undef FUSE_SUPER_MAGIC\n"
     macros = subprocess.check_output([*compiler, "-E", "-dM"], input=source, text=True)
     for _, name, *value in map(str.split, macros.splitlines()):
         if name.startswith("__NR_") and value[0].isdigit() and int(value[0]) >= FIRST_NEW_CALL:
             source += f"#undef {name}\n#undef {name.replace('__NR_', 'SYS_')}\n"
-    source += "".join(f'#include "{file}"\n' for file in sorted((ROOT / folder).glob("*.cpp")))
+    source += "".join(f'#include "{file}"\n' for file in sorted((ROOT / folder).rglob("*.cpp")))
     subprocess.run([*compiler, "-fsyntax-only"], input=source, text=True, check=True)
 
 

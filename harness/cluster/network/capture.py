@@ -16,7 +16,7 @@ import trio
 from gong.harness.cluster.network.calls import Calls, Connection, Conversation, Hold
 
 _HEAD: Final = struct.Struct("Q2q2i2HI")
-"""The struct `Captured` of `network_links.hpp`."""
+"""The struct `Captured` of `network/links.hpp`."""
 _Kind = IntEnum("_Kind", "PASSED STOPPED ENDED", start=0)
 
 

@@ -1,6 +1,6 @@
 """The network namespaces of containers, which a hub joins to gong's own.
 
-The supervisor's program creates them; see `harness/virtual/native/network_hub.hpp`. No packet crosses
+The supervisor's program creates them; see `harness/virtual/native/network/hub.hpp`. No packet crosses
 the hub by itself. The supervisor relays the traffic in virtual time, and `hub_relay` in real time.
 All of this exists only in the private namespaces of a run, which have no route to the outside.
 """
@@ -109,7 +109,7 @@ class Hub:
 
 
 def hardware_address(end: int) -> bytes:
-    """Return the Ethernet address of an end, as in `network_setup.cpp`."""
+    """Return the Ethernet address of an end, as in `network/setup.cpp`."""
     return bytes((0x02, 0x42, 0, 0, 0, end))
 
 

@@ -2,7 +2,7 @@
 
 The supervisor knows which node has bound each port, so servers use each other's own addresses, as
 they do in namespaces. It relays their TCP connections, and applies the faults to those and to UDP;
-see `harness/virtual/native/network_links.hpp`. This process sees no traffic, unless it follows calls
+see `harness/virtual/native/network/links.hpp`. This process sees no traffic, unless it follows calls
 (see `capture`). It then relays only the connections that it must decrypt.
 """
 

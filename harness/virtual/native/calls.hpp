@@ -88,17 +88,17 @@ void install_filter();
 // Does so for other calls. The missing ones fail with ENOSYS, and `foreign` decides those of other architectures.
 void install_filter(const std::vector<CallType>& types, std::span<const long> missing, uint32_t foreign);
 
-// client_stalls.cpp
+// scheduling/client_stalls.cpp
 constexpr int kClientStalls = 0x676f6e63;  // an option of `prctl`
 Action control_client_stalls(World& world, Thread& thread);
 // May stall a thread that a descriptor is about to wake.
 void stall_if_client(World& world, Thread& thread);
 
-// scheduler.cpp
+// scheduling/scheduler.cpp
 Time cost_of(Thread& thread, Cost cost);
 bool is_starved(const Process& process);
 
-// clocks.cpp
+// machine/clocks.cpp
 bool is_wall_clock(int clock);
 bool is_cpu_clock(int clock);
 // Returns a `timespec` or a `timeval` in nanoseconds, or a negative error number.
@@ -112,7 +112,7 @@ Time time_left(const World& world, const Thread& thread);
 inline bool has_expired(const World& world, const Thread& thread) { return time_left(world, thread) == 0; }
 Handler on_clock_gettime, on_gettimeofday, on_time, on_set_clock, on_adjtimex, on_ipc_status;
 
-// waits.cpp
+// scheduling/waits.cpp
 // Lets the kernel deliver pending signals to a thread whose wait is emulated. `result` is one of those above.
 Action deliver_signals(const Call& call, long result);
 // Adds a descriptor to those for which the thread waits. Returns false if the process has no such descriptor.
@@ -121,7 +121,7 @@ bool is_any_ready(const Thread& thread);
 Action block_and_retry(const World& world, const Call& call);
 Handler on_sleep, on_epoll_wait, on_poll, on_select, on_signal_wait, on_child_wait, on_lock_wait;
 
-// files.cpp
+// files/files.cpp
 std::vector<CallType> file_calls();
 // These look at the files of a new call, set `Call::file`, and return what the call costs.
 Cost inspect_descriptor(World& world, Thread& thread);
@@ -132,22 +132,22 @@ const std::optional<FileStatus>& named_file(World& world, Thread& thread);
 Action create_file(World& world, Thread& thread, const FileName& name);
 Handler on_read, on_file_read, on_file_write, on_sendfile;
 
-// file_status.cpp
+// files/status.cpp
 Handler on_stat;
 
-// listings.cpp
+// files/listings.cpp
 Handler on_list_directory;
 
-// file_watches.cpp
+// files/watches.cpp
 std::vector<CallType> watch_calls();
 
-// ipc_namespaces.cpp
+// namespaces/ipc_namespaces.cpp
 Handler on_unshare, on_ipc_get;
 
-// mounts.cpp
+// files/mounts.cpp
 std::vector<CallType> mount_calls();
 
-// users.cpp
+// namespaces/users.cpp
 std::vector<CallType> user_calls();
 // Changes pretended credentials as `execve` would.
 void renew_credentials(Credentials& own);
@@ -159,11 +159,11 @@ std::optional<ucred> pretended_peer(const World& world, const Thread& thread, co
 // Rewrites /proc/ID/status.
 std::string with_pretended_user(const World& world, const Thread& reader, const std::string& status);
 
-// file_waits.cpp
+// files/waits.cpp
 Action open_named_pipe(World& world, Thread& thread, int flags);
 Handler on_file_lock, write_to_terminal;
 
-// transfers.cpp
+// network/transfers.cpp
 int flags_of(const Call& call);
 // Returns false if the descriptor of a transfer has O_NONBLOCK, or if the call has MSG_DONTWAIT.
 bool may_block(Thread& thread);
@@ -171,31 +171,31 @@ bool may_block(Thread& thread);
 iovec next_buffer(const Thread& thread);
 Handler on_receive, on_send, on_splice;
 
-// futexes.cpp
+// scheduling/futexes.cpp
 Handler on_futex;
 
-// timers.cpp
+// machine/timers.cpp
 Handler on_alarm, on_setitimer, on_getitimer, on_timer_create, on_timer_settime, on_timer_gettime, on_timer_delete,
     on_timerfd_settime, on_timerfd_gettime;
 
-// random_device.cpp
+// machine/random_device.cpp
 Handler on_map_code;
 
-// instructions.cpp
+// processor/instructions.cpp
 // Returns whether a SIGSEGV came from a trapped instruction, which it has then emulated.
 bool hide_fault(World& world, Thread& thread);
 Handler on_fault_action;
 
-// processes.cpp
+// processes/processes.cpp
 // Wakes the threads to which a descriptor has sent a signal, such as SIGIO. Returns whether there were any.
 bool notice_signals_of_descriptors(World& world);
 Handler on_kill, on_set_owner;
 
-// network.cpp
+// network/network.cpp
 // Returns the rows of the table for the calls that set up sockets.
 std::vector<CallType> network_calls();
 
-// machine.cpp
+// machine/machine.cpp
 // The arguments of `read`, or of one of its variants.
 struct Read {
   std::vector<iovec> buffers;

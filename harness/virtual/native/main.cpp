@@ -17,9 +17,9 @@
 //     --listings=FILE   receives the entries of the machine's directories that the command lists
 //     --relist=FILE     the listings of an earlier run, which the command sees again
 //     --test=FILE       the test, next to which the command does not see any new file
-//     --real-time       runs the command in the same namespaces, but in real time; see real_time.hpp
+//     --real-time       runs the command in the same namespaces, but in real time; see namespaces/real_time.hpp
 //
-//     gong-supervisor --create-hub=PLAN     creates the namespaces of containers within such a run; see network_hub.hpp
+//     gong-supervisor --create-hub=PLAN     creates the namespaces of containers within such a run; see network/hub.hpp
 //
 // The exit status is that of the command, or 125 if the supervisor had to end the run.
 #include <sys/wait.h>
@@ -28,10 +28,10 @@
 #include <cstdio>
 #include <ctime>
 
-#include "network_hub.hpp"
-#include "real_time.hpp"
-#include "snapshot.hpp"
-#include "usage.hpp"
+#include "namespaces/real_time.hpp"
+#include "network/hub.hpp"
+#include "processes/snapshot.hpp"
+#include "processes/usage.hpp"
 #include "world.hpp"
 
 namespace gong {

@@ -10,8 +10,8 @@
 #include <optional>
 
 #include "arguments.hpp"
-#include "files.hpp"
-#include "processor.hpp"
+#include "files/files.hpp"
+#include "processor/processor.hpp"
 
 namespace gong {
 
@@ -26,7 +26,7 @@ struct LockStall {
   char place[240];
 };
 
-// How the threads of a node stall at locks; see lock_stalls.cpp.
+// How the threads of a node stall at locks; see scheduling/lock_stalls.cpp.
 struct LockStalls {
   uint64_t injection;     // the seed that chooses the places, or 0 while the fault is not in place
   Time longest;           // of the stalls

@@ -8,7 +8,7 @@
 #include <cstdio>
 
 #include "calls.hpp"
-#include "lock_stalls.hpp"
+#include "scheduling/lock_stalls.hpp"
 
 namespace gong {
 namespace {

@@ -8,7 +8,7 @@
 #include <map>
 #include <set>
 
-#include "network.hpp"
+#include "network/network.hpp"
 #include "thread.hpp"
 #include "trace.hpp"
 
@@ -36,7 +36,7 @@ struct Device {
   Descriptor copy;
 };
 
-// How the clients stall; see client_stalls.cpp.
+// How the clients stall; see scheduling/client_stalls.cpp.
 struct ClientStalls {
   int one_in = 0;  // of their waits, or 0 while the fault is not in place
   Time longest = 0;
@@ -93,7 +93,7 @@ struct World {
   }
 };
 
-// containers.cpp
+// namespaces/containers.cpp
 // Finds out to which PID namespace a new thread belongs.
 void note_namespace(Thread& thread, const Thread* parent);
 // These translate between threads and the IDs that a program uses. The results for unknown ones are null and 0.
@@ -106,7 +106,7 @@ bool empty_namespace(World& world, const Process& init);
 // would repeat the instruction forever.
 bool is_crash_of_init(const Thread& thread, int signal);
 
-// scheduler.cpp
+// scheduling/scheduler.cpp
 void run_until_root_exits(World& world);
 // Runs the threads of gong's disks until all of them wait. That takes no time, and leaves no trace.
 void serve_disks(World& world);
@@ -118,7 +118,7 @@ void start_root(World& world, char** command);
 // Runs a thread until it blocks, ends, or comes to a call at which another thread may run.
 void run_thread(World& world, Thread& thread);
 
-// processes.cpp
+// processes/processes.cpp
 Thread& add_thread(World& world, pid_t id, const Thread* parent);
 void prepare_program(World& world, Thread& thread);
 // Lets all threads that are exiting or were killed end, one after the other.
@@ -134,7 +134,7 @@ void stop_process(World& world, const Thread& thread, int signal);
 // Returns words such as `ioctl on /dev/pts/0`.
 std::string describe_current_call(const Thread& thread);
 
-// watchdog.cpp
+// scheduling/watchdog.cpp
 // A real disk may be slow, and the supervisor cannot tell its waits from others that no signal interrupts.
 constexpr int kPatienceWithDisks = 6;
 void start_watchdog();
@@ -153,16 +153,16 @@ enum class Waiting { kForStop, kForKernel, kForProgram };
 // Waits for such a change while `running` runs. Returns the ID, or 0 if `running` waits for a device.
 pid_t await_change(World& world, Thread& running, pid_t id, int& status, Waiting waiting = Waiting::kForStop);
 
-// spinning.cpp
+// scheduling/spinning.cpp
 // Interrupts the running thread if it has run for long without a stop.
 void watch_for_spin(World& world, Thread& thread);
 // Examines a suspected thread, and returns whether it must let the others run. It may come to another stop instead.
 bool preempt(World& world, Thread& thread);
 
-// processors.cpp
+// machine/processors.cpp
 void show_one_processor();
 
-// devices.cpp
+// files/devices.cpp
 void add_device(World& world, const std::shared_ptr<Process>& server, int descriptor);
 // Must be called before a thread is resumed.
 void forget_requests(World& world);
@@ -172,21 +172,21 @@ void announce_requests(World& world);
 void leave_in_kernel(World& world, Thread& thread);
 void settle_threads_in_kernel(World& world);
 
-// clocks.cpp
+// machine/clocks.cpp
 void create_vdso(World& world);
 // Maps gong's vDSO into a program that has just been loaded, and returns its address.
 uint64_t attach_vdso(World& world, Thread& thread);
 NodeClock* open_node_clock(World& world, const std::string& path);
 
-// timers.cpp
+// machine/timers.cpp
 Time next_timer(const World& world);
 void fire_timers(World& world);
 
-// futexes.cpp
+// scheduling/futexes.cpp
 // Does for the emulated futexes what the kernel does when a thread has ended.
 void wake_abandoned_futexes(World& world);
 
-// sandbox.cpp and network.cpp
+// namespaces/sandbox.cpp and network/network.cpp
 // Explains that the machine has denied the last system call, and how to allow it.
 Refusal forbidden(const std::string& what);
 // Returns only in the first process of new namespaces. The original process waits for it, and exits as it does.

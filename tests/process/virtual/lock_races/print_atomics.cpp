@@ -2,9 +2,9 @@
 #include <cinttypes>
 #include <cstdio>
 
-#include "binary.cpp"
-#include "call_frames.cpp"
-#include "x86_64_instructions.cpp"
+#include "symbols/binary.cpp"
+#include "symbols/call_frames.cpp"
+#include "processor/x86_64_instructions.cpp"
 
 int main(int, char** words) {
   const gong::Binary binary{gong::Descriptor(open(words[1], O_RDONLY))};
