@@ -372,6 +372,8 @@ class Recording(Generic[T]):
         self._is_in_child = True
         self._directory = directory or self._directory
 
+    go_elsewhere = record_in_child  # its name in released versions
+
     def _new_list(self) -> list[_Entry]:
         own: list[_Entry] = []
         with self._lock:
