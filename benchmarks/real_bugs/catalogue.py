@@ -8,6 +8,8 @@ from benchmarks.real_bugs.releases import Release
 
 _EXAMPLES: Final = Path(__file__).parents[2] / "examples" / "systems"
 _APPLICATIONS: Final = Path(__file__).with_name("applications")
+_NO_POWER_CUTS: Final = "--faults=swarm,-power-cut"
+"""The default faults, for a store that does not sync all of its files."""
 TESTS: Final = {
     "postgres": ["--system=postgres", "--isolation=serializable"],
     "etcd": ["--system=etcd"],
@@ -43,6 +45,12 @@ TESTS: Final = {
         "--workload=txn-list-append",
         "--consistency=snapshot-isolation",
     ],
+    "chroma": [f"--system={_APPLICATIONS}/chroma_store.py:Chroma", _NO_POWER_CUTS],
+    "doltlite": [f"--system={_APPLICATIONS}/doltlite_store.py:Doltlite"],
+    "kuzu": [f"--system={_APPLICATIONS}/kuzu_store.py:Kuzu"],
+    "lance": [f"--system={_APPLICATIONS}/lance_store.py:Lance", _NO_POWER_CUTS],
+    "nedb": [f"--system={_APPLICATIONS}/nedb_store.py:Nedb", _NO_POWER_CUTS],
+    "slatedb": [f"--system={_APPLICATIONS}/slatedb_store.py:Slatedb", _NO_POWER_CUTS],
 }
 
 
@@ -283,5 +291,47 @@ BUGS: Final = (
         Release("pypi", "ZEO", "5.2.2", _ZODB),
         Release("pypi", "ZEO", "5.2.3", _ZODB),
         (_BROKEN_SNAPSHOT, _without(_DAMAGE)),
+    ),
+    Bug(
+        "chroma-2922",
+        "Purging the log of one collection loses the embeddings of another.",
+        Release("pypi", "chromadb", "0.5.11"),
+        Release("pypi", "chromadb", "0.5.13"),
+        (_VIOLATION, "without its embedding"),
+    ),
+    Bug(
+        "doltlite-3164",
+        "Saving a version erases a concurrent write.",
+        Release("pypi", "doltlite", "0.50.12"),
+        Release("pypi", "doltlite", "0.50.13"),
+        (_VIOLATION, "^maintenance: save_version"),
+    ),
+    Bug(
+        "kuzu-5852",
+        "Commits that follow a torn record of the log are lost.",
+        Release("pypi", "kuzu", "0.11.1"),
+        Release("pypi", "kuzu", "0.11.2"),
+        (_VIOLATION, _DAMAGE),
+    ),
+    Bug(
+        "lance-4585",
+        "Concurrent upserts of a new key both insert a row.",
+        Release("pypi", "pylance", "1.0.4"),
+        Release("pypi", "pylance", "2.0.1"),
+        (_VIOLATION, "several rows"),
+    ),
+    Bug(
+        "nedb-92",
+        "A crash during a rewrite of the data file loses its contents.",
+        Release("npm", "nedb", "0.8.6"),
+        Release("npm", "nedb", "1.8.0"),
+        (_VIOLATION, _DAMAGE),
+    ),
+    Bug(
+        "slatedb-1625",
+        "A crash during a recovery drops the rest of the log.",
+        Release("pypi", "slatedb", "0.12.1"),
+        Release("pypi", "slatedb", "0.13.0"),
+        (_VIOLATION, _CRASH),
     ),
 )
