@@ -64,6 +64,9 @@ HOMONYMS = {
     "report/page.py": {"calls"},
     "report/run.py": {"calls"},
     "run/checks/application.py": {"calls"},
+    "search/record/contents.py": {"calls"},
+    "search/record/page.py": {"calls"},
+    "search/record/reached.py": {"calls"},
     "search/replaced_calls.py": {"calls"},
 }
 """Here these words are the actions that any fault can store at a call, and a field of the result."""
