@@ -1,0 +1,175 @@
+"""gong reads the histories, certificates, runs, suites and searches of released versions."""
+
+import json
+import re
+import runpy
+from pathlib import Path
+
+import msgspec
+import pytest
+
+from gong.checker.models import trusted_files
+from gong.harness.cluster.assertions import read_assertions
+from gong.harness.cluster.network.call_journal import StoredCalls
+from gong.harness.files.log_times import read_arrivals
+from gong.harness.files.stored_json import read_json
+from gong.harness.report.explained import Branching
+from gong.harness.report.linearization import Linearization
+from gong.harness.run.preparation import prepare_replay
+from gong.harness.run.stored.changes import Changes, Sent
+from gong.harness.run.stored.directory import RunDirectory
+from gong.harness.run.supervised.child import Inputs
+from gong.harness.search.record.contents import Record
+from gong.harness.search.stored import StoredFailure, read_failures
+from gong.harness.suite.store import SuiteState
+from gong.harness.virtual.fingerprint import Fingerprint
+from gong.harness.virtual.shell import Shell
+from gong.harness.virtual.supervisor import Report, why_not
+from gong.history import load
+from tests.compatibility.samples import STORED, files_of, with_samples
+from tests.support import processes
+from tests.support.command_line import caller
+
+JSON_FILES = {
+    "branches.json": Branching,
+    "calls.json": StoredCalls,
+    "failures/*.json": StoredFailure,
+    "linearization.json": Linearization,
+    "search.json": Record,
+    "suite.json": SuiteState,
+    "virtual-time/changes.json": Changes,
+    "virtual-time/fingerprint.json": Fingerprint,
+    "virtual-time/inputs.json": Inputs,
+    "virtual-time/report.json": Report,
+    "virtual-time/requests.json": list[Sent],
+    "virtual-time/shell.json": Shell,
+}
+
+
+def stored_files():
+    for archive in sorted(STORED.glob("*/*.tar.xz")):
+        for name, data in files_of(archive).items():
+            yield archive.relative_to(STORED) / name, data
+
+
+def runs_in(sample):
+    return [RunDirectory(path.parent) for path in sorted(sample.rglob("run.json"))]
+
+
+def lost_values(stored, read, place=""):
+    """Yield the places of the values that reading has dropped or changed, as after a renaming."""
+    if isinstance(stored, list) and isinstance(read, list):
+        stored, read = dict(enumerate(stored)), dict(enumerate(read))
+    if isinstance(stored, dict) and isinstance(read, dict):
+        for key, value in stored.items():
+            yield from lost_values(value, read.get(key), f"{place}/{key}")
+    elif stored != read and (stored or read):
+        yield place
+
+
+@pytest.mark.parametrize("pattern", JSON_FILES)
+def test_reading_a_json_file_loses_nothing(pattern, tmp_path):
+    found = [(path, data) for path, data in stored_files() if path.match(pattern)]
+    assert found
+    for path, data in found:
+        (tmp_path / path.name).write_bytes(data)
+        value = read_json(tmp_path / path.name, JSON_FILES[pattern], expected=str(path))
+        read = json.loads(msgspec.json.encode(value, enc_hook=str))
+        assert list(lost_values(json.loads(data), read)) == [], path
+
+
+@with_samples("*.certificate")
+def test_a_history_keeps_its_verdict_and_its_certificate(sample, capsys):
+    gong = caller(capsys)
+    for certificate in sample.glob("*.certificate"):
+        history = certificate.with_suffix(".jsonl")
+        model = "txn-rw-register" if load(history).operations[0].f == "txn" else "kv"
+        expected = 0 if history.name.startswith("valid") else 1
+        assert gong("check", history, "--model", model).code == expected, history.name
+        assert gong("verify", history, certificate).code == 0, history.name
+
+
+@with_samples("phantom.cbor")
+def test_a_cbor_file_has_the_operations_of_its_source(sample):
+    converted, source = (
+        [(each.process, each.f, each.value, each.output) for each in load(name).operations]
+        for name in ("phantom.cbor", "phantom.jsonl")
+    )
+    assert converted == source != []
+
+
+@pytest.mark.slow
+@with_samples("run.json")
+def test_runs_and_their_overview_get_reports(sample, capsys):
+    for run in runs_in(sample):
+        assert run.read_options().seed == 1
+        assert not run.has_edited_plan()
+        stored = json.loads((run.path / "result.json").read_text())
+        assert run.read_result().outcome == stored.get("outcome", "passed")  # 0.1.0 has none
+        assert caller(capsys)("report", run.path).code == 0
+        assert (run.path / "report.html").exists()
+    assert caller(capsys)("report", "runs").code == 0
+
+
+@with_samples("runs/kv-*/plan.json")
+def test_a_replay_has_the_stored_plan(sample):
+    (run,) = runs_in(sample)
+    stored = json.loads((run.path / "plan.json").read_text())["faults"]
+    assert stored
+    plan = json.loads(msgspec.json.encode(run.read_plan()))
+    assert list(lost_values(stored, plan)) == []
+    replayed = prepare_replay(run.path, {}).plan
+    assert [fault.seed for fault in replayed] == [fault["seed"] for fault in stored]
+
+
+@pytest.mark.process
+@with_samples("changes.json")
+async def test_a_shrunk_run_still_fails_in_virtual_time(sample):
+    if problem := why_not():
+        pytest.skip(problem)
+    (changes,) = sample.rglob("changes.json")
+    done = await processes.gong("replay", changes.parents[1], "--json", cwd=sample)
+    assert done.code == 1, done.err
+    assert json.loads(done.out)["counterexample"]["anomaly"] == "duplicate effect"
+
+
+@with_samples("failures/*.json")
+def test_a_search_accepts_a_stored_failure(sample):
+    (failure,) = read_failures(sample / "failures").values()
+    assert failure.anomaly == "duplicate effect"
+
+
+@with_samples("runs/kv-*/log-times.jsonl")
+def test_the_times_of_logs_are_read(sample):
+    (run,) = runs_in(sample)
+    assert read_arrivals(run.path / "logs")["replica-1.log"][-1].size > 0
+
+
+@with_samples("image-id")
+def test_a_run_of_containers_keeps_its_assertions_and_the_id_of_its_image(sample):
+    (run,) = runs_in(sample)
+    assert [(each.message, each.result) for each in read_assertions(run.path)] == [
+        ("sums", "broken")
+    ]
+    assert (sample / "image-id").read_text() in str(run.read_options().image_ids)
+
+
+@with_samples("program_client.py")
+def test_a_client_program_gets_the_same_requests(sample):
+    requests = sample / "requests.jsonl"
+    before = [json.loads(line) for line in requests.read_text().splitlines()]
+    requests.unlink()
+    runpy.run_path("program_client.py")
+    assert [json.loads(line) for line in requests.read_text().splitlines()] == before
+
+
+@with_samples("gong/models/*")
+def test_a_model_is_still_remembered(sample, monkeypatch):
+    monkeypatch.setenv("XDG_STATE_HOME", str(sample))
+    monkeypatch.setattr(trusted_files, "files_of", lambda name: [Path(name)])  # as for the sample
+    assert trusted_files.is_remembered("own_model.py")
+
+
+def test_no_sample_has_a_path_of_the_machine_that_wrote_it():
+    private = re.compile(rb"(?<![\w%.-])/(home|root|work|var/tmp|tmp(?!/sample-))/")
+    assert [str(path) for path, data in stored_files() if private.search(data)] == []

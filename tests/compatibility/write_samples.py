@@ -1,0 +1,186 @@
+"""Let a release write a small sample of each stored format into `stored/VERSION`.
+
+    python -m tests.compatibility.write_samples VERSION ENVIRONMENT [SAMPLE]...
+
+ENVIRONMENT is a virtual environment in which that release is installed. Never rewrite a released sample.
+Those of 0.1.0 are from its first build, and `stored/unreleased` has the formats that no release has yet.
+"""
+
+import json
+import platform
+import shutil
+import subprocess
+import sys
+from contextlib import ExitStack
+from functools import partial
+from pathlib import Path
+from random import Random
+from tempfile import TemporaryDirectory
+
+from gong.harness.cluster.network.ports import free_ports
+from tests.compatibility.samples import STORED, VALUES, pack
+from tests.support.harness.images import write_image
+from tests.support.paths import ROOT, TESTS
+from tests.support.programs import ledger
+
+PROJECT = Path(__file__).with_name("project")
+REPLICA = """
+[[replica]]
+id = {}
+shard = {}
+process = {}
+peer_address = "127.0.0.1:{}"
+client_address = "127.0.0.1:{}"
+"""
+TRANSACTIONS = {
+    "valid-transactions": ([["w", 1, 1]], [["r", 1, 1], ["w", 2, 2]]),
+    "write-skew": ([["r", 1, None], ["w", 2, 2]], [["r", 2, None], ["w", 1, 1]]),
+    "valid-predicates": ([["insert", 1, 1]], [["rp", ["range", 0, 9], [[1, 1]]]]),
+    "phantom": [[["rp", ["range", 0, 9], []], ["insert", key, key]] for key in (1, 2)],
+}
+ASSERTION = {"assert_type": "always", "message": "sums", "condition": False, "hit": True}
+REMEMBER = """
+from pathlib import Path
+import gong.checker.trusted_models as trusted_files
+trusted_files.files_of = lambda name: [Path(name)]  # the digest must not depend on this directory
+trusted_files.remember("own_model.py")
+"""
+
+
+class Release:
+    """Runs the programs of a release in one directory, without the caller's variables."""
+
+    def __init__(self, environment, folder, home):
+        self.folder = folder
+        self.variables = {"PATH": f"{environment}/bin:/usr/bin:/bin", "HOME": str(home)}
+
+    def start(self, *command):
+        return subprocess.Popen(command, cwd=self.folder, env=self.variables)
+
+    def run(self, *command, status=0):
+        assert self.start(*command).wait() == status, command
+
+    def gong(self, arguments, status=0):
+        self.run("gong", *arguments.split(), status=status)
+
+
+def cluster(release, protocol, *, has_snapshots=True, has_backup=False):
+    replicas = 6 if protocol == "mdl" else 3
+    ports = iter(free_ports(2 * replicas + 1, Random()))
+    master = f"127.0.0.1:{next(ports)}"
+    text = f'cluster = "sample"\ndata_dir = "data"\nprotocol = "{protocol}"\n'
+    text += f'[master]\naddress = "{master}"\n'
+    if has_snapshots:
+        text += "[snapshots]\nslots = 5\nslots_kept = 1\n"
+    for index in range(replicas):
+        text += REPLICA.format(index + 1, index // 3, index % 3 + 1, next(ports), next(ports))
+    (release.folder / "cluster.toml").write_text(text)
+    with ExitStack() as stack:
+        for role in ("master", "node --id=1", "node --id=2", "node --id=3"):
+            server = release.start("gong", *role.split(), "--config=cluster.toml")
+            stack.callback(stack.enter_context(server).terminate)
+        for key, value in VALUES.items():
+            release.run("gong", "kv", "--timeout=60", f"--master={master}", "put", key, value)
+        if has_backup:
+            release.gong(f"admin backup backup.gong --master={master}")
+
+
+def run(release):
+    release.gong(
+        "run --replicas=3 --clients=2 --keys=2 --rate=15 --time-limit=8 --nemesis=kill-leader --seed=1"
+    )
+    shutil.copy(release.folder / "runs/latest/history.jsonl", release.folder / "valid.jsonl")
+    shutil.copy(
+        TESTS / "data/histories/bad/kv-lost-append.jsonl",
+        release.folder / "lost.jsonl",
+    )
+    for name, status in (("valid", 0), ("lost", 1)):
+        release.gong(f"check {name}.jsonl --model=kv --certificate={name}.certificate", status)
+
+
+def transactions(release):
+    for name, values in TRANSACTIONS.items():
+        events = [
+            json.dumps({"type": kind, "process": process, "f": "txn", "value": value}) + "\n"
+            for kind in ("invoke", "ok")
+            for process, value in enumerate(values)
+        ]
+        (release.folder / f"{name}.jsonl").write_text("".join(events))
+        options = f"--model=txn-rw-register --certificate={name}.certificate"
+        release.gong(f"check {name}.jsonl {options}", 0 if name.startswith("valid") else 1)
+    release.gong("convert phantom.jsonl phantom.cbor")
+
+
+def suite(release):
+    shutil.copy(PROJECT / "own_model.py", release.folder)
+    release.gong("suite own_model.py --seed=1 --jobs=1")
+
+
+def search(release):
+    shutil.copy(PROJECT / "orders.py", release.folder)
+    shutil.copy(ledger.__file__, release.folder)
+    release.gong("search orders.py --time=300 --no-vary --seed=1 --jobs=1 --failures=failures", 1)
+
+
+def shrunk(release):
+    search(release)
+    release.gong("shrink runs/latest --jobs=1", 1)
+    release.gong("explain runs/latest --jobs=1 --branches=2 --resolution=2", 1)
+
+
+def containers(release):
+    def report(**message):
+        return f"#!/bin/sh\necho '{json.dumps(message)}' > $ANTITHESIS_OUTPUT_DIR/sdk.jsonl\n"
+
+    files = {
+        "/usr/bin/ready": report(antithesis_setup={"status": "complete"}) + "exec sleep 9999",
+        "/opt/antithesis/test/v1/main/singleton_driver_a": report(
+            antithesis_assert=ASSERTION | {"must_hit": True}
+        ),
+    }
+    image = write_image(release.folder / "images", "app", programs=("sh", "sleep"), files=files)
+    (release.folder / "image-id").write_text(image)
+    (release.folder / "compose.yaml").write_text("services: {app: {image: app, command: ready}}")
+    release.gong("run compose.yaml --images=images --faults=none --time-limit=2 --seed=1", 1)
+
+
+def client_protocol(release):
+    release.run("python", shutil.copy(PROJECT / "program_client.py", release.folder))
+
+
+def remembered_model(release):
+    shutil.copy(PROJECT / "own_model.py", release.folder)
+    release.variables["XDG_STATE_HOME"] = str(release.folder)
+    release.run("python", "-c", REMEMBER)
+
+
+SAMPLES = {
+    **{
+        f"cluster_{name}": partial(cluster, protocol=name)
+        for name in ("multipaxos", "mdl", "epaxos", "spaxos")
+    },
+    "cluster_backup": partial(cluster, protocol="multipaxos", has_snapshots=False, has_backup=True),
+    **{each.__name__: each for each in (run, transactions, suite, search, shrunk, containers)},
+    **{each.__name__: each for each in (client_protocol, remembered_model)},
+}
+
+
+def main(version, environment, *names):
+    environment = Path(environment).resolve()
+    for name in names or SAMPLES:
+        with (
+            TemporaryDirectory(dir="/tmp", prefix="sample-") as folder,
+            TemporaryDirectory() as home,
+        ):
+            SAMPLES[name](Release(environment, Path(folder), home))
+            placeholders = {
+                str(environment): "/ENVIRONMENT",
+                str(ROOT): "/REPOSITORY",
+                home: "/HOME",
+                platform.platform(): "Linux",
+            }
+            pack(Path(folder), STORED / version / f"{name}.tar.xz", placeholders)
+
+
+if __name__ == "__main__":
+    main(*sys.argv[1:])
