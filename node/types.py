@@ -1,7 +1,9 @@
-"""Define the basic types of `gong.node`: ids, commands, queries, configurations and addresses."""
+"""Define the basic types of `gong.node`: ids, commands, queries, configurations, addresses and roles."""
 
 import re
+from collections.abc import Sequence
 from dataclasses import dataclass
+from enum import Enum
 from typing import Annotated, Final, NamedTuple, NewType
 
 import msgspec
@@ -115,3 +117,22 @@ class Address(NamedTuple):
         if match is None or not 0 < int(match["port"]) < 65536:
             raise ValueError(f"{text!r} is not HOST:PORT with a port from 1 to 65535")
         return cls(match["v6"] or match["host"], int(match["port"]))
+
+
+class Role(Enum):
+    """The role that a replica believes it has."""
+
+    EQUAL = "equal"
+    """The role of every replica in a leaderless protocol."""
+    FOLLOWER = "follower"
+    CANDIDATE = "candidate"
+    LEADER = "leader"
+
+
+LOST_DISK: Final = "it lost its disk"
+"""The beginning of the remark in the status of a replica that cannot vote yet."""
+
+
+def majority(members: Sequence[ReplicaId]) -> int:
+    """How many of `members` form a majority."""
+    return len(members) // 2 + 1

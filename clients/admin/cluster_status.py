@@ -12,11 +12,8 @@ from gong.clients.admin.errors import AdminError
 from gong.clients.connection import CannotConnect, Distrust
 from gong.clients.conversation import converse
 from gong.node.config import ClusterConfig
-from gong.node.core.interface import Role
-from gong.node.core.multipaxos.lost_disk import LOST_DISK
-from gong.node.core.quorum import majority
 from gong.node.protocols import PROTOCOLS
-from gong.node.types import Address, ReplicaId, ReplicaInfo
+from gong.node.types import LOST_DISK, Address, ReplicaId, ReplicaInfo, Role, majority
 from gong.node.wire.messages import (
     ClusterReply,
     ClusterRequest,

@@ -16,8 +16,7 @@ from gong.clients.admin.discovery import ANSWER_TIMEOUT_S
 from gong.clients.connection import CannotConnect
 from gong.clients.conversation import Refused, converse
 from gong.command_line import ExitCode
-from gong.node.core.quorum import majority
-from gong.node.types import Address, ReplicaId, ReplicaInfo
+from gong.node.types import Address, ReplicaId, ReplicaInfo, majority
 from gong.node.wire.messages import CheckReply, CheckRequest
 
 _AGAIN_S: Final = 0.05

@@ -18,10 +18,9 @@ import trio
 from gong.clients.admin.backup_file import Pair
 from gong.clients.connection import CannotConnect
 from gong.clients.conversation import Conversation, Refused, converse
-from gong.node.core.interface import Role
 from gong.node.errors import WireError
 from gong.node.state_machine.kv import KeyValueStore
-from gong.node.types import Address, ClientId, Query, ReplicaInfo, RequestNumber
+from gong.node.types import Address, ClientId, Query, ReplicaInfo, RequestNumber, Role
 from gong.node.wire.messages import (
     CopyReply,
     CopyRequest,

@@ -5,12 +5,11 @@ from random import Random
 from typing import Any, Final
 
 from gong.node.core.ballot import NO_BALLOT
-from gong.node.core.interface import LeaderHint, Role
+from gong.node.core.interface import LeaderHint
 from gong.node.core.outbox import Outbox
-from gong.node.core.quorum import majority
 from gong.node.core.settings import Settings
 from gong.node.core.timeouts import CoordinatorTimeout, RetryTimer
-from gong.node.types import ReplicaId
+from gong.node.types import ReplicaId, Role, majority
 
 NOBODY_LEADS: Final = LeaderHint(Role.EQUAL, NO_BALLOT, None)
 

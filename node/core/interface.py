@@ -28,6 +28,7 @@ from gong.node.types import (
     ReplicaId,
     ReplicaInfo,
     RequestNumber,
+    Role,
     WireStruct,
 )
 
@@ -181,16 +182,6 @@ class Refused:
     client: ClientId
     number: RequestNumber
     why: Refusal
-
-
-class Role(Enum):
-    """The role that a replica believes it has."""
-
-    EQUAL = "equal"
-    """The role of every replica in a leaderless protocol."""
-    FOLLOWER = "follower"
-    CANDIDATE = "candidate"
-    LEADER = "leader"
 
 
 class LeaderHint(NamedTuple):

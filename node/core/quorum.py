@@ -2,12 +2,7 @@
 
 from collections.abc import Sequence
 
-from gong.node.types import ReplicaId
-
-
-def majority(members: Sequence[ReplicaId]) -> int:
-    """How many of `members` form a majority."""
-    return len(members) // 2 + 1
+from gong.node.types import ReplicaId, majority
 
 
 class Tally:

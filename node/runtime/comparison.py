@@ -16,11 +16,10 @@ from collections import Counter
 from collections.abc import Callable, Mapping, Sequence
 from typing import Final
 
-from gong.node.core.quorum import majority
 from gong.node.errors import Diverged
 from gong.node.marks import sometimes
 from gong.node.state_machine.sessions import SessionedStateMachine
-from gong.node.types import ReplicaId
+from gong.node.types import ReplicaId, majority
 from gong.node.wire.messages import CheckReply, StateDigest
 
 _AGREE = sometimes("a majority has the same state")

@@ -22,7 +22,6 @@ from gong.node.core.interface import (
     Propose,
     Ready,
     Received,
-    Role,
     Tick,
 )
 from gong.node.errors import Removed
@@ -38,7 +37,7 @@ from gong.node.runtime.network.replies import Replies
 from gong.node.runtime.persistence.snapshotter import Snapshotter
 from gong.node.runtime.persistence.storage import Release, StorageStage, Work
 from gong.node.state_machine.sessions import SessionedStateMachine
-from gong.node.types import ReplicaId, ReplicaInfo
+from gong.node.types import ReplicaId, ReplicaInfo, Role
 from gong.node.wire.codec import Codec
 from gong.node.wire.framing import frame
 from gong.node.wire.messages import FRAME_BYTES_MAX

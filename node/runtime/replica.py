@@ -28,16 +28,7 @@ from typing import Any, Final
 import trio
 
 from gong.node.config import ClusterConfig
-from gong.node.core.interface import (
-    Add,
-    Core,
-    Propose,
-    Reconfigure,
-    Remove,
-    Role,
-    Status,
-    Transfer,
-)
+from gong.node.core.interface import Add, Core, Propose, Reconfigure, Remove, Status, Transfer
 from gong.node.errors import Diverged, NodeError
 from gong.node.protocols.parts import CoreFactory, ReplicaParts
 from gong.node.readers import Readers
@@ -80,7 +71,7 @@ from gong.node.runtime.protocol import protocol_of, settings_of
 from gong.node.runtime.ticker import Ticker
 from gong.node.state_machine.sessions import SessionedStateMachine
 from gong.node.tls.names import replica_name
-from gong.node.types import Address, ReplicaId, ReplicaInfo
+from gong.node.types import Address, ReplicaId, ReplicaInfo, Role
 from gong.node.wire.framing import frame
 from gong.node.wire.messages import (
     FRAME_BYTES_MAX,

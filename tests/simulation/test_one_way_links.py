@@ -15,9 +15,8 @@ import pytest
 
 from gong.harness.store.mutants.multipaxos import ElectionLivelock
 from gong.node.core.ballot import Ballot
-from gong.node.core.interface import Role
 from gong.node.core.multipaxos import MultiPaxos
-from gong.node.types import ClientId, Command, ReplicaId, RequestNumber
+from gong.node.types import ClientId, Command, ReplicaId, RequestNumber, Role
 from tests.support.node.cluster import QUICK, Cluster
 
 Link = tuple[int, int]

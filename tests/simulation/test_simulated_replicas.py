@@ -23,9 +23,9 @@ from gong.harness.store.simulation.replicas.simulated_clients import SimulatedCl
 from gong.harness.store.simulation.showing.story import tell
 from gong.harness.store.simulation.simulators import find_simulator
 from gong.harness.store.simulation.worlds.world import Fault, Kind, Size, World
-from gong.node.core.interface import Role, Tick
+from gong.node.core.interface import Tick
 from gong.node.core.multipaxos import MultiPaxos
-from gong.node.types import ClientId, ReplicaId, RequestNumber
+from gong.node.types import ClientId, ReplicaId, RequestNumber, Role
 from gong.node.wire.framing import frame
 from gong.node.wire.messages import (
     CLIENT_CODEC,

@@ -1,13 +1,12 @@
 """Multi-Paxos mutants that forget or break promises, or share ballots."""
 
 from gong.node.core.ballot import Ballot
-from gong.node.core.interface import Role
 from gong.node.core.multipaxos import Message, MultiPaxos, Record
 from gong.node.core.multipaxos.leader import Leadership
 from gong.node.core.multipaxos.messages import Accept, Prepare, PromiseRecord
 from gong.node.core.multipaxos.replica import Parts
 from gong.node.core.outbox import Outbox
-from gong.node.types import ReplicaId
+from gong.node.types import ReplicaId, Role
 
 
 class _Forgetful(Outbox[Message, Record]):

@@ -9,8 +9,8 @@ from gong.harness.store.simulation.disk_damage import Atlas
 from gong.harness.store.simulation.judging.orders import Orders
 from gong.harness.store.simulation.protocols import planted_in, protocol_of, simulated
 from gong.harness.store.simulation.worlds.world import ALL_SHARDS, Fault, World
-from gong.node.core.interface import Role, Status
-from gong.node.types import ReplicaId
+from gong.node.core.interface import Status
+from gong.node.types import ReplicaId, Role
 
 StatusOf = Callable[[ReplicaId], Status | None]
 """Returns the status of a replica's core, or None if the replica is not serving."""

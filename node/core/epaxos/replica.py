@@ -62,7 +62,6 @@ from gong.node.core.interface import (
     Ready,
     Received,
     Refusal,
-    Role,
     Snapshot,
     SnapshotSaved,
     Status,
@@ -78,7 +77,7 @@ from gong.node.core.timeouts import CoordinatorTimeout
 from gong.node.errors import ProtocolViolation
 from gong.node.instances import CHECKPOINT, InstanceSet, instance_at, number_of, row_of, text_of
 from gong.node.marks import sometimes
-from gong.node.types import ReplicaId, ReplicaInfo
+from gong.node.types import ReplicaId, ReplicaInfo, Role
 
 _ASKED_AGAIN = sometimes("commands whose instance ended as a no-op get another one")
 _RESTORED = sometimes("a snapshot replaces the executed instances")

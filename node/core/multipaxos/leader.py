@@ -35,10 +35,17 @@ from gong.node.core.multipaxos.proposals import OpenSlot, Proposals
 from gong.node.core.multipaxos.reading import Reads
 from gong.node.core.multipaxos.reconfiguration import Reconfiguration
 from gong.node.core.outbox import Outbox
-from gong.node.core.quorum import majority
 from gong.node.core.settings import Settings
 from gong.node.marks import always, sometimes
-from gong.node.types import ClientId, Command, Query, ReplicaId, ReplicaInfo, RequestNumber
+from gong.node.types import (
+    ClientId,
+    Command,
+    Query,
+    ReplicaId,
+    ReplicaInfo,
+    RequestNumber,
+    majority,
+)
 
 _FILLS_A_HOLE = sometimes("a new leader fills a hole with a no-op")
 _PROPOSES_AGAIN = sometimes("a new leader proposes a recovered value")

@@ -24,14 +24,10 @@ that holds the old promise could become leader later, and recover without the vo
 """
 
 from collections.abc import Sequence
-from typing import Final
 
 from gong.node.core.ballot import NO_BALLOT, Ballot
 from gong.node.core.multipaxos.messages import RejoinReply
-from gong.node.types import ReplicaId
-
-LOST_DISK: Final = "it lost its disk"
-"""The beginning of the remark in the status of a replica that cannot vote yet."""
+from gong.node.types import LOST_DISK, ReplicaId
 
 
 class LostDisk:

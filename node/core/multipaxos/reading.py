@@ -24,8 +24,7 @@ from collections.abc import Sequence
 from typing import Final
 
 from gong.node.core.multipaxos.leases import Lease
-from gong.node.core.quorum import majority
-from gong.node.types import Query, ReplicaId
+from gong.node.types import Query, ReplicaId, majority
 
 
 class Reads:

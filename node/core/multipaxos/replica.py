@@ -47,7 +47,6 @@ from gong.node.core.interface import (
     Reconfigure,
     Refusal,
     Remove,
-    Role,
     Snapshot,
     SnapshotSaved,
     Status,
@@ -100,6 +99,7 @@ from gong.node.types import (
     ReplicaId,
     ReplicaInfo,
     RequestNumber,
+    Role,
 )
 
 _LEADER_ASKED = sometimes("a pre-vote reaches a leader")

@@ -28,7 +28,6 @@ from gong.node.core.interface import (
     Ready,
     Received,
     Refusal,
-    Role,
     Snapshot,
     SnapshotSaved,
     Status,
@@ -66,7 +65,7 @@ from gong.node.core.spaxos.reading import Reading
 from gong.node.core.timeouts import CoordinatorTimeout
 from gong.node.errors import ProtocolViolation
 from gong.node.marks import sometimes
-from gong.node.types import ClientId, Command, ReplicaId, ReplicaInfo, RequestNumber
+from gong.node.types import ClientId, Command, ReplicaId, ReplicaInfo, RequestNumber, Role
 
 _PASSES = sometimes("commands are forwarded to the last proposer")
 _TAKES_OVER = sometimes("forwarded commands are not chosen in time")

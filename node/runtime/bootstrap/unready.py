@@ -11,7 +11,6 @@ from typing import Any, Final
 import trio
 
 from gong.node.config import ClusterConfig
-from gong.node.core.interface import Role
 from gong.node.errors import WireError
 from gong.node.runtime.counters import Counters
 from gong.node.runtime.logs import logger
@@ -21,7 +20,7 @@ from gong.node.runtime.network.limits import Connections
 from gong.node.runtime.network.listening import listen
 from gong.node.settings import Limits
 from gong.node.tls.credentials import Credentials
-from gong.node.types import Query, ReplicaId
+from gong.node.types import Query, ReplicaId, Role
 from gong.node.wire.messages import (
     CLIENT_CODEC,
     AddRequest,

@@ -10,9 +10,9 @@ from typing import Any, Final
 
 import msgspec
 
-from gong.node.core.interface import Role, Status
+from gong.node.core.interface import Status
 from gong.node.runtime.logs import Sparingly, logger
-from gong.node.types import ReplicaId
+from gong.node.types import ReplicaId, Role
 
 _log = logger("replica")
 

@@ -17,7 +17,6 @@ from prometheus_client.metrics_core import (
 )
 from prometheus_client.registry import Collector
 
-from gong.node.core.interface import Role
 from gong.node.runtime.counters import Counters, Durations
 from gong.node.runtime.inbox import Inbox
 from gong.node.runtime.monitoring.process import resident_bytes
@@ -25,6 +24,7 @@ from gong.node.runtime.network.clientport import ClientPort
 from gong.node.runtime.network.peerlink import PeerPort
 from gong.node.runtime.network.peers import Peers
 from gong.node.runtime.network.replies import Replies
+from gong.node.types import Role
 from gong.node.wire.messages import StatusReply
 
 

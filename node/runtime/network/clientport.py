@@ -15,7 +15,7 @@ from typing import Any, Final
 import trio
 
 from gong.node.config import REPLICA_ID_MAX
-from gong.node.core.interface import Add, Propose, Read, Remove, Role, Transfer, Withdraw
+from gong.node.core.interface import Add, Propose, Read, Remove, Transfer, Withdraw
 from gong.node.errors import WireError
 from gong.node.readers import Readers
 from gong.node.runtime.counters import Counters
@@ -36,6 +36,7 @@ from gong.node.types import (
     Query,
     ReplicaId,
     ReplicaInfo,
+    Role,
 )
 from gong.node.wire.messages import (
     NO_SPACE,

@@ -15,7 +15,7 @@ from typing import Final
 import trio
 
 from gong.node.config import ClusterConfig
-from gong.node.core.interface import Role, Status
+from gong.node.core.interface import Status
 from gong.node.errors import ClusterMismatch, NoSpace, WrongPeer
 from gong.node.marks import sometimes
 from gong.node.runtime.cluster_id import (
@@ -33,7 +33,7 @@ from gong.node.runtime.cluster_id import (
 from gong.node.runtime.logs import logger
 from gong.node.runtime.network.connection import Connection
 from gong.node.runtime.persistence.cluster_file import ClusterFile, Stored
-from gong.node.types import ReplicaId
+from gong.node.types import ReplicaId, Role
 from gong.node.wire.messages import Affiliation
 
 _log = logger("cluster")

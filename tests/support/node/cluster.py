@@ -27,7 +27,6 @@ from gong.node.core.interface import (
     Received,
     Reconfigure,
     Remove,
-    Role,
     SnapshotSaved,
     Tick,
     Transfer,
@@ -40,7 +39,7 @@ from gong.node.runtime.persistence.snapshots import recover, save, with_members
 from gong.node.state_machine.interface import StateMachine
 from gong.node.state_machine.kv import KeyValueStore
 from gong.node.state_machine.sessions import SessionedStateMachine
-from gong.node.types import Command, Query, ReplicaId, RequestNumber
+from gong.node.types import Command, Query, ReplicaId, RequestNumber, Role
 from gong.node.wire.codec import Codec
 from gong.node.wire.messages import Answer, Interrupted, NotExecuted
 from tests.support.node.fake_disk import FakeDisk

@@ -2,13 +2,13 @@
 
 from random import Random
 
-from gong.node.core.interface import Ready, Received, Role, Tick
+from gong.node.core.interface import Ready, Received, Tick
 from gong.node.core.multipaxos import Message, MultiPaxos, Record, Settings
 from gong.node.core.multipaxos.messages import (
     PreVoteReply,
     Promise,
 )
-from gong.node.types import ClientId, Command, ReplicaId, RequestNumber
+from gong.node.types import ClientId, Command, ReplicaId, RequestNumber, Role
 
 ONE, TWO, THREE = (ReplicaId(n) for n in (1, 2, 3))
 SETTINGS = Settings(election_timeout_ticks=10)

@@ -15,7 +15,6 @@ from gong.node.core.interface import (
     Read,
     Ready,
     Received,
-    Role,
     Snapshot,
     SnapshotSaved,
     Tick,
@@ -31,7 +30,7 @@ from gong.node.dispatch import (
 )
 from gong.node.state_machine.ordering import OrderedStateMachine
 from gong.node.state_machine.sessions import Told
-from gong.node.types import OPEN_SESSION, ClientId, Command, Query, ReplicaId, RequestNumber
+from gong.node.types import OPEN_SESSION, ClientId, Command, Query, ReplicaId, RequestNumber, Role
 from gong.node.wire.kv import Get, Operation, encode_operation
 from gong.node.wire.messages import Interrupted, NotExecuted, Opened
 from tests.support.node.shards_parts import CODEC, Host, Packet, Reply, Session, watched

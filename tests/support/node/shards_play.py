@@ -11,9 +11,9 @@ from itertools import pairwise
 from random import Random
 from typing import Any, Final
 
-from gong.node.core.interface import Role
 from gong.node.core.mdl import Coordination, Limits, Mdl
 from gong.node.state_machine.ordering import OrderedStateMachine
+from gong.node.types import Role
 from gong.node.wire.kv import Append
 from gong.node.wire.messages import Executed, Failed
 from tests.support.node.shards import Shards

@@ -10,22 +10,20 @@ from typing import Any, Final
 
 from gong.node.core.ballot import NO_BALLOT, Ballot
 from gong.node.core.group_context import NOBODY_LEADS
-from gong.node.core.interface import (
-    Chosen,
-    Input,
-    Propose,
-    Read,
-    Ready,
-    Received,
-    Role,
-    Status,
-    Tick,
-)
+from gong.node.core.interface import Chosen, Input, Propose, Read, Ready, Received, Status, Tick
 from gong.node.core.outbox import Outbox
-from gong.node.core.quorum import majority
 from gong.node.protocols import Protocol
 from gong.node.protocols.parts import ReplicaParts
-from gong.node.types import OPEN_SESSION, Command, Query, ReplicaId, ReplicaInfo, WireStruct
+from gong.node.types import (
+    OPEN_SESSION,
+    Command,
+    Query,
+    ReplicaId,
+    ReplicaInfo,
+    Role,
+    WireStruct,
+    majority,
+)
 from gong.node.wire.kv import decode_operation
 
 DECIDED: Final = Ballot(2**62, ReplicaId(0))

@@ -28,16 +28,7 @@ from gong.harness.store.simulation.judging.watching import (
     Event,
     Violation,
 )
-from gong.node.core.interface import (
-    Core,
-    Envelope,
-    Ready,
-    Received,
-    Role,
-    Snapshot,
-    SnapshotSaved,
-    Tick,
-)
+from gong.node.core.interface import Core, Envelope, Ready, Received, Snapshot, SnapshotSaved, Tick
 from gong.node.core.records import BeginRecord
 from gong.node.errors import StorageError
 from gong.node.failpoints import failpoint
@@ -50,7 +41,7 @@ from gong.node.runtime.persistence.journal import Journal
 from gong.node.runtime.persistence.snapshots import recover, save, slots_in, with_members
 from gong.node.runtime.persistence.storage import GROUP_MAX, Work, write_journal
 from gong.node.state_machine.sessions import SessionedStateMachine
-from gong.node.types import ReplicaId, ReplicaInfo, RequestNumber
+from gong.node.types import ReplicaId, ReplicaInfo, RequestNumber, Role
 from gong.node.wire.messages import Answer, HardState, Interrupted, NotExecuted, StateDigest
 
 JOURNAL: Final = Path("/replica/journal")

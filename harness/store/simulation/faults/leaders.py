@@ -21,7 +21,7 @@ from gong.harness.store.simulation.cluster import SimulatedCluster
 from gong.harness.store.simulation.faults.links import links_of
 from gong.harness.store.simulation.group import Group
 from gong.harness.store.simulation.worlds.world import Fault, Host, Kind
-from gong.node.core.interface import Role
+from gong.node.types import Role
 
 LOOK_EVERY: Final = 1 * MS
 

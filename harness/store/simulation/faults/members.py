@@ -16,8 +16,7 @@ from gong.harness.store.simulation.disk_damage import Atlas
 from gong.harness.store.simulation.judging.watching import Watcher
 from gong.harness.store.simulation.worlds.world import Fault, Kind
 from gong.node.core.interface import Add, Remove
-from gong.node.core.quorum import majority
-from gong.node.types import ReplicaId, ReplicaInfo
+from gong.node.types import ReplicaId, ReplicaInfo, majority
 
 _ASKS_EVERY: Final = 60 * MS
 """The longest retry interval. Each one is random, so that leaders are asked in all states."""

@@ -27,8 +27,7 @@ from gong.node.core.log import Entry, Members, Value
 from gong.node.core.multipaxos import MultiPaxos
 from gong.node.core.multipaxos.leader import Leadership
 from gong.node.core.multipaxos.messages import Accept, Accepted, AcceptRecord, Promise
-from gong.node.core.quorum import majority
-from gong.node.types import ReplicaId
+from gong.node.types import ReplicaId, majority
 
 
 class Invariants(LogExecutions):

@@ -18,8 +18,7 @@ from dataclasses import dataclass
 from gong.node.core.ballot import NO_BALLOT, Ballot
 from gong.node.core.log import Entry
 from gong.node.core.multipaxos.messages import Accept, Promise
-from gong.node.core.quorum import majority
-from gong.node.types import ReplicaId
+from gong.node.types import ReplicaId, majority
 
 
 @dataclass(frozen=True, slots=True)

@@ -13,10 +13,9 @@ from gong.harness.store.simulation.judging.log_executions import LogExecutions
 from gong.harness.store.simulation.judging.watching import Violation, Watched
 from gong.node.core.ballot import NO_BALLOT, Ballot
 from gong.node.core.interface import Envelope, Ready
-from gong.node.core.quorum import majority
 from gong.node.core.spaxos import Spaxos
 from gong.node.core.spaxos.messages import Accepted, AcceptRecord, Entry, Promise
-from gong.node.types import ReplicaId
+from gong.node.types import ReplicaId, majority
 
 
 class Slots(LogExecutions):

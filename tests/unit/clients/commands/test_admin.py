@@ -18,8 +18,7 @@ from gong.clients.admin.discovery import Contact, Found
 from gong.clients.commands import admin
 from gong.clients.connection import CannotConnect
 from gong.harness.cli import ExitCode, main
-from gong.node.core.multipaxos.lost_disk import LOST_DISK
-from gong.node.types import Address, ReplicaId, ReplicaInfo
+from gong.node.types import LOST_DISK, Address, ReplicaId, ReplicaInfo
 from gong.node.wire.messages import (
     ChangeReply,
     Located,

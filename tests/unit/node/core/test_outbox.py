@@ -1,9 +1,9 @@
 """The outbox of a core becomes a `Ready`."""
 
 from gong.node.core.ballot import NO_BALLOT, Ballot
-from gong.node.core.interface import Envelope, LeaderHint, Role
+from gong.node.core.interface import Envelope, LeaderHint
 from gong.node.core.outbox import Outbox
-from gong.node.types import ReplicaId
+from gong.node.types import ReplicaId, Role
 
 NOBODY = LeaderHint(Role.FOLLOWER, NO_BALLOT, None)
 SOMEBODY = LeaderHint(Role.FOLLOWER, Ballot(1, ReplicaId(2)), ReplicaId(2))

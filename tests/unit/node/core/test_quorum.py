@@ -2,8 +2,8 @@
 
 import pytest
 
-from gong.node.core.quorum import Tally, majority
-from gong.node.types import ReplicaId
+from gong.node.core.quorum import Tally
+from gong.node.types import ReplicaId, majority
 
 THREE = (ReplicaId(1), ReplicaId(2), ReplicaId(3))
 

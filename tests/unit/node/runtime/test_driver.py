@@ -18,7 +18,6 @@ from gong.node.core.interface import (
     Received,
     Refusal,
     Refused,
-    Role,
     Status,
     Tick,
 )
@@ -44,6 +43,7 @@ from gong.node.types import (
     ReplicaId,
     ReplicaInfo,
     RequestNumber,
+    Role,
 )
 from gong.node.wire.framing import FrameDecoder
 from gong.node.wire.messages import FRAME_BYTES_MAX, Answer, Executed, Opened

@@ -3,7 +3,7 @@
 from random import Random
 
 from gong.node.core.ballot import Ballot
-from gong.node.core.interface import Received, Role, Snapshot, SnapshotSaved, Tick
+from gong.node.core.interface import Received, Snapshot, SnapshotSaved, Tick
 from gong.node.core.log import Batch, Entry
 from gong.node.core.multipaxos import MultiPaxos, Record, RejoinRecord, Settings
 from gong.node.core.multipaxos.messages import (
@@ -18,7 +18,7 @@ from gong.node.core.multipaxos.messages import (
     PromiseRecord,
     TruncatedRecord,
 )
-from gong.node.types import ReplicaId
+from gong.node.types import ReplicaId, Role
 
 ONE, TWO, THREE = ReplicaId(1), ReplicaId(2), ReplicaId(3)
 LEADER = Ballot(1, TWO)

@@ -5,7 +5,7 @@ from random import Random
 import pytest
 
 from gong.node.core.ballot import Ballot
-from gong.node.core.interface import Add, Ready, Received, Reconfigure, Remove, Role, Status, Tick
+from gong.node.core.interface import Add, Ready, Received, Reconfigure, Remove, Status, Tick
 from gong.node.core.log import Batch, Entry, Members, Noop
 from gong.node.core.multipaxos import MultiPaxos, Settings
 from gong.node.core.multipaxos.messages import (
@@ -24,7 +24,7 @@ from gong.node.core.multipaxos.messages import (
 )
 from gong.node.core.multipaxos.reconfiguration import MEMBERS_MAX, obstacle
 from gong.node.core.records import BeginRecord
-from gong.node.types import Configuration, ReplicaId, ReplicaInfo
+from gong.node.types import Configuration, ReplicaId, ReplicaInfo, Role
 
 ONE, TWO, THREE, FOUR = (ReplicaId(number) for number in (1, 2, 3, 4))
 SETTINGS = Settings(election_timeout_ticks=6, heartbeat_ticks=2)

@@ -3,7 +3,7 @@
 import pytest
 
 from gong.node.core.ballot import Ballot
-from gong.node.core.interface import Propose, Received, Role, Tick
+from gong.node.core.interface import Propose, Received, Tick
 from gong.node.core.multipaxos import Message, MultiPaxos, Settings
 from gong.node.core.multipaxos.messages import (
     Accepted,
@@ -17,7 +17,7 @@ from gong.node.core.multipaxos.messages import (
     Promise,
     PromiseRecord,
 )
-from gong.node.types import ReplicaId
+from gong.node.types import ReplicaId, Role
 from tests.support.node.cores import ONE, THREE, TWO, candidate, command, core, leader, take
 
 

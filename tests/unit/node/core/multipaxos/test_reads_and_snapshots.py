@@ -3,11 +3,11 @@
 from random import Random
 
 from gong.node.core.ballot import Ballot
-from gong.node.core.interface import Read, Ready, Received, Refusal, Role, Snapshot, SnapshotSaved
+from gong.node.core.interface import Read, Ready, Received, Refusal, Snapshot, SnapshotSaved
 from gong.node.core.log import Batch, Entry
 from gong.node.core.multipaxos import Message, MultiPaxos, Record, Settings
 from gong.node.core.multipaxos.messages import Accepted, HeartbeatReply, Promise
-from gong.node.types import ClientId, Query, ReplicaId, RequestNumber
+from gong.node.types import ClientId, Query, ReplicaId, RequestNumber, Role
 
 ONE, TWO, THREE = ReplicaId(1), ReplicaId(2), ReplicaId(3)
 OLD = Ballot(1, TWO)

@@ -10,7 +10,6 @@ from gong.node.core.interface import (
     Reconfigure,
     Refusal,
     Remove,
-    Role,
     Tick,
     Withdraw,
 )
@@ -28,7 +27,7 @@ from gong.node.core.multipaxos.messages import (
     PreVote,
     PromiseRecord,
 )
-from gong.node.types import ReplicaId
+from gong.node.types import ReplicaId, Role
 from tests.support.node.cores import ONE, THREE, TWO, candidate, command, core, leader, take
 
 

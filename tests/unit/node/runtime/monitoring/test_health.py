@@ -6,9 +6,9 @@ import json
 import pytest
 
 from gong.node.core.ballot import NO_BALLOT
-from gong.node.core.interface import Role, Status
+from gong.node.core.interface import Status
 from gong.node.runtime.monitoring.health import obstacle, told
-from gong.node.types import Configuration, ReplicaId, ReplicaInfo
+from gong.node.types import Configuration, ReplicaId, ReplicaInfo, Role
 
 ONE, TWO = ReplicaId(1), ReplicaId(2)
 FOLLOWS = Status(

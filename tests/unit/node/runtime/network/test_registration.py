@@ -11,9 +11,9 @@ import trio
 from trio.testing import MockClock
 
 from gong.node.core.ballot import Ballot
-from gong.node.core.interface import Role, Status
+from gong.node.core.interface import Status
 from gong.node.runtime.network.registration import BACK_OFF_MAX_S, REGISTER_EVERY_S, keep_registered
-from gong.node.types import Address, ReplicaId, ReplicaInfo
+from gong.node.types import Address, ReplicaId, ReplicaInfo, Role
 from gong.node.wire.messages import (
     MASTER_CODEC,
     MemberHello,
