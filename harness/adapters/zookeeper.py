@@ -24,7 +24,7 @@ from gong.harness.adapters.zookeeper_client import (
     NodeExists,
     NoNode,
     Session,
-    said_by,
+    server_status,
 )
 
 _DEBIAN: Final = Path("/usr/share/java")
@@ -142,11 +142,11 @@ class System(adapters.System):
 
     def is_healthy(self, node: Node) -> bool:
         """Return whether the server reports a mode, such as leader or follower."""
-        return any(line.startswith("Mode: ") for line in said_by(node.address()))
+        return any(line.startswith("Mode: ") for line in server_status(node.address()))
 
     def leads(self, node: Node) -> bool:
         """Return whether the server believes that it is the leader."""
-        return "Mode: leader" in said_by(node.address())
+        return "Mode: leader" in server_status(node.address())
 
     def missing(self) -> str:
         """Say how to install the server if neither Debian's jars nor `zkServer.sh` are found."""

@@ -116,7 +116,7 @@ class Session:
         _receive(connection)
 
 
-def said_by(address: str) -> Sequence[str]:
+def server_status(address: str) -> Sequence[str]:
     """Return the lines of the server's response to `srvr`, such as `Mode: leader`."""
     connection = Connection(address)
     connection.open()

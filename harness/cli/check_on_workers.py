@@ -31,15 +31,15 @@ def on_workers(
         return file, workers.submit(_check_copy, check, _on_worker(file), data)
 
     waiting = map(submit, files)
-    under_way = deque(islice(waiting, 4 * workers.threads))
-    while under_way:
-        file, future = under_way.popleft()
+    in_flight = deque(islice(waiting, 4 * workers.threads))
+    while in_flight:
+        file, future = in_flight.popleft()
         try:
             report, warnings = result_of(future)
         except WorkLost as error:
             result = {"verdict": "undecided", "valid": None, "reason": str(error)}
             report, warnings = FileReport(ExitCode.UNDECIDED, result, f"undecided: {error}"), ""
-        under_way.extend(islice(waiting, 1))
+        in_flight.extend(islice(waiting, 1))
         echo(warnings.replace(_on_worker(file), file), err=True, nl=False)
         yield report._replace(result={**report.result, "file": file})
 

@@ -65,8 +65,8 @@ def command(*, run: Path, jobs: int | None, as_json: bool, **limits: Any) -> Exi
     and log lines at the moment when the share reaches 100%. Ctrl-C prints the result so far.
     """
     report = run.resolve() / "report.html"
-    say = partial(echo, err=True)
-    found, stories = explain(run, jobs=jobs or processors(), say=say, **limits)
+    show_progress = partial(echo, err=True)
+    found, stories = explain(run, jobs=jobs or processors(), show_progress=show_progress, **limits)
     is_measured = any(each.branches for each in found.moments)
     if as_json:
         windows = {f"{word}_between_s": [a.at_s, b.at_s] for word, a, b in found.windows()}

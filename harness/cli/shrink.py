@@ -87,7 +87,7 @@ def command(
         measure=measure,
         out=out,
         jobs=jobs,
-        say=partial(echo, err=True),
+        show_progress=partial(echo, err=True),
     )
     echo(msgspec.json.encode(result) if as_json else summary(result))
     return ExitCode.NOT_VALID if result["reproduced"] else ExitCode.UNDECIDED

@@ -36,10 +36,10 @@ from gong.history import MISMATCH, Info, Invocation, Ok, Recorder, Response
 READS: Final = frozenset({"contains", "dequeue", "get", "peek", "poll", "pop", "read", "txn"})
 """Operations whose return value is recorded as their result."""
 
-SAYS: Final = frozenset({"acquire", "cas"})
+RETURNS_BOOLEAN: Final = frozenset({"acquire", "cas"})
 """Operations that must return a boolean that says whether they took effect."""
 
-MAY_SAY: Final = frozenset({"add", "release", "remove"})
+MAY_RETURN_BOOLEAN: Final = frozenset({"add", "release", "remove"})
 """Operations that may return such a boolean. None means that they took effect."""
 
 HUNG_MAX: Final = 8
@@ -265,7 +265,11 @@ class _Call:
         elif request.f == "cas" and not answer:
             self._respond(recorder.fail, MISMATCH)
         else:
-            says = isinstance(answer, bool) and request.f in SAYS | MAY_SAY and request.f != "cas"
+            says = (
+                isinstance(answer, bool)
+                and request.f in RETURNS_BOOLEAN | MAY_RETURN_BOOLEAN
+                and request.f != "cas"
+            )
             is_result = request.f in READS or says or request.method is not None
             result = answer if is_result else request.value
             try:
@@ -303,11 +307,15 @@ def _invalid_result(request: Request, answer: object) -> str:
     f = request.method or request.f
     if isawaitable(answer):
         return f"{f} returned an awaitable: declare the method with `async def`"
-    if request.method or f in READS or (isinstance(answer, bool) and f in SAYS | MAY_SAY):
+    if (
+        request.method
+        or f in READS
+        or (isinstance(answer, bool) and f in RETURNS_BOOLEAN | MAY_RETURN_BOOLEAN)
+    ):
         return ""
-    if f in SAYS:
+    if f in RETURNS_BOOLEAN:
         return f"{f} returned {answer!r}, but must return True or False: whether it took effect"
-    if f in MAY_SAY and answer is not None:
+    if f in MAY_RETURN_BOOLEAN and answer is not None:
         return f"{f} returned {answer!r}, but must return True, False or None"
     if answer is False and f != "delete":  # delete may return False for an absent key
         return f"{f} returned False: raise an exception if the operation did not take effect"

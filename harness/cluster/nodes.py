@@ -441,17 +441,17 @@ class SystemCluster(Supervisor):
     async def is_healthy(self, node: int) -> bool:
         """Ask the adapter whether the node is healthy, whatever gong has done to it."""
         if self._hooks and not self.system.implements("is_healthy"):
-            return await self._says(self._can_connect, node)
+            return await self._probe(self._can_connect, node)
         if self.has_finished(node):
             return True
         may_exit = self._members[node].is_restarted or not self.layout.has_port(node)
         if may_exit and self._members[node].server.exit_status() is not None:
             return False  # it is about to be restarted
-        return await self._says(self.system.is_healthy, node)
+        return await self._probe(self.system.is_healthy, node)
 
     async def claims_to_lead(self, node: int) -> bool:
         """Ask the adapter whether the node leads, whatever gong has done to it."""
-        return await self._says(self.system.leads, node)
+        return await self._probe(self.system.leads, node)
 
     async def _can_connect(self, node: Node) -> bool:
         session = Session(self.system, node)
@@ -469,7 +469,7 @@ class SystemCluster(Supervisor):
         there, here = (node.host, node.port()), (seen.host, seen.port())
         return there == here or not listens(*there) or listens(*here)
 
-    async def _says(self, question: Callable[[Node], Any], node: int) -> bool:
+    async def _probe(self, question: Callable[[Node], Any], node: int) -> bool:
         """Call `is_healthy` or `leads`. A timeout or an error means False."""
         with trio.move_on_after(_ANSWER_TIMEOUT_S):
             try:

@@ -268,11 +268,11 @@ class LocalServer:
     def kill_main(self) -> None:
         """Have the keeper send SIGKILL to the main process alone."""
         if self._keeper is not None:
-            self._tell_keeper(SIGKILL)
+            self._send_to_keeper(SIGKILL)
             self._of_orphans.append(self._keeper)
             self._keeper = None
 
-    def _tell_keeper(self, request: int) -> None:
+    def _send_to_keeper(self, request: int) -> None:
         if self._keeper is not None and isinstance(self._keeper.stdin, trio.lowlevel.FdStream):
             with suppress(BrokenPipeError):  # the server has just exited
                 if (descriptor := self._keeper.stdin.fileno()) >= 0:  # a kill has not closed it
@@ -281,14 +281,14 @@ class LocalServer:
     def pause(self) -> None:
         """Send SIGSTOP to all processes of the server."""
         if self.container is not None:
-            self._tell_keeper(SIGSTOP)
+            self._send_to_keeper(SIGSTOP)
         self._signal(SIGSTOP)
 
     def resume(self) -> None:
         """Send SIGCONT to all processes of the server."""
         self._signal(SIGCONT)
         if self.container is not None:
-            self._tell_keeper(SIGCONT)
+            self._send_to_keeper(SIGCONT)
 
     def _signal(self, number: int) -> None:
         for process in (self._keeper, *self._of_orphans):
@@ -318,7 +318,7 @@ class LocalServer:
     async def shut_down(self, grace_s: float) -> bool:
         """Send the stop signal, and return whether all processes ended before they were killed."""
         self.resume()  # a stopped process cannot handle the signal
-        self._tell_keeper(
+        self._send_to_keeper(
             self.shutdown.signal | (keeper.TO_ALL if self.shutdown.signals_all else 0)
         )
         with trio.move_on_after(grace_s) as waiting:
@@ -339,7 +339,7 @@ class LocalServer:
                 if self.container is None:
                     self._signal(SIGTERM)
                 else:
-                    self._tell_keeper(self.shutdown.signal)
+                    self._send_to_keeper(self.shutdown.signal)
                 await self._keeper.wait()
             self.kill()
         await self._reap_all()

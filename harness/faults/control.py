@@ -36,11 +36,11 @@ from gong.harness.workloads.steering import Burst, Steering
 
 ELECTION_TIMEOUT_S: Final = 10.0
 """How long a fault waits for a leader to appear."""
-CROWD_MIN: Final = 10
+IN_FLIGHT_MIN: Final = 10
 """The number of operations that must be in flight when a leader is killed. Fewer prove little."""
 _GATHER_S: Final = 1.0
 """How long clients are held back. If too few arrive, the rate is low, and later attempts add writes."""
-_CROWD_LOOKS: Final = 50
+_IN_FLIGHT_POLLS: Final = 50
 """The number of turns of the event loop that released clients get to send their requests."""
 
 
@@ -198,7 +198,7 @@ class ClusterControl(FaultRecord):
     async def wait_in_flight(self, tries: int = 1) -> None:
         """Wait for a moment at which many operations are in flight, at different stages."""
         run = self._run
-        size = min(CROWD_MIN, run.clients)
+        size = min(IN_FLIGHT_MIN, run.clients)
         if self.in_flight >= size:
             return  # holding clients back now would let a busy system clear its backlog
         if run.at_full_minutes or not self.is_alone:
@@ -215,7 +215,7 @@ class ClusterControl(FaultRecord):
                 # After this delay, some requests have reached the leader, some its disk and some
                 # its followers. A very fast system has answered them all, so later attempts skip it.
                 await trio.sleep(run.random.random() * 0.004)
-            for _ in range(_CROWD_LOOKS):
+            for _ in range(_IN_FLIGHT_POLLS):
                 if self.in_flight >= size:
                     return
                 await trio.lowlevel.checkpoint()

@@ -47,12 +47,12 @@ def _faults(result: RunResult, missing: list[str]) -> str:
     bases = dict.fromkeys(name.partition(":")[0] for name in missing)
     kinds = [each for each in bases if each not in injected]
     if kinds:
-        named = _most_telling_first(kinds, result.faults_skipped)[:_KINDS_MAX]
+        named = _most_important_first(kinds, result.faults_skipped)[:_KINDS_MAX]
         return f"{', '.join(named)} and other faults"
     return "faults at some targets" if missing else "other kinds of fault"
 
 
-def _most_telling_first(kinds: list[str], reasons: Mapping[str, str]) -> list[str]:
+def _most_important_first(kinds: list[str], reasons: Mapping[str, str]) -> list[str]:
     """Begin with one kind for each reason, so that a single node does not hide a lack of FUSE."""
     plain_first = sorted(kinds, key=lambda kind: "-" in kind)  # `kill` says more than `kill-all`
     best_for_reason: dict[str | None, str] = {}

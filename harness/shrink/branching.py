@@ -144,17 +144,17 @@ def explain(
     resolution_s: float | None,
     budget_s: float,
     jobs: int,
-    say: Callable[[str], None],
+    show_progress: Callable[[str], None],
 ) -> tuple[Branching, list[tuple[str, Story]]]:
     """Branch from a run, and add the result to its report. Raises InputError.
 
-    Returns the result, and what happened when the share rose. `say` receives lines of progress.
+    Returns the result, and what happened when the share rose. `show_progress` receives lines of progress.
     """
     run = run.resolve()  # another run may move the link `latest`
     require_virtual_time(run, "explain")
     failed, history, changes = read_failure(run), read_history(run), read_changes(run)
     for notice in replay_notices(run, {}):
-        say(notice)
+        show_progress(notice)
     prepare_replay(run, {})  # reports a missing program once, and not for each branch
     result = RunDirectory(run).read_result()
     failure, origin = locate_failure(run, history, result.as_json()), origin_of(history) or START
@@ -184,9 +184,9 @@ def explain(
         branches=branches,
         resolution_s=max(resolution_s or end_s / _STEPS, 0.001),
         jobs=jobs,
-        on_moment=lambda moment: say(f"from {moment.at_s:.3f} s, {moment} failed"),
+        on_moment=lambda moment: show_progress(f"from {moment.at_s:.3f} s, {moment} failed"),
     )
-    say(f"branching between 0 s and {end_s:.3f} s, {jobs} at a time")
+    show_progress(f"branching between 0 s and {end_s:.3f} s, {jobs} at a time")
     with as_input_error(OSError, ReportError, where=str(run)):
         # The run's own directory is known to allow the mounts of disks.
         with (scratch := tempfile.TemporaryDirectory(prefix=".branches-", dir=run)):

@@ -49,7 +49,7 @@ class ExactShrinking:
     topology: Topology
     directory: Path
     jobs: int
-    say: Callable[[str], None]
+    show_progress: Callable[[str], None]
     _attempts: list[Attempt] = field(default_factory=list)
     _original: Parts | None = None
     _search: ExactSearch | None = None
@@ -91,7 +91,7 @@ class ExactShrinking:
                 reserve_s = 3 * ceil(replays / self.jobs) * (now - began)
                 await search.run(budget.deadline - min(reserve_s, (budget.deadline - now) / 2))
                 self._mark_as_shrunk()
-                self.say(f"replaying the result {times(replays)}")
+                self.show_progress(f"replaying the result {times(replays)}")
                 for done in range(0, replays, self.jobs):
                     await all_at_once(self._verify, range(min(self.jobs, replays - done)))
             self._is_late = budget.cancelled_caught
@@ -105,11 +105,13 @@ class ExactShrinking:
             self._difference = replayed.result.virtual_time.difference
         if replayed.path is not None and attempt.fails_like(self.failure):
             parts = read_parts(replayed.path, replayed.result, self.standing, self.topology)
-            self.say(f"attempt {number}: {attempt.summary} with {size_of(_size(parts))}")
+            self.show_progress(f"attempt {number}: {attempt.summary} with {size_of(_size(parts))}")
             return attempt, parts
         # A candidate lacks faults and requests on purpose, so the advice to add some would mislead.
         is_quiet = [each.kind for each in replayed.result.findings[:1]] == [FindingKind.TOO_QUIET]
-        self.say(f"attempt {number}: {'did not fail' if is_quiet else attempt.summary[:100]}")
+        self.show_progress(
+            f"attempt {number}: {'did not fail' if is_quiet else attempt.summary[:100]}"
+        )
         replayed.discard()
         return attempt, None
 

@@ -36,14 +36,14 @@ def shrink(
     attempts: int,
     measure: int | None,
     out: Path,
-    say: Callable[[str], None],
+    show_progress: Callable[[str], None],
     jobs: int | None = None,
 ) -> dict[str, Any]:
-    """Return the object that `gong shrink --json` prints. `say` receives the lines of progress."""
+    """Return the object that `gong shrink --json` prints. `show_progress` receives the lines of progress."""
     run = run.resolve()  # another run may move the link `latest`
     failure = read_failure(run)
     for notice in replay_notices(run, {}):
-        say(notice)
+        show_progress(notice)
     prepared = prepare_replay(run, {})
     if prepared.options.virtual_time:
         require_virtual_time(run, "shrink")
@@ -51,7 +51,7 @@ def shrink(
         raise InputError("--jobs: runs in real time disturb each other, so they take turns")
     directory = _create_directory(out, run)
     if prepared.options.virtual_time:
-        say(f"reproducing {visible(str(failure.anomaly))}")
+        show_progress(f"reproducing {visible(str(failure.anomaly))}")
         shrinking = ExactShrinking(
             run=run,
             failure=failure,
@@ -59,7 +59,7 @@ def shrink(
             topology=prepared.system.topology,
             directory=directory,
             jobs=jobs or processors(),
-            say=say,
+            show_progress=show_progress,
         )
         with sharing_memory(shrinking.jobs):
             found = shrinking.shrink(
@@ -70,7 +70,7 @@ def shrink(
             prepared,
             failure,
             directory,
-            say,
+            show_progress,
             budget_s=budget_s,
             attempts=attempts,
             measure=measure or _MEASUREMENTS,
@@ -84,7 +84,7 @@ def _shrink_in_real_time(
     prepared: PreparedRun,
     failure: Attempt,
     directory: Path,
-    say: Callable[[str], None],
+    show_progress: Callable[[str], None],
     *,
     budget_s: float,
     attempts: int,
@@ -99,7 +99,7 @@ def _shrink_in_real_time(
     async def perform_and_show(candidate: Candidate) -> Attempt:
         attempt = await perform(candidate, original=original, out=directory)
         size = size_of(msgspec.to_builtins(candidate))
-        say(f"attempt {len(search.attempts) + 1}: {size}: {attempt.summary}")
+        show_progress(f"attempt {len(search.attempts) + 1}: {size}: {attempt.summary}")
         return attempt
 
     search = Search(
@@ -109,7 +109,7 @@ def _shrink_in_real_time(
         attempts_max=attempts,
         measurements=measure,
     )
-    say(f"reproducing {failure.anomaly}: {size_of(msgspec.to_builtins(given))}")
+    show_progress(f"reproducing {failure.anomaly}: {size_of(msgspec.to_builtins(given))}")
     trio.run(_until_interrupted, search, budget_s)
     return result_of(search, given)
 

@@ -17,7 +17,7 @@ from gong.node.wire.kv import Append, Cas, Delete, Done, Mismatch, Operation, Pu
 WINDOW: Final = 12
 """The maximum number of operations in flight: two bursts of the largest size."""
 
-GOES_ON_SHARE: Final = 0.3
+CONTINUING_SHARE: Final = 0.3
 """The share of bursts after which the client continues without waiting for the results."""
 
 
@@ -75,9 +75,9 @@ class SessionClient:
                 )
                 async for burst in self._bursts:
                     await self._issue(recording, burst)
-                    goes_on = len(burst) > 1 and self._random.random() < GOES_ON_SHARE
-                    goes_on &= not session.is_over
-                    self._to_load.send_nowait({} if goes_on else await self._collect())
+                    continues = len(burst) > 1 and self._random.random() < CONTINUING_SHARE
+                    continues &= not session.is_over
+                    self._to_load.send_nowait({} if continues else await self._collect())
                     if session.is_over:
                         break
                 else:

@@ -161,7 +161,7 @@ class _Player:
     async def ask(self) -> None:
         """Dispatch the load's requests until it ends or is stopped."""
         while True:
-            self._hear_all()
+            self._handle_responses()
             if self._is_stopped:
                 return
             match self._load.next(self._context()):
@@ -175,7 +175,7 @@ class _Player:
                             f"{self._load}"
                         )
                     with trio.move_on_at(until):
-                        self._hear(await self._answers.receive())
+                        self._handle_response(await self._answers.receive())
                 case (request, after):
                     self._load = after
                     if request.f == LOG:
@@ -196,13 +196,13 @@ class _Player:
         if self._gate is not None:
             self._gate.open()  # no more clients will arrive at the gate
         while len(self._free) < len(self._clients):
-            self._hear(await self._answers.receive())
+            self._handle_response(await self._answers.receive())
 
-    def _hear_all(self) -> None:
+    def _handle_responses(self) -> None:
         while self._answers.statistics().current_buffer_used:
-            self._hear(self._answers.receive_nowait())
+            self._handle_response(self._answers.receive_nowait())
 
-    def _hear(self, answered: Answered | None) -> None:
+    def _handle_response(self, answered: Answered | None) -> None:
         if answered is None:
             return
         assert answered.request.client is not None

@@ -150,7 +150,7 @@ class _World:
                         raise LoadError(
                             f"the load waits for a response, but no request is in flight: {load}"
                         )
-                    answered = self._go_on(until)
+                    answered = self._advance(until)
                     if answered is not None:
                         context = Context(self._time, self._random, self._free, self._clients)
                         load = load.update(answered, context)
@@ -158,7 +158,7 @@ class _World:
                     load = after
                     self._ask(request)
         while len(self._free) < len(self._clients):
-            self._go_on(inf)
+            self._advance(inf)
 
     def finish(self) -> Simulated:
         """Build the history and return the result."""
@@ -169,7 +169,7 @@ class _World:
         )
         return self.simulated
 
-    def _go_on(self, until: float) -> Answered | None:
+    def _advance(self, until: float) -> Answered | None:
         """Advance to the next event and run it, or to `until` if that is earlier."""
         if not self._happening or self._happening[0][0] > until:
             self._time = until

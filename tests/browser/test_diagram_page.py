@@ -8,7 +8,7 @@ from msgspec import structs
 
 from gong.harness.simulation.programs.rates import MS
 from gong.harness.store.simulation.showing.diagram import write_diagram
-from gong.harness.store.simulation.showing.story import Story, tell
+from gong.harness.store.simulation.showing.story import Story, story_of
 from gong.harness.store.simulation.worlds.world import Size
 from tests.browser.chromium import find_chromium, open_page
 from tests.browser.hands import Hands, open_hands
@@ -32,7 +32,7 @@ def toy_story(operations: int = 0) -> Story:
     world = draw_world(FAILING, Size())
     if operations:
         world = structs.replace(world, operations=operations, think_mean=900 * MS // operations)
-    return tell(world, TOY, "gong simulate --seeds 3:4")
+    return story_of(world, TOY, "gong simulate --seeds 3:4")
 
 
 @pytest.fixture

@@ -20,7 +20,7 @@ from gong.harness.store.simulation.judging.watching import Event
 from gong.harness.store.simulation.replicas import draw_world, run
 from gong.harness.store.simulation.replicas.decode_traffic import describe
 from gong.harness.store.simulation.replicas.simulated_clients import SimulatedClients
-from gong.harness.store.simulation.showing.story import tell
+from gong.harness.store.simulation.showing.story import story_of
 from gong.harness.store.simulation.simulators import find_simulator
 from gong.harness.store.simulation.worlds.world import Fault, Kind, Size, World
 from gong.node.core.interface import Tick
@@ -229,7 +229,7 @@ def test_the_last_phase_is_healthy(monkeypatch: pytest.MonkeyPatch) -> None:
 
 @pytest.mark.slow
 def test_a_diagram_names_the_messages() -> None:
-    story = tell(world(), "runtime", "")
+    story = story_of(world(), "runtime", "")
     said = [story.words(event) for event in story.events if event.kind == "send"]
     for message in ("Introduction", "Heartbeat", "Accept ", "Accepted", "Request", "Executed"):
         assert any(message in words for words in said), message

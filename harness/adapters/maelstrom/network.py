@@ -90,7 +90,7 @@ class _Link:
 
 
 @dataclass(eq=False, slots=True)
-class _Life:
+class _Incarnation:
     """One incarnation of a node's server, from its start until its standard output closes."""
 
     node: int
@@ -107,7 +107,7 @@ class _Life:
 
 @dataclass(eq=False, slots=True)
 class _Question:
-    life: _Life
+    incarnation: _Incarnation
     has_ended: trio.Event = field(default_factory=trio.Event)
     answer: Body | None = None
 
@@ -155,7 +155,7 @@ class Messages(OnLoopback):
         self._nodes = {name: number for number, name in enumerate(self._names, start=1)}
         ends = range(CLIENTS, nodes + 1)
         self._links = {(source, target): _Link() for source, target in product(ends, ends)}
-        self._lives: dict[int, _Life] = {}
+        self._incarnations: dict[int, _Incarnation] = {}
         self._started: set[int] = set()
         self._askers: dict[str, Asker] = {}
         self._clients = 0
@@ -183,17 +183,19 @@ class Messages(OnLoopback):
             fcntl.fcntl(stdout, fcntl.F_SETPIPE_SZ, _STDOUT_BYTES)
         init = {"type": "init", "msg_id": 1, "node_id": self.name(node), "node_ids": self._names}
         requests = [init, {**self.after_init, "msg_id": 2}] if self.after_init else [init]
-        life = self._lives[node] = _Life(node, Inbox(to_stdin), requests, node in self._started)
+        incarnation = self._incarnations[node] = _Incarnation(
+            node, Inbox(to_stdin), requests, node in self._started
+        )
         self._started.add(node)
-        self._initialize(life)
-        self._nursery.start_soon(self._live, life, trio.lowlevel.FdStream(from_stdout))
-        self._nursery.start_soon(self._wait_ready, life, ready_within_s)
+        self._initialize(incarnation)
+        self._nursery.start_soon(self._live, incarnation, trio.lowlevel.FdStream(from_stdout))
+        self._nursery.start_soon(self._wait_ready, incarnation, ready_within_s)
         await trio.lowlevel.checkpoint()
         return stdin, stdout
 
     def is_ready(self, node: int) -> bool:
         """Return whether the node is running and has answered `init`."""
-        return node in self._lives and self._lives[node].is_ready.is_set()
+        return node in self._incarnations and self._incarnations[node].is_ready.is_set()
 
     def asker(self) -> Asker:
         """Create a client. Clients are named c1, c2 and so on."""
@@ -213,11 +215,11 @@ class Messages(OnLoopback):
 
     async def ask(self, asker: Asker, node: int, body: Body) -> Body:
         """See `Asker.ask`."""
-        life = self._lives.get(node)
-        if life is None or life.is_restarting:
+        incarnation = self._incarnations.get(node)
+        if incarnation is None or incarnation.is_restarting:
             raise ConnectionRefusedError(f"{self.name(node)} is not running")
         asker.asked += 1
-        number, question = asker.asked, _Question(life)
+        number, question = asker.asked, _Question(incarnation)
         asker.open[number] = question
         message = _message(asker.name, self.name(node), {**body, "msg_id": number})
         try:
@@ -233,28 +235,30 @@ class Messages(OnLoopback):
             raise ConnectionResetError(f"{self.name(node)} exited before it responded")
         return question.answer
 
-    async def _live(self, life: _Life, from_stdout: trio.lowlevel.FdStream) -> None:
+    async def _live(self, incarnation: _Incarnation, from_stdout: trio.lowlevel.FdStream) -> None:
         """Relay a server's input and output until its standard output closes."""
-        async with life.inbox.stdin, from_stdout, trio.open_nursery() as living:
-            living.start_soon(life.inbox.write_waiting)
-            await self._listen(life, from_stdout)
+        async with incarnation.inbox.stdin, from_stdout, trio.open_nursery() as living:
+            living.start_soon(incarnation.inbox.write_waiting)
+            await self._listen(incarnation, from_stdout)
             living.cancel_scope.cancel()
-        life.has_ended.set()
-        if self._lives.get(life.node) is life:
-            del self._lives[life.node]
+        incarnation.has_ended.set()
+        if self._incarnations.get(incarnation.node) is incarnation:
+            del self._incarnations[incarnation.node]
         for asker in self._askers.values():
             for question in asker.open.values():
-                if question.life is life:
+                if question.incarnation is incarnation:
                     question.has_ended.set()
 
-    async def _wait_ready(self, life: _Life, within_s: float) -> None:
+    async def _wait_ready(self, incarnation: _Incarnation, within_s: float) -> None:
         with trio.move_on_after(within_s):
-            await life.is_ready.wait()
-        if not life.is_ready.is_set() and not life.has_ended.is_set():
-            kind = life.requests[0]["type"]
-            self.complain(life.node, f"did not answer {kind} with {kind}_ok within {within_s:g} s")
+            await incarnation.is_ready.wait()
+        if not incarnation.is_ready.is_set() and not incarnation.has_ended.is_set():
+            kind = incarnation.requests[0]["type"]
+            self.complain(
+                incarnation.node, f"did not answer {kind} with {kind}_ok within {within_s:g} s"
+            )
 
-    async def _listen(self, life: _Life, stdout: trio.lowlevel.FdStream) -> None:
+    async def _listen(self, incarnation: _Incarnation, stdout: trio.lowlevel.FdStream) -> None:
         rest = b""
         while True:
             # `receive_some` would first try a read that fails, and take a further turn of the loop.
@@ -264,81 +268,97 @@ class Messages(OnLoopback):
             *lines, rest = (rest + chunk).split(b"\n")
             for line in lines:
                 if line.strip() and not line.startswith(_SDK_ANNOUNCEMENT):
-                    self._hear(life, line)
+                    self._route_line(incarnation, line)
             if len(rest) > _LINE_BYTES_MAX:
-                self.complain(life.node, f"printed a line longer than {_LINE_BYTES_MAX:,} bytes")
+                self.complain(
+                    incarnation.node, f"printed a line longer than {_LINE_BYTES_MAX:,} bytes"
+                )
                 return
 
     # ---- messages
 
-    def _hear(self, life: _Life, line: bytes) -> None:
+    def _route_line(self, incarnation: _Incarnation, line: bytes) -> None:
         """Route a line that a node printed, or record a violation if it is not a message."""
         try:
             message = _decode(line)
         except msgspec.ValidationError as error:
-            self.complain(life.node, f"printed an invalid message ({error}): {_shown(line)}")
+            self.complain(incarnation.node, f"printed an invalid message ({error}): {_shown(line)}")
             return
         except (msgspec.DecodeError, UnicodeDecodeError):
             what = f"printed a line that is not JSON, {_shown(line)}"
-            self.complain(life.node, f"{what}: use stdout only for messages, and log to stderr")
+            self.complain(
+                incarnation.node, f"{what}: use stdout only for messages, and log to stderr"
+            )
             return
         # `src` may name another sender, because many nodes forward a client's request to their
         # leader or to a service unchanged. The link is still that of the node.
-        by, target = self.name(life.node), message.dest
+        by, target = self.name(incarnation.node), message.dest
         if target in self._nodes:
-            self._send(by, message, self._to_node, self._links[life.node, self._nodes[target]])
+            self._send(
+                by, message, self._to_node, self._links[incarnation.node, self._nodes[target]]
+            )
         elif target in self._services:
-            self._send(by, message, partial(self._serve, life))
+            self._send(by, message, partial(self._serve, incarnation))
         elif target == _STARTER:
-            self._send(by, message, partial(self._note_ready, life))
+            self._send(by, message, partial(self._note_ready, incarnation))
         else:
-            self._send(by, message, partial(self._to_client, life), self._links[life.node, CLIENTS])
+            self._send(
+                by,
+                message,
+                partial(self._to_client, incarnation),
+                self._links[incarnation.node, CLIENTS],
+            )
 
-    def _serve(self, life: _Life, request: Message) -> bool:
+    def _serve(self, incarnation: _Incarnation, request: Message) -> bool:
         """Execute a request to a service, and send the response to the request's `src`."""
         source, body = request.src, _body(request)
         if source not in self._nodes and not self._was_client(source):
-            source = self.name(life.node)
+            source = self.name(incarnation.node)
         answer = self._services[request.dest].answer(source, body)
         response = _message(request.dest, source, {**answer, "in_reply_to": body.get("msg_id")})
-        deliver = self._to_node if source in self._nodes else partial(self._to_client, life)
+        deliver = self._to_node if source in self._nodes else partial(self._to_client, incarnation)
         self._send(request.dest, response, deliver)
         return True
 
-    def _initialize(self, life: _Life) -> None:
+    def _initialize(self, incarnation: _Incarnation) -> None:
         """Send the next request that a new server must answer, or mark the server as ready."""
-        if life.requests:
-            request = _message(_STARTER, self.name(life.node), life.requests[0])
+        if incarnation.requests:
+            request = _message(_STARTER, self.name(incarnation.node), incarnation.requests[0])
             self._send(_STARTER, request, self._to_node)
         else:
-            life.is_restarting = False
-            life.is_ready.set()
+            incarnation.is_restarting = False
+            incarnation.is_ready.set()
 
-    def _note_ready(self, life: _Life, message: Message) -> bool:
-        body, kind = _body(message), life.requests[0]["type"] if life.requests else "init"
+    def _note_ready(self, incarnation: _Incarnation, message: Message) -> bool:
+        body, kind = (
+            _body(message),
+            incarnation.requests[0]["type"] if incarnation.requests else "init",
+        )
         if body.get("type") == f"{kind}_ok":
-            del life.requests[:1]
-            self._initialize(life)
+            del incarnation.requests[:1]
+            self._initialize(incarnation)
         elif body.get("type") == "error":
-            self.complain(life.node, f"refused {kind}: {ErrorReply(self.name(life.node), body)}")
+            self.complain(
+                incarnation.node, f"refused {kind}: {ErrorReply(self.name(incarnation.node), body)}"
+            )
         elif body.get("type") != "init_ok":  # some nodes answer init twice
             what = f"answered {kind} with {body.get('type')!r} instead of {kind}_ok"
-            self.complain(life.node, what)
+            self.complain(incarnation.node, what)
         return True
 
     def _to_node(self, message: Message) -> bool:
         """Deliver a message to a node, unless it is down or its inbox is full."""
-        life = self._lives.get(self._nodes[message.dest])
-        if life is None:
+        incarnation = self._incarnations.get(self._nodes[message.dest])
+        if incarnation is None:
             return False
-        if life.is_restarting and self.after_init and message.src in self._nodes:
+        if incarnation.is_restarting and self.after_init and message.src in self._nodes:
             return False  # in Maelstrom, no broadcast reaches a node before its topology
-        is_accepted = life.inbox.put(msgspec.json.encode(message) + b"\n")
+        is_accepted = incarnation.inbox.put(msgspec.json.encode(message) + b"\n")
         if not is_accepted:
             self.overflows += 1
         return is_accepted
 
-    def _to_client(self, life: _Life, message: Message) -> bool:
+    def _to_client(self, incarnation: _Incarnation, message: Message) -> bool:
         """Deliver a response from this node, or from a service on its behalf."""
         name, body = message.dest, _body(message)
         number, asker = body.get("in_reply_to"), self._askers.get(name)
@@ -360,7 +380,7 @@ class Messages(OnLoopback):
                 question.answer = body
                 question.has_ended.set()
             return True
-        self.complain(life.node, f"{problem}: {_shown(msgspec.json.encode(message))}")
+        self.complain(incarnation.node, f"{problem}: {_shown(msgspec.json.encode(message))}")
         return False
 
     def _was_client(self, name: str) -> bool:

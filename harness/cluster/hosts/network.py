@@ -102,7 +102,7 @@ class HostNetwork(Direct):
             host = self.hosts[node]
             sources = sorted({a for n in self._sources.get(node, ()) for a in self._senders[n]})
             rules = self._rules(host, sources)
-            host.shell.tell("set_rules", rules, then=partial(self._count, node))
+            host.shell.submit("set_rules", rules, then=partial(self._count, node))
 
     def renew(self) -> None:
         """Send the current cuts to the hosts, which answer with the number of dropped packets."""

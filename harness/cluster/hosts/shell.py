@@ -101,7 +101,7 @@ class Shell:
             raise HostError(self.problem or self._failure(request))
         return request.output
 
-    def tell(
+    def submit(
         self, name: str, *arguments: str, then: Callable[[list[str]], object] = lambda _: None
     ) -> None:
         """Call a function without waiting. `then` receives its output. A failure ends the run."""
@@ -150,7 +150,7 @@ class Shell:
                 tasks.start_soon(self._send_heartbeats)
                 await self._closing.wait()
                 if self._has_answered:
-                    self.tell("finish")
+                    self.submit("finish")
                     await self.settle()
                 tasks.cancel_scope.cancel()
 

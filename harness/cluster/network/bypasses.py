@@ -34,8 +34,10 @@ class Bypasses:
         by_remedy: dict[str, list[str]] = {}
         for (source, target, how), remedy in sorted(self._ways.items()):
             if (source, target) in self._disturbed:
-                whom = "" if target == ANY_NODE else f" to reach {names[target - 1]}"
-                by_remedy.setdefault(remedy, []).append(f"{names[source - 1]} used {how}{whom}")
+                destination = "" if target == ANY_NODE else f" to reach {names[target - 1]}"
+                by_remedy.setdefault(remedy, []).append(
+                    f"{names[source - 1]} used {how}{destination}"
+                )
         return [
             f"the network faults did not reach all traffic of the nodes: {first}"
             + (f" (and {count_of(len(others), 'similar case')})" if others else "")

@@ -89,12 +89,12 @@ class Namespaces:
 
     def cut(self, source: int, target: int) -> None:
         """Drop the link's packets. This takes effect within a millisecond."""
-        self._tell("cut", source, target)
+        self._send_to_switch("cut", source, target)
         self.bypasses.note_fault(source, target)
 
     def slow(self, source: int, target: int, *, delay_s: float, jitter_s: float = 0.0) -> None:
         """Delay the link's packets, with a precision of one millisecond."""
-        self._tell("slow", source, target, delay_s, jitter_s)
+        self._send_to_switch("slow", source, target, delay_s, jitter_s)
         self.bypasses.note_fault(source, target)
 
     def disturb(
@@ -107,18 +107,18 @@ class Namespaces:
         reorder: float = 0.0,
     ) -> None:
         """Drop, duplicate and reorder packets, choosing them from the seed."""
-        self._tell("disturb", source, target, lose, duplicate, reorder)
+        self._send_to_switch("disturb", source, target, lose, duplicate, reorder)
         self.bypasses.note_fault(source, target)
 
     def break_connections(self, source: int, target: int) -> None:
         """Send RST to both ends, now or when they next send a packet."""
-        self._tell("break_connections", source, target)
+        self._send_to_switch("break_connections", source, target)
 
     def heal(self) -> None:
         """Restore all links."""
-        self._tell("heal")
+        self._send_to_switch("heal")
 
-    def _tell(self, method: str, *arguments: float) -> None:
+    def _send_to_switch(self, method: str, *arguments: float) -> None:
         self._switch.control.send(json.dumps([method, *arguments]).encode())
 
     def _open_for_clients(self, target: int, port: int) -> None:

@@ -59,8 +59,8 @@ def majority_ring(nodes: Sequence[int], random: Random) -> list[Cut]:
     The nodes form a ring, and each reaches as many others as a majority requires: equally many
     neighbours on both sides and, if that number is odd, a node opposite.
     """
-    circle = random.sample(nodes, len(nodes))
-    size = len(circle)
+    ring_order = random.sample(nodes, len(nodes))
+    size = len(ring_order)
     sides, has_opposite = divmod(size // 2, 2)
     seen = {
         frozenset((at, (at + step) % size)) for at in range(size) for step in range(1, sides + 1)
@@ -71,7 +71,7 @@ def majority_ring(nodes: Sequence[int], random: Random) -> list[Cut]:
         cut
         for one, other in combinations(range(size), 2)
         if frozenset((one, other)) not in seen
-        for cut in apart([circle[one]], [circle[other]])
+        for cut in apart([ring_order[one]], [ring_order[other]])
     )
 
 

@@ -43,7 +43,7 @@ class Proxies(OnLoopback):
         self.taps: list[Tap] = []
         for (source, target), link in self._links.items():
             if CLIENTS not in {source, target}:
-                link.on_delayed = partial(self._tell_taps, source, target)
+                link.on_delayed = partial(self._notify_taps, source, target)
         self._ports: dict[tuple[int, int, int], tuple[str, Port]] = {}
         self.calls: Calls | None = None
         self.bypasses = Bypasses()
@@ -118,7 +118,7 @@ class Proxies(OnLoopback):
         self._has_connected.set()
         self._has_connected = trio.Event()
 
-    def _tell_taps(self, source: int, target: int) -> None:
+    def _notify_taps(self, source: int, target: int) -> None:
         for tap in self.taps:
             tap(source, target, "")
 

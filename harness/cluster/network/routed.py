@@ -84,7 +84,7 @@ class RoutedProxies(AddressedProxies):
 
     def __init__(self, nodes: int, random: Random, nursery: trio.Nursery, mover: Mover) -> None:
         super().__init__(nodes, random, nursery, mover)
-        self.taps = _Taps(self._tell_interests)
+        self.taps = _Taps(self._send_interests)
         self._aliases: dict[tuple[int, int], socket.socket] = {}
         """For each node and port, a socket that reserves the port which the clients use."""
         self._capture: Capture | None = None
@@ -212,7 +212,7 @@ class RoutedProxies(AddressedProxies):
             hand_over=partial(self._order, _Order.HAND_OVER),
         )
         calls.catch_up = partial(on_trio, self._trio, self._catch_up)
-        self._tell_interests()
+        self._send_interests()
 
     def stop_following_calls(self) -> None:
         """End the capture, so that polls cost this process nothing."""
@@ -222,19 +222,19 @@ class RoutedProxies(AddressedProxies):
     async def wait_connection(self) -> None:
         """Wait until a connection is opened over any link."""
         self._waiting += 1
-        self._tell_interests()
+        self._send_interests()
         try:
             await super().wait_connection()
         finally:
             self._waiting -= 1
-            self._tell_interests()
+            self._send_interests()
 
-    def _tell_interests(self) -> None:
+    def _send_interests(self) -> None:
         capture = (self.calls.needed_bytes, len(self.calls.holders)) if self.calls else ()
         self._order(_Order.WATCH, len(self.taps), self._waiting, *capture)
 
     def _catch_up(self) -> None:
-        self._tell_interests()
+        self._send_interests()
         for _ in range(_CATCH_UP_MAX if self._is_open else 0):
             self._order(_Order.FLUSH)
             if not self._take_notice():
@@ -275,7 +275,7 @@ class RoutedProxies(AddressedProxies):
             assert self._capture is not None
             self._capture.read(body)
         elif kind == _Notice.DELAYED:
-            self._tell_taps(source, target)
+            self._notify_taps(source, target)
         elif kind == _Notice.BYPASSED:
             self.bypasses.note(source, target, body.decode(errors="replace"))
         elif kind == _Notice.UNANSWERED:

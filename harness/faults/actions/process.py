@@ -15,7 +15,7 @@ from gong.harness.faults.control import ELECTION_TIMEOUT_S, ClusterControl
 from gong.harness.faults.fault import Family, Fault, Need, Needs, Placement, Role
 from gong.harness.faults.interface import Kill
 
-CROWD_TRIES: Final = 20
+IN_FLIGHT_TRIES: Final = 20
 DOWN_MIN_S: Final = 0.5
 """The downtime of a killed node if no plan says otherwise. The others make progress without it."""
 _OUTAGES_S: Final = (40.0, 40.0, 75.0, 75.0, 150.0, 330.0, 660.0)
@@ -86,7 +86,7 @@ class KillLeader(NodeFault):
     role, nodes_min = Role.LEADER, 3
     needs = (Need.LEADER, Need.KILL)
     is_confined, family = True, "crash"
-    tries = CROWD_TRIES
+    tries = IN_FLIGHT_TRIES
 
     async def inject(self, cluster: ClusterControl, random: Random) -> None:
         """Kill a leader, and wait for a new leader."""

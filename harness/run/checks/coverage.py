@@ -8,7 +8,7 @@ from typing import Final, NamedTuple
 from gong.harness.adapters.catalogue import MAELSTROM, MAELSTROM_TEST
 from gong.harness.cluster.clocks import UNHANDLED_CALLS
 from gong.harness.cluster.roles import CLIENTS_ROLE
-from gong.harness.faults.control import CROWD_MIN
+from gong.harness.faults.control import IN_FLIGHT_MIN
 from gong.harness.faults.interface import FaultStats
 from gong.harness.faults.kinds import KINDS
 from gong.harness.faults.traits import Need, Placement, Traits, separates_nodes
@@ -138,7 +138,7 @@ def _gap_in(fault: str, text: str, untested: str) -> Finding:
 def _weak_kills(options: RunOptions, stats: FaultStats) -> list[str]:
     """Describe each kill of a leader that proved little."""
     found = []
-    in_flight_min = min(CROWD_MIN, options.clients)
+    in_flight_min = min(IN_FLIGHT_MIN, options.clients)
     for number, kill in enumerate(stats.kills, start=1):
         if kill.new_leader_s is None:
             found.append(f"after kill {number} no leader with a higher ballot was seen")

@@ -76,7 +76,7 @@ class Watch:
             async for data in reports:
                 *lines, torn = (torn + data).split(b"\n")
                 for line in lines:
-                    self._hear(report := msgspec.json.decode(line, type=watcher.Report))
+                    self._on_report(report := msgspec.json.decode(line, type=watcher.Report))
             self._is_running = False
             notify()
             timing.cancel_scope.cancel()
@@ -113,7 +113,7 @@ class Watch:
             await trio.sleep(1)
             await self.catch_up()
 
-    def _hear(self, report: watcher.Report) -> None:
+    def _on_report(self, report: watcher.Report) -> None:
         if self._lifetime.cancel_called:
             return
         self._offset, self._state.operations = report.offset, report.operations

@@ -278,13 +278,13 @@ class Network:
 
     def _arrive_and_break(self, stream: SimulatedStream, data: bytes, message: int) -> None:
         """Deliver a message and then break the connection, so that it seems lost to the sender."""
-        was_heard = (
+        was_received = (
             not stream.stalled
             and self.obstacle(stream.link) is None
             and not self._is_forgotten(stream)
         )
         self._arrive(stream, data, message)
-        if was_heard and not stream.peer.is_deaf and not stream.is_deaf:
+        if was_received and not stream.peer.is_deaf and not stream.is_deaf:
             self._world.effects["heard-then-reset"] += 1
             self._break_off(stream, END, 0, "the connection broke after the data was delivered")
 

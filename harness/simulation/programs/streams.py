@@ -109,7 +109,7 @@ class SimulatedStream(trio.abc.HalfCloseableStream):
         """The arrival time of the latest segment. No later segment may arrive earlier."""
         self.unacknowledged = 0
         """The number of segments that have not reached the other host."""
-        self._heard_at = 0
+        self._received_at = 0
         """When the retransmission timer started: at the last acknowledgement or send from idle."""
         self.stalled: list[tuple[bytes, int]] = []
         """Segments that are due at the other end but are waiting for the link to reopen."""
@@ -211,18 +211,18 @@ class SimulatedStream(trio.abc.HalfCloseableStream):
         """The number of retransmissions so far, with exponential backoff."""
         if not self.unacknowledged:
             return 0
-        waited = self.life.host.world.agenda.now - self._heard_at
+        waited = self.life.host.world.agenda.now - self._received_at
         return (waited // RETRANSMIT + 1).bit_length() - 1
 
     def note_sent(self) -> None:
         """Record that a segment was sent."""
         if not self.unacknowledged:
-            self._heard_at = self.life.host.world.agenda.now
+            self._received_at = self.life.host.world.agenda.now
         self.unacknowledged += 1
 
     def note_acknowledged(self) -> None:
         """Record that a segment reached the other host. Acknowledgements are never lost."""
-        self._heard_at = self.life.host.world.agenda.now
+        self._received_at = self.life.host.world.agenda.now
         self.unacknowledged -= 1
 
     @property

@@ -36,7 +36,7 @@ from gong.harness.store.simulation.campaigns.shrink import Shrunk, shrink
 from gong.harness.store.simulation.campaigns.tally import Finished, Tally
 from gong.harness.store.simulation.showing.diagram import write_diagram
 from gong.harness.store.simulation.showing.failure_onset import Moment, find_moment
-from gong.harness.store.simulation.showing.story import tell
+from gong.harness.store.simulation.showing.story import story_of
 from gong.harness.store.simulation.showing.words import moment_text, world_text
 from gong.harness.store.simulation.simulators import (
     SIMULATORS,
@@ -330,7 +330,9 @@ def _write_trace(asked: _Options, tally: Tally, findings: _Findings) -> None:
             f"{whole.replicas} replicas in {findings.shrunk.runs} runs; the command repeats the "
             "original run."
         )
-    story = tell(world, asked.floor.name, _repeat(asked, seed), note=note, moment=findings.moment)
+    story = story_of(
+        world, asked.floor.name, _repeat(asked, seed), note=note, moment=findings.moment
+    )
     with as_input_error(ReportError):
         write_diagram(asked.trace, story)
 

@@ -7,7 +7,7 @@ import msgspec
 from gong.checker.support.spelling import suggestion
 from gong.harness.cli import InputError
 from gong.harness.store.layout import refuse_foreign_option
-from gong.harness.store.simulation.protocols import UnknownMutant, planted_in, possible_mutants
+from gong.harness.store.simulation.protocols import UnknownMutant, mutant_of, possible_mutants
 from gong.harness.store.simulation.worlds.world import World
 from gong.history import HistoryError
 from gong.history.files.opening import opened
@@ -41,7 +41,7 @@ def read_world(path: Path) -> World:
         with opened(path, warnings=[]) as file:
             world = World.from_json(file.read())
             find_protocol(world.protocol)
-            planted_in(world)
+            mutant_of(world)
             return world
     except (UnknownProtocol, UnknownMutant) as why:
         raise InputError(f"--world: {path}: {why}") from why

@@ -20,8 +20,8 @@ from typing import Final
 
 from gong.harness.store.simulation.worlds.world import Kind
 
-_FOR_GOOD: Final = frozenset({Kind.FLIP_BIT, Kind.LOSE_DISK})
-DAMAGING: Final = _FOR_GOOD | {Kind.FAIL_READ, Kind.FAIL_FSYNC}
+_PERMANENT: Final = frozenset({Kind.FLIP_BIT, Kind.LOSE_DISK})
+DAMAGING: Final = _PERMANENT | {Kind.FAIL_READ, Kind.FAIL_FSYNC}
 """The kinds of fault that need the atlas's permission."""
 
 
@@ -60,7 +60,7 @@ class Atlas:
 
     def restarted(self, replica: int) -> None:
         """Record that `replica` has read and synced its journal, so transient faults are over."""
-        kept = {kind: None for kind in self._damage.pop(replica, {}) if kind in _FOR_GOOD}
+        kept = {kind: None for kind in self._damage.pop(replica, {}) if kind in _PERMANENT}
         if kept:
             self._damage[replica] = kept
 
@@ -84,7 +84,7 @@ class Atlas:
 
     def is_gone(self, replica: int) -> bool:
         """Whether `replica` is damaged permanently, so that it cannot restart."""
-        return any(kind in _FOR_GOOD for kind in self._damage.get(replica, {}))
+        return any(kind in _PERMANENT for kind in self._damage.get(replica, {}))
 
     @property
     def damaged(self) -> list[int]:

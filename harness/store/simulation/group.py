@@ -7,7 +7,7 @@ from msgspec import structs
 
 from gong.harness.store.simulation.disk_damage import Atlas
 from gong.harness.store.simulation.judging.orders import Orders
-from gong.harness.store.simulation.protocols import planted_in, protocol_of, simulated
+from gong.harness.store.simulation.protocols import mutant_of, protocol_of, simulated
 from gong.harness.store.simulation.worlds.world import ALL_SHARDS, Fault, World
 from gong.node.core.interface import Status
 from gong.node.types import ReplicaId, Role
@@ -32,7 +32,7 @@ class Group:
         """The initial members."""
         parts = simulated(protocol_of(world))
         self.invariants: Final = parts.watcher(self.hosts, self.members)
-        self.invariants.compares_states = planted_in(world).is_looked_for
+        self.invariants.compares_states = mutant_of(world).is_looked_for
         self.pending_operations: Final = parts.pending_operations
         self.atlas: Final = Atlas(self.members)
         self._status = status

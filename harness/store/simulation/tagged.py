@@ -30,21 +30,21 @@ class TaggedStore(CountingStore):
 
     def __init__(
         self,
-        tell: Callable[[int, Execution], None],
-        tell_read: Callable[[int, Tag, bytes], None],
+        on_execution: Callable[[int, Execution], None],
+        on_read: Callable[[int, Tag, bytes], None],
     ) -> None:
-        """`tell_read` receives the execution count, the query's tag and its result."""
+        """`on_read` receives the execution count, the query's tag and its result."""
         super().__init__()
         self._place = 0
         """How many operations this state has executed."""
-        self._tell = tell
-        self._tell_read = tell_read
+        self._on_execution = on_execution
+        self._on_read = on_read
 
     def execute(self, body: bytes) -> bytes:
         """Execute a command and report it."""
         tag, operation = _untagged(body)
         result = super().execute(operation)
-        self._tell(self._place, Execution(tag, operation, result))
+        self._on_execution(self._place, Execution(tag, operation, result))
         self._place += 1
         return result
 
@@ -52,7 +52,7 @@ class TaggedStore(CountingStore):
         """Answer a query and report it."""
         tag, operation = _untagged(body)
         result = super().query(operation)
-        self._tell_read(self._place, tag, result)
+        self._on_read(self._place, tag, result)
         return result
 
     def capture(self) -> Any:  # noqa: ANN401 - for `encode`

@@ -114,24 +114,24 @@ def run_campaigns(
     results arrive. On an exception, such as Ctrl-C, tasks that have not started are cancelled. The
     owner of the executor ends the running ones.
     """
-    under_way: dict[Future[list[Finished]], Campaign] = {}
+    in_flight: dict[Future[list[Finished]], Campaign] = {}
     limit = 2 * jobs if jobs > 1 else 1
     try:
         while not all(campaign.is_done for campaign in campaigns):
-            while len(under_way) < limit:
-                work = _choose(campaigns, Counter(map(id, under_way.values())))
+            while len(in_flight) < limit:
+                work = _choose(campaigns, Counter(map(id, in_flight.values())))
                 if work is None:
                     break
                 campaign, batch = work
                 size, floor = campaign.plan.size, campaign.plan.floor
                 future = executor.submit(run_seeds, floor, size, batch.start, batch.stop)
-                under_way[future] = campaign
-            assert under_way, "an unfinished batch of seeds has no seed to run"
-            for future in first_done(under_way):
-                under_way.pop(future).take(future.result())
+                in_flight[future] = campaign
+            assert in_flight, "an unfinished batch of seeds has no seed to run"
+            for future in first_done(in_flight):
+                in_flight.pop(future).take(future.result())
             on_progress()
     finally:
-        for future in under_way:
+        for future in in_flight:
             future.cancel()
 
 

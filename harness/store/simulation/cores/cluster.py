@@ -63,7 +63,7 @@ class Cluster(SimulatedCluster):
                 parts=parts,
                 send=self._send_to_peer,
                 answer=self._send_answer,
-                tell_digest=self._tell_digest,
+                send_digest=self._send_digest,
                 guard=self._guarded,
             )
             for member in self.members
@@ -265,17 +265,19 @@ class Cluster(SimulatedCluster):
         for delay in arrivals:
             self.loop.after(delay, self._arrive, sender, incarnation, to, data, number)
 
-    def _tell_digest(self, sender: ReplicaId, digest: StateDigest) -> None:
+    def _send_digest(self, sender: ReplicaId, digest: StateDigest) -> None:
         """Send a digest without random draws, so that comparing states does not alter the run."""
         for to in self.group_of(sender).hosts:
             if to != sender and self.links.is_cut(sender, to) is None:
-                self.loop.after(self.world.rates.delay_mean, self._hear_digest, sender, to, digest)
+                self.loop.after(
+                    self.world.rates.delay_mean, self._deliver_digest, sender, to, digest
+                )
 
-    def _hear_digest(self, sender: ReplicaId, to: ReplicaId, digest: StateDigest) -> None:
+    def _deliver_digest(self, sender: ReplicaId, to: ReplicaId, digest: StateDigest) -> None:
         """Deliver a digest, unless the replica is down or paused."""
         replica = self.replicas[to]
         if replica.is_up and self.loop.now >= replica.paused_until:
-            replica.hear_digest(sender, digest)
+            replica.receive_digest(sender, digest)
 
     def cut(self, fault: Fault, links: list[tuple[Host, Host]]) -> None:
         """Cut these links until `mend`."""

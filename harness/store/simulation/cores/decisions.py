@@ -42,7 +42,7 @@ class Decisions:
     def __init__(self, cluster: Cluster, crash: Callable[[Fault, Replica], None]) -> None:
         self.cluster: Final = cluster
         self.crash: Final = crash
-        self.under_way: Final[list[_Loss]] = []
+        self.in_flight: Final[list[_Loss]] = []
 
     def strike(self, shares: Sequence[tuple[Group, Fault]]) -> None:
         """Start a fault that is due, given as one share for each affected shard.
@@ -51,7 +51,7 @@ class Decisions:
         """
 
         def begin() -> None:
-            if self.under_way:
+            if self.in_flight:
                 return
             for group, share in shares:
                 leader = group.leader
@@ -59,7 +59,7 @@ class Decisions:
                     _Loss(self, group, share, leader).pile_up()
 
         self.when(
-            lambda: not self.under_way and all(self.may_decide(g.leader) for g, _ in shares),
+            lambda: not self.in_flight and all(self.may_decide(g.leader) for g, _ in shares),
             TIMEOUT,
             begin,
         )
@@ -114,7 +114,7 @@ class _Loss:
         self._holds: list[Hold] = []
         self._late: Hold | None = None
         """The leader's last messages, which are held back with `Manner.LATE`."""
-        stage.under_way.append(self)
+        stage.in_flight.append(self)
 
     def pile_up(self, at_least: int = 0) -> None:
         """Hold the leader's messages, so that its operations wait for other shards."""
@@ -173,9 +173,9 @@ class _Loss:
             self._leader = heir
             self.pile_up(_RETURN)
         else:
-            self._stage.when(lambda: self._stage.may_decide(heir), TIMEOUT, self._tell)
+            self._stage.when(lambda: self._stage.may_decide(heir), TIMEOUT, self._release_messages)
 
-    def _tell(self) -> None:
+    def _release_messages(self) -> None:
         """Release the old leader's messages, and later the replies to the new leader."""
         if self._late is not None:
             self._cluster.release(self._late)
@@ -187,7 +187,7 @@ class _Loss:
     def _end(self) -> None:
         self._release()
         self._cluster.mend(self._fault)
-        self._stage.under_way.remove(self)
+        self._stage.in_flight.remove(self)
 
     def _hold_words(self) -> Hold:
         """Hold the leader's messages to other shards."""

@@ -76,7 +76,7 @@ class Founding:
         if self._compare(settings_of(answers), asks.number, settings_of(asks)):
             return
         if answers.is_asking:
-            self._hear(answers, answers.incarnation, _without_journal(asks))
+            self._on_identity_reply(answers, answers.incarnation, _without_journal(asks))
             reply = _without_journal(answers)
         elif answers.core is not None:
             known = answers.directory_ids.get(asks.number, 0)
@@ -84,9 +84,9 @@ class Founding:
         else:
             return
         for delay in self._links.delays(other, asks.number):
-            self._loop.after(delay, self._hear, asks, incarnation, reply)
+            self._loop.after(delay, self._on_identity_reply, asks, incarnation, reply)
 
-    def _hear(self, replica: Replica, incarnation: int, reply: IdentityReply) -> None:
+    def _on_identity_reply(self, replica: Replica, incarnation: int, reply: IdentityReply) -> None:
         if not replica.is_asking or replica.incarnation != incarnation:
             return
         if not self._has_witness_reply(replica, reply.replica):

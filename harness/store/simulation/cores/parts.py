@@ -8,7 +8,7 @@ from typing import Any, Final
 from gong.harness.simulation.programs.draws import StreamRandom
 from gong.harness.store.simulation.cluster import SimulatedCluster
 from gong.harness.store.simulation.judging.watching import CountingStore
-from gong.harness.store.simulation.protocols import planted_in, protocol_of, simulated
+from gong.harness.store.simulation.protocols import mutant_of, protocol_of, simulated
 from gong.harness.store.simulation.tagged import TaggedStore
 from gong.harness.store.simulation.worlds.small_limits import limited, sessions_max
 from gong.harness.store.simulation.worlds.world import TICK
@@ -28,7 +28,7 @@ class Parts:
     def __init__(self, cluster: SimulatedCluster) -> None:
         self._cluster: Final = cluster
         world = cluster.world
-        self.mutant: Final = planted_in(world)
+        self.mutant: Final = mutant_of(world)
         """The components that a mutant may replace."""
         self._settings = Settings(
             election_timeout_ticks=world.election_ticks,

@@ -80,7 +80,7 @@ class Replica:
         parts: Parts,
         send: Callable[[ReplicaId, ReplicaId, Any], None],
         answer: Callable[[ReplicaId, int, Answer], None],
-        tell_digest: Callable[[ReplicaId, StateDigest], None],
+        send_digest: Callable[[ReplicaId, StateDigest], None],
         guard: Callable[["Replica", Callable[[], None]], None],
     ) -> None:
         """`guard` runs a call, and cleans up if it raises `Died` or a violation."""
@@ -110,7 +110,7 @@ class Replica:
         self._sync_draws = draws.stream("sync", number)
         self._send = send
         self._answer = answer
-        self._tell_digest = tell_digest
+        self._send_digest = send_digest
         self._cluster = cluster
         self._watcher = cluster.group_of(number).invariants
         self._guard = guard
@@ -193,7 +193,7 @@ class Replica:
 
     def _compare(self, machine: SessionedStateMachine) -> Comparison:
         comparison = Comparison(self.number, machine, self._members, every=POINTS_EVERY)
-        comparison.tell = partial(self._tell_digest, self.number)
+        comparison.tell = partial(self._send_digest, self.number)
         comparison.on_doubt = _complain
         return comparison
 
@@ -406,7 +406,7 @@ class Replica:
                 self._send(self.number, envelope.to, envelope.message)
         failpoint("after-send")
 
-    def hear_digest(self, sender: ReplicaId, digest: StateDigest) -> None:
+    def receive_digest(self, sender: ReplicaId, digest: StateDigest) -> None:
         """Handle a state digest from a peer."""
         if self.comparison is not None:
             self._guard(self, partial(self.comparison.on_told, sender, digest))

@@ -11,7 +11,7 @@ from msgspec import structs
 
 from gong.harness.simulation.programs.trace import Trace
 from gong.harness.store.simulation.cores.cluster import Cluster
-from gong.harness.store.simulation.protocols import planted_in
+from gong.harness.store.simulation.protocols import mutant_of
 from gong.node.core.interface import Received
 from gong.node.runtime.cluster_id import new_cluster_id
 from gong.node.types import ReplicaId
@@ -26,7 +26,7 @@ class SecondCluster:
         world = structs.replace(first.world, seed=seed, faults=(), reseed=0)
         self._first: Final = first
         self._second: Final = Cluster(world, Trace(), loop=first.loop)
-        self._may_link = planted_in(world).may_link
+        self._may_link = mutant_of(world).may_link
         first.elsewhere = partial(self._cross, first, self._second)
         self._second.elsewhere = partial(self._cross, self._second, first)
         self._second.begin()

@@ -65,16 +65,16 @@ class SessionClient(SimulatedClient):
     @property
     def pending(self) -> list[Operation] | None:
         """The unfinished operations, or None if there are none."""
-        under_way = [e.operation for e in self._in_flight.values() if e.operation is not None]
-        return [*under_way, *self._queue] or None
+        in_flight = [e.operation for e in self._in_flight.values() if e.operation is not None]
+        return [*in_flight, *self._queue] or None
 
     def begin(self, operations: Iterable[Operation]) -> None:
         """Queue operations. `SimulatedClients.done` is called when there is room for more."""
         self._queue.extend(operations)
         self._is_busy = True
-        self._go_on()
+        self._fill_window()
 
-    def _go_on(self) -> None:
+    def _fill_window(self) -> None:
         while self._queue and len(self._in_flight) < self._clients.window:
             self._issue(self._queue.popleft())
         if self._is_busy and not self._queue and (self._overlaps or not self._in_flight):
@@ -276,7 +276,7 @@ class SessionClient(SimulatedClient):
                 self._hand_over(pending)
             else:
                 self._end_session()
-        self._go_on()
+        self._fill_window()
 
     def next_to_hand_over(self) -> PendingRequest | None:
         """The oldest operation, if its outcome is known."""

@@ -114,7 +114,7 @@ class Injector(ABC, Generic[ClusterT]):
             case Kind.PAUSE | Kind.SLOW | Kind.CLOCK_RATE:
                 self._hold_up(fault)
             case _:
-                self._befall_leaders(fault)
+                self._inject_into_leaders(fault)
 
     def _crash(self, fault: Fault, member: Host) -> None:
         if self._cluster.is_up(member):
@@ -135,7 +135,7 @@ class Injector(ABC, Generic[ClusterT]):
             cluster.cut(fault, links_of(fault, members, clients))
         self._agenda.at(fault.until, partial(cluster.mend, fault))
 
-    def _befall_leaders(self, fault: Fault) -> None:
+    def _inject_into_leaders(self, fault: Fault) -> None:
         for group, share in shares(fault, self._cluster.groups):
             if fault.kind is Kind.HIDE_LEADER:
                 self._hide(share, group, self._agenda.now + TIMEOUT)

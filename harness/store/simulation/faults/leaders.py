@@ -71,11 +71,13 @@ class LeaderFaults:
             assert leader is not None
             length = fault.until - fault.at
             self._cluster.later(length, lambda: self._cluster.mend(fault))
-            self._befall(structs.replace(fault, until=self._cluster.agenda.now + length), leader)
+            self._inject_into(
+                structs.replace(fault, until=self._cluster.agenda.now + length), leader
+            )
 
         self._until(fault, is_time, begin)
 
-    def _befall(self, fault: Fault, leader: Host) -> None:
+    def _inject_into(self, fault: Fault, leader: Host) -> None:
         members = self._group.hosts
         heirs = [m for m in (*members[fault.target - 1 :], *members) if m != leader]
         match fault.kind:

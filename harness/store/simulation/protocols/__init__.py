@@ -59,7 +59,7 @@ def possible_mutants(protocol: Protocol) -> dict[str, Mutant]:
     return {mutant.name: mutant for mutant in (*simulated(protocol).mutants, *of_storage)}
 
 
-def planted_in(world: World) -> Mutant:
+def mutant_of(world: World) -> Mutant:
     """Return the scenario's mutant, or `NO_MUTANT` if it has none.
 
     Raises:

@@ -87,10 +87,10 @@ class Invariants(LogExecutions):
                     f"replica {replica.number} promised {self._announced[replica.number]} but then "
                     f"voted in {message.ballot}",
                 )
-            self._tell(replica.number, message.ballot)
+            self._note_announced(replica.number, message.ballot)
             self._vote(replica.number, message)
         elif isinstance(message, Promise):
-            self._tell(replica.number, message.ballot)
+            self._note_announced(replica.number, message.ballot)
         elif isinstance(message, Accept):
             self._check_proposal(replica.number, message)
 
@@ -121,7 +121,7 @@ class Invariants(LogExecutions):
 
     # Promises, votes and proposals.
 
-    def _tell(self, replica: ReplicaId, ballot: Ballot) -> None:
+    def _note_announced(self, replica: ReplicaId, ballot: Ballot) -> None:
         self._announced[replica] = max(self._announced[replica], ballot)
 
     def _check_promise(self, replica: ReplicaId, promised: Ballot) -> None:

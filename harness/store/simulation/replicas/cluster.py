@@ -26,7 +26,7 @@ from gong.harness.simulation.programs.rates import MS
 from gong.harness.store.simulation.cluster import RESTART_AFTER_STOP, SimulatedCluster
 from gong.harness.store.simulation.judging.outcome import FailureKind
 from gong.harness.store.simulation.judging.watching import COMPARED, CountingStore
-from gong.harness.store.simulation.protocols import planted_in, protocol_of
+from gong.harness.store.simulation.protocols import mutant_of, protocol_of
 from gong.harness.store.simulation.replicas.configuration import (
     config_of,
     first_config,
@@ -106,7 +106,7 @@ class Cluster(SimulatedCluster):
         """The contents of each disk before an old copy was restored."""
         self._cores = probes.cores
         self._core = probes.make_core
-        self._mutant = planted_in(world)
+        self._mutant = mutant_of(world)
 
     def _is_first(self, member: ReplicaId) -> bool:
         """Whether a replica is a member from the beginning."""

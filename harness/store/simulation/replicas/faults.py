@@ -93,7 +93,7 @@ class Faults(Injector[Cluster]):
                 | Kind.USE_UP_FILES
                 | Kind.FORGET_CONNECTIONS
             ):
-                self._befall_machine(fault)
+                self._inject_into_machine(fault)
             case kind if kind in (Kind.LOSE_DISK, Kind.MISTYPE_ADDRESS) or kind in MISTAKES:
                 self._mistakes.make(fault)
             case Kind.LOSE_DECISIONS | Kind.CASCADE:
@@ -125,7 +125,7 @@ class Faults(Injector[Cluster]):
     def _slow(self, member: int, amount: int) -> None:
         self._cluster.host(member).slow(amount // STEPS)
 
-    def _befall_machine(self, fault: Fault) -> None:
+    def _inject_into_machine(self, fault: Fault) -> None:
         """Inject a resource or disk fault, which takes effect when a process runs into it."""
         host = self._cluster.host(fault.target)
         match fault.kind:

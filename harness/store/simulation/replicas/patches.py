@@ -23,7 +23,7 @@ def patched(*replaced: tuple[object, str, object]) -> Iterator[None]:
         yield
 
 
-def planted(mutant: Mutant) -> AbstractContextManager[None]:
+def with_mutant(mutant: Mutant) -> AbstractContextManager[None]:
     """Install the mutant's components in the replicas that start within the block."""
     return patched(
         (recovery, "open_journal", mutant.journal),

@@ -14,12 +14,12 @@ from gong.harness.store.simulation.faults.injector import failpoints_heard
 from gong.harness.store.simulation.group import groups_of, orders_of
 from gong.harness.store.simulation.judging.outcome import Failure, FailureKind, Outcome
 from gong.harness.store.simulation.judging.watching import Violation
-from gong.harness.store.simulation.protocols import planted_in, protocol_of
+from gong.harness.store.simulation.protocols import mutant_of, protocol_of
 from gong.harness.store.simulation.replicas.cluster import Cluster
 from gong.harness.store.simulation.replicas.decode_traffic import describe
 from gong.harness.store.simulation.replicas.faults import Faults
 from gong.harness.store.simulation.replicas.liveness import LivenessPhase
-from gong.harness.store.simulation.replicas.patches import log_in_trace, planted
+from gong.harness.store.simulation.replicas.patches import log_in_trace, with_mutant
 from gong.harness.store.simulation.replicas.probes import Probes
 from gong.harness.store.simulation.replicas.session_clients import SessionClients
 from gong.harness.store.simulation.replicas.simulated_clients import SimulatedClients
@@ -43,7 +43,7 @@ def run(world: World, *, trace: Trace | None = None, core: CoreFactory | None = 
     """
     trace = trace or Trace()
     marks.reset()
-    bug = planted_in(world)
+    bug = mutant_of(world)
     if bug.client_name:
         raise ValueError(
             f"{world.mutant} is a bug of the simulated clients, but this simulator runs the "
@@ -52,7 +52,7 @@ def run(world: World, *, trace: Trace | None = None, core: CoreFactory | None = 
     played = _Played(world, core)
     hung: Hung | None = None
     with (
-        planted(bug),
+        with_mutant(bug),
         log_in_trace(),
         played.probes.open(),
         # Not inside a task of the simulation, because a hung run may abandon its tasks.
@@ -90,7 +90,7 @@ class _Played:
     faults: Faults
 
     def __init__(self, world: World, core: CoreFactory | None) -> None:
-        bug = planted_in(world)
+        bug = mutant_of(world)
         self._world = world
         self.probes: Final = Probes(
             world,

@@ -48,13 +48,13 @@ class TaggedSession(KvSession):
     ) -> Handle[Done | Mismatch]:
         """Issue a tagged operation, like `KvSession.issue`."""
 
-        def tell(handle: Handle[Done | Mismatch]) -> None:
+        def on_completion(handle: Handle[Done | Mismatch]) -> None:
             told(handle)
             if has_result(handle):
                 self._learn(operation, handle.result())
 
         body = with_tag((self._name, self.next_seq), encode_operation(operation))
-        return self._session.issue(operation.key, body, _result, tell)
+        return self._session.issue(operation.key, body, _result, on_completion)
 
 
 class TaggedReader(KvClient):

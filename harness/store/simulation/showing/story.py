@@ -78,7 +78,7 @@ class Story:
         return "" if sending is None else _type(sending)
 
 
-def tell(
+def story_of(
     world: World, floor: str, command: str, *, note: str = "", moment: Moment | None = None
 ) -> Story:
     """Run the scenario again and record its events."""

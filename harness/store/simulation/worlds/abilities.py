@@ -40,7 +40,7 @@ def within(world: World, protocol: Protocol) -> World:
     return structs.replace(world, **lacks) if lacks else world
 
 
-def may_befall(kind: Kind, protocol: Protocol) -> bool:
+def applies_to(kind: Kind, protocol: Protocol) -> bool:
     """Whether this kind of fault applies to replicas of `protocol`."""
     if kind in CHANGES:
         return parts_of(protocol).obstacle is not None

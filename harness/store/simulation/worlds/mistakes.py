@@ -22,7 +22,7 @@ from msgspec import structs
 
 from gong.harness.simulation.programs.draws import MILLION, Draws, Stream
 from gong.harness.simulation.programs.rates import MS
-from gong.harness.store.simulation.worlds.abilities import may_befall
+from gong.harness.store.simulation.worlds.abilities import applies_to
 from gong.harness.store.simulation.worlds.world import CHANGES, MISTAKES, Fault, Kind, Size, World
 from gong.node.protocols import find_protocol
 
@@ -49,7 +49,7 @@ _OTHERS_MAX: Final = 8
 def with_mistake(world: World, draw: Stream, size: Size) -> World:
     """Return `world`, possibly with a mistake. Scenarios with coordinating shards get none."""
     protocol = find_protocol(world.protocol)
-    kinds = [kind for kind in MISTAKES if kind in _MAKES and may_befall(kind, protocol)]
+    kinds = [kind for kind in MISTAKES if kind in _MAKES and applies_to(kind, protocol)]
     if protocol.orders_sessions or not protocol.testing:
         return world
     if not draw.chance(_CHANCE):

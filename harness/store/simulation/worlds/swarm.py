@@ -11,7 +11,7 @@ from msgspec import structs
 
 from gong.harness.simulation.programs.draws import MILLION, Draws, Stream
 from gong.harness.simulation.programs.rates import MS, SECOND, US, Rates
-from gong.harness.store.simulation.worlds.abilities import may_befall, message_kinds, within
+from gong.harness.store.simulation.worlds.abilities import applies_to, message_kinds, within
 from gong.harness.store.simulation.worlds.mistakes import with_mistake
 from gong.harness.store.simulation.worlds.sharding import aimed, chance_of_kind, with_shards
 from gong.harness.store.simulation.worlds.world import (
@@ -161,7 +161,7 @@ def draw_world(seed: int, size: Size) -> World:
     if protocol.orders_sessions:
         world, changes = with_shards(world, draws, size), []
     world = within(world, protocol)
-    changes = [change for change in changes if may_befall(change.kind, protocol)]
+    changes = [change for change in changes if applies_to(change.kind, protocol)]
     world = structs.replace(world, faults=_by_time(*_faults(draws, size, world), *changes))
     world = with_mistake(world, draws.stream("mistakes"), size)
     focus = draws.stream("lease focus")
@@ -240,7 +240,7 @@ def _faults(draws: Draws, size: Size, world: World) -> list[Fault]:
     protocol = find_protocol(world.protocol)
     is_sharded = protocol.orders_sessions
     for place, kind in enumerate(Kind):
-        if kind in (*CHANGES, *OF_PROCESSES, *MISTAKES) or not may_befall(kind, protocol):
+        if kind in (*CHANGES, *OF_PROCESSES, *MISTAKES) or not applies_to(kind, protocol):
             continue
         draw = draws.stream("faults", kind.value)
         chance = chance_of_kind(draws, size, kind) if is_sharded else _CHANCE_OF_KIND

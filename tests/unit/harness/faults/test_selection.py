@@ -147,7 +147,7 @@ def test_a_killed_node_that_never_stops_answering_gets_a_warning(tmp_path, down_
 async def test_a_partition_drops_every_address_that_only_the_source_host_has(monkeypatch):
     monkeypatch.setattr(network, "_is_local", lambda _: False)
     sent = []
-    shell = SimpleNamespace(token="t", tell=lambda _, rules, **__: sent.append(rules))
+    shell = SimpleNamespace(token="t", submit=lambda _, rules, **__: sent.append(rules))
     hosts = [
         SimpleNamespace(shell=shell, ssh_port=None, address=own[0], addresses={*own, "192.0.2.99"})
         for own in (["192.0.2.11", "192.0.2.1"], ["192.0.2.2"])

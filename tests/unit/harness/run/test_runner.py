@@ -15,7 +15,7 @@ from gong.clients import Client, open_client
 from gong.harness.cluster.log_excerpt import LastWords
 from gong.harness.errors import StartError
 from gong.harness.faults import Fault
-from gong.harness.faults.actions.process import CROWD_TRIES
+from gong.harness.faults.actions.process import IN_FLIGHT_TRIES
 from gong.harness.faults.kinds import KINDS
 from gong.harness.planning.options import RunOptions
 from gong.harness.run.observations import Observed, Progress
@@ -233,7 +233,7 @@ async def test_a_run_loads_kills_heals_and_reads_every_key_last(
     assert observed.fault_stats.faults == {"kill-leader": 2}
     assert Figures(Timeline(load(directory.history))).leader_changes >= 2
     # Replicas in memory answer at once, so the last strike may try again and again for its crowd.
-    assert 4 <= round(observed.load_s, 6) < 4 + 2 * CROWD_TRIES
+    assert 4 <= round(observed.load_s, 6) < 4 + 2 * IN_FLIGHT_TRIES
     history = load(directory.history)
     last = history.operations[-2:]
     assert [(o.f, o.key, o.outcome) for o in last] == [

@@ -14,7 +14,7 @@ from gong.harness.simulation.programs.trace import Event
 from gong.harness.store.simulation.showing.columns import lines
 from gong.harness.store.simulation.showing.diagram import data, page, write_diagram
 from gong.harness.store.simulation.showing.failure_onset import Moment, Share
-from gong.harness.store.simulation.showing.story import Story, brief, tell
+from gong.harness.store.simulation.showing.story import Story, brief, story_of
 from gong.harness.store.simulation.worlds.world import Fault, Kind, Size
 from tests.support.harness.toy_simulator import draw_world
 
@@ -25,7 +25,7 @@ COMMAND = "gong simulate --seeds 3:4"
 
 @pytest.fixture
 def story() -> Story:
-    return tell(draw_world(FAILING, Size()), TOY, COMMAND)
+    return story_of(draw_world(FAILING, Size()), TOY, COMMAND)
 
 
 def test_lanes_are_in_an_order_that_reads_well(story: Story) -> None:
