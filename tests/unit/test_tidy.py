@@ -116,6 +116,18 @@ def test_no_module_is_called_util() -> None:
     assert [name(path) for path in MODULES if path.stem in vague] == []
 
 
+def test_no_module_imports_a_test_file() -> None:
+    found = [
+        f"{name(path)}: {module}"
+        for path in MODULES
+        for module in re.findall(
+            r"(?:from|import) tests[\w.]*(?:\.| import )(test_\w+)", path.read_text()
+        )
+        if module != path.stem  # a test may start a process that imports its own file
+    ]
+    assert found == [], "move what they share to tests/support"
+
+
 def test_a_golden_file_opens_with_why() -> None:
     assert GOLDEN
     first = {name(path): path.read_text().splitlines()[0] for path in GOLDEN}

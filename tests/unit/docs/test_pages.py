@@ -11,7 +11,11 @@ import pytest
 from gong.harness.cli import group
 from tests.support.paths import ROOT
 
-NOTES: Final = [*ROOT.glob("benchmarks/*/README.md"), *ROOT.glob("examples/systems/findings/*.md")]
+NOTES: Final = [
+    ROOT / "benchmarks/README.md",
+    *ROOT.glob("benchmarks/*/README.md"),
+    *ROOT.glob("examples/systems/findings/*.md"),
+]
 """The pages that stand next to the code that they describe."""
 PAGES: Final = sorted([*ROOT.glob("*.md"), *ROOT.glob("docs/**/*.md"), *NOTES])
 
