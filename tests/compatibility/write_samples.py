@@ -87,7 +87,8 @@ def cluster(release, protocol, *, has_snapshots=True, has_backup=False):
 
 def run(release):
     release.gong(
-        "run --replicas=3 --clients=2 --keys=2 --rate=15 --time-limit=8 --nemesis=kill-leader --seed=1"
+        "run --replicas=3 --clients=2 --keys=2 --rate=15 --time-limit=8 --seed=1"
+        " --nemesis=kill-leader"
     )
     shutil.copy(release.folder / "runs/latest/history.jsonl", release.folder / "valid.jsonl")
     shutil.copy(
