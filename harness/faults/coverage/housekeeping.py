@@ -15,6 +15,8 @@ from gong.harness.cluster.disk.tripwire import (
 from gong.harness.faults.coverage.crashes import CrashCoverage, faults_at
 
 CRASHES: Final = ("kill", "power-cut")
+_RESEMBLING: Final = ("torn-write", "disk-write-error", "disk-full")
+"""These all leave a write incomplete, so each gets only every second turn."""
 
 
 class Cause(NamedTuple):
@@ -92,7 +94,7 @@ def least_tried(
         return None
     is_recovery = all(point.endswith(IN_RECOVERY) for point in points)
     fault = min(fitting, key=lambda each: (turns[each, is_recovery], random.random()))
-    turns[fault, is_recovery] += 1
+    turns[fault, is_recovery] += 2 if fault in _RESEMBLING else 1
 
     def rank(point: str) -> tuple[float, ...]:
         # A point that has come up only once may belong to the first use of the data directory.

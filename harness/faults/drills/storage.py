@@ -75,7 +75,9 @@ class SoleWitness(StorageTrial):
             yield self._step("cut-off", resets="break" not in self.left_out)
         causes = self._causes()
         if cell := self._least_tried(causes, random):
-            work, amount = random.choice(causes[cell.point])
+            # Maintenance reaches a point with fewer requests than other work, and more surely.
+            weights = [3 if each.work in cluster.maintenance else 1 for each in causes[cell.point]]
+            [(work, amount)] = random.choices(causes[cell.point], weights)
             reads = survey.points[work][cell.point] / survey.amounts[work]
             amount = ceil(_PATIENCE * amount) + (BATCH if work in {WRITES, READS} else 0)
             yield self._step(

@@ -47,8 +47,8 @@ class KillsDuringStalls(Recipe):
         return situation.is_open and bool(stalls and _kill_of_all_nodes(situation))
 
     def share(self, situation: Situation) -> Fixed:
-        """Take less time with transactions, where most of it goes to contention."""
-        return Fixed(0.036 if situation.has_transactions else 0.11)
+        """Take the most time in a cluster without transactions."""
+        return _share_of_kills(situation)
 
     def draw(self, situation: Situation) -> Drawn:
         """Start a stall before each kill."""
@@ -80,12 +80,17 @@ class KillsAfterMaintenance(Recipe):
         return situation.is_open and bool(kills and _kill_of_all_nodes(situation))
 
     def share(self, situation: Situation) -> Fixed:
-        """Take less time with transactions, where most of it goes to contention."""
-        return Fixed(0.036 if situation.has_transactions else 0.11)
+        """Take the most time in a cluster without transactions."""
+        return _share_of_kills(situation)
 
     def draw(self, situation: Situation) -> Drawn:
         """Inject only these kills, all after the same method."""
         return self.profile.draw(situation.first_allowed(_follows_maintenance), situation)
+
+
+def _share_of_kills(situation: Situation) -> Fixed:
+    """Transactions need the time for contention, and the storage drills crash a single node anyway."""
+    return Fixed(0.036 if situation.has_transactions or situation.options.replicas == 1 else 0.11)
 
 
 def outlasts_the_load(kind: Kind) -> bool:

@@ -58,7 +58,9 @@ class SoleWitnesses(Recipe):
 
     def share(self, situation: Situation) -> OfTheRest:
         """Take a larger part the more there is to test about storage."""
-        return OfTheRest(4 if situation.maintenance or situation.options.replicas == 1 else 2)
+        if situation.options.replicas == 1:
+            return OfTheRest(8)
+        return OfTheRest(4 if situation.maintenance else 2)
 
     def draw(self, situation: Situation) -> Drawn:
         """Spend a run's allowance mostly on trials."""
@@ -98,14 +100,15 @@ class RareHousekeeping(SoleWitnesses):
     name = "housekeeping"
     drill: ClassVar[type[SoleWitness]] = Housekeeping
     after_runs = 4
+    profile = replace(SoleWitnesses.profile, has_main_workload=False)
 
     def suits(self, situation: Situation) -> bool:
         """Require virtual time, in which idle minutes are cheap."""
         return situation.options.virtual_time and super().suits(situation)
 
     def share(self, situation: Situation) -> OfTheRest:
-        """Take half as much as the cheaper drill."""
-        return OfTheRest(super().share(situation).weight / 2)
+        """Take a third as much as the cheaper drill."""
+        return OfTheRest(super().share(situation).weight / 3)
 
     def draw(self, situation: Situation) -> Drawn:
         """Write more and wait longer in each further run."""
@@ -125,7 +128,7 @@ class BulkData(Recipe):
 
     name = "bulk data"
     after_runs = 8
-    profile = replace(SoleWitnesses.profile, has_main_workload=False)
+    profile = RareHousekeeping.profile
 
     def suits(self, situation: Situation) -> bool:
         """Require a workload whose values gong may make large."""
@@ -135,7 +138,7 @@ class BulkData(Recipe):
 
     def share(self, situation: Situation) -> Fixed:
         """Take more time with a single node, whose bugs are mostly in its storage."""
-        return Fixed(0.15 if situation.options.replicas == 1 else 0.04)
+        return Fixed(0.12 if situation.options.replicas == 1 else 0.04)
 
     def draw(self, situation: Situation) -> Drawn:
         """Spend a run's allowance on writes, and more in each further run."""

@@ -151,7 +151,7 @@ def test_runs_that_need_the_main_workload_do_not_take_it_away_from_the_others():
         varied_workloads = ("kv", "set", "set", "counter")
 
     def is_usual(run):
-        return is_aimed_at_elections(run) or set(run.kinds) == {"crash-points"}
+        return not any("out of turn" in choice for choice, _ in run.options.choices)
 
     runs = search(Weighted, 60, replicas=3, cpu_s=lambda run: 1)
     workloads = Counter(run.options.workload for run in runs if is_usual(run))
