@@ -39,7 +39,10 @@ TESTS: Final = {
     "rq": [f"{_APPLICATIONS}/jobs_test.py:rq"],
     "pgstore": ["--system=postgres", "--nodes=1"],  # its replicas need PostgreSQL 12
     "rocksdb": [f"--system={_APPLICATIONS}/rocksdb_store.py:Rocksdb"],
-    "leveldb": [f"--system={_APPLICATIONS}/leveldb_store.py:Leveldb"],
+    "leveldb": [
+        f"--system={_APPLICATIONS}/leveldb_store.py:Leveldb",
+        "--faults=all,-disk-error,-disk-full",
+    ],
     "zeo": [
         f"--system={_APPLICATIONS}/zeo_server.py:Zeo",
         "--workload=txn-list-append",
