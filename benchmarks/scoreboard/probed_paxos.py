@@ -58,8 +58,7 @@ class Store(lsm.Store):
 class Server(paxos.Server):
     """An acceptor adds to its response the state that it would have had with each bug."""
 
-    store_type = Store
-    store: Store
+    store_type: type[lsm.Store] = Store
 
     def __init__(self, name: str, peers: list[str], bug: str) -> None:
         super().__init__(name, peers, bug)
@@ -74,6 +73,7 @@ class Server(paxos.Server):
 
     def _vote(self, message: Message) -> Message:
         response = super()._vote(message)
+        assert isinstance(self.store, Store)
         damage = self.store.damage.get(f"state/{message['key']}", {})
         return response | {"state": response["state"] | {"damage": damage}}
 

@@ -61,6 +61,8 @@ def count(lines: Iterable[str]) -> Counter[str]:
                 hits.update(name for name, version in versions.items() if version < least)
             case ["new cluster"]:
                 newest.clear()
+            case _:  # this read has nothing to miss, or has been counted
+                pass
     return hits
 
 

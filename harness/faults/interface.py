@@ -68,6 +68,10 @@ class FaultStats:
     """The `place` of each moment of a strategy whose event has occurred."""
     restarts_s: list[float] = field(default_factory=list)
     """The time that each restart took until its nodes were healthy."""
+    heartbeat_s: float = 0.0
+    """The time between heartbeats, once a drill has measured it."""
+    elections_s: list[float] = field(default_factory=list)
+    """The time that each election has taken which a drill has caused."""
     backoff_s: float = 0.0
     """How long the nodes may wait before they retry, after a long outage. Each limit on the recovery
     is extended by this time."""

@@ -7,7 +7,7 @@ from msgspec import ValidationError, convert
 
 from gong.harness.errors import InputError
 from gong.harness.faults.actions import clients, clock, disk, links, maintenance, process, threads
-from gong.harness.faults.drills import bulk, storage
+from gong.harness.faults.drills import bulk, quorums, storage
 from gong.harness.faults.fault import Action, Fault, Kind, Strategy
 from gong.harness.faults.plan import Step
 from gong.harness.faults.strategies import (
@@ -31,6 +31,7 @@ _FAULTS: Final[tuple[type[Fault], ...]] = (
     sequences.ReelectLeader,
     new_leaders.PartitionNewLeaders,
     new_leaders.KillNewLeaders,
+    quorums.ThinQuorums,
     links.AnyPartition,
     links.PartitionLeader,
     links.PartitionOne,

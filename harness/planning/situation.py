@@ -1,7 +1,7 @@
 """What a recipe knows about a run: its options so far, and the faults that it may inject."""
 
 from collections.abc import Callable, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 from gong.harness.cluster.network.interface import Ability
 from gong.harness.faults.fault import Kind, Need, Placement
@@ -52,6 +52,18 @@ class Situation:
         if self.draft.declared is None or self.options.max_unavailable_s:
             return ()
         return self.draft.declared.maintenance
+
+    def with_nodes(self, wanted: int) -> "Situation":
+        """Replace a drawn size with the closest declared one that has at least three nodes."""
+        draft, options = self.draft, self.options
+        sizes = [size for size in draft.system.cluster_sizes or () if size > 2]
+        if not sizes or "replicas" in draft.given or "replicas" not in draft.chosen:
+            return self
+        size, clients = min(sizes, key=lambda size: abs(size - wanted)), options.clients
+        draft.choices.note("nodes", draft.system.cluster_sizes, size)
+        if "clients" in draft.chosen and "clients" not in draft.given:  # it was given for each node
+            clients = clients // options.replicas * size
+        return replace(self, options=replace(options, replicas=size, clients=clients))
 
     def in_mix(self, belongs: Callable[[Kind], bool]) -> list[Kind]:
         """Return the kinds of the mix that belong to a group."""

@@ -80,6 +80,8 @@ class DrillKeys:
 
     unused: list[Any] = field(default_factory=list)
     value_bytes_max: int = 0
+    has_integers: bool = False
+    """Whether the values must be integers, as for Maelstrom nodes."""
     own: list[Any] = field(default_factory=list)
     """The keys that have been taken from `unused`. The load knows nothing of them."""
     written: dict[Any, None] = field(default_factory=dict)

@@ -38,6 +38,8 @@ class Ledger:
         self.timeout_s = cluster.system.operation_timeout_s
         self.patience_s = 3 * self.timeout_s
         """The time for a failover. One request may hang at the old leader, and one in the election."""
+        self.acknowledged: list[Request] = []
+        """The writes that have been served in this trial."""
 
     async def send(
         self, node: int, request: Request | None = None, *, is_read: bool = False
@@ -58,7 +60,9 @@ class Ledger:
         key, number = self.keys.unused.pop(), next(self.keys.numbers)
         self.keys.own.append(key)
         operations, size = self._steering.workload.operations, min(size, self.keys.value_bytes_max)
-        if "cas" in operations and number % 4 >= 2:  # if it is applied twice, its result changes
+        if self.keys.has_integers:
+            requests = [Request(operations[1], key, number)]
+        elif "cas" in operations and number % 4 >= 2:  # if it is applied twice, its result changes
             requests = [Request("cas", key, (None, value_of(number, size)))]
         else:
             requests = writes_of(key, number, size, operations)
@@ -70,7 +74,7 @@ class Ledger:
     async def overwrite(self, node: int, random: Random, *, size: int = 0) -> bool:
         """Replace or delete an earlier value, which gives a compaction something to discard."""
         # Every second key keeps its first value, so that the system always has old data.
-        if not (replaceable := self.keys.own[::2]):
+        if self.keys.has_integers or not (replaceable := self.keys.own[::2]):
             return await self.write_from_load(node)
         key, operations = random.choice(replaceable), self._steering.workload.operations
         if "delete" in operations and random.random() < _DELETE_SHARE:
@@ -88,7 +92,10 @@ class Ledger:
         answered = await self.send(node, request)
         if answered and request is None:
             self.keys.note_written(answered.request)
-        return answered is not None and is_served(answered.response)
+        if answered is None or not is_served(answered.response):
+            return False
+        self.acknowledged.append(answered.request)
+        return True
 
     async def find_server(
         self, nodes: Sequence[int], random: Random, *, is_read: bool
@@ -109,6 +116,30 @@ class Ledger:
         """Send the load's next read, and return whether it was served."""
         answered = await self.send(node, is_read=True)
         return answered is not None and is_served(answered.response)
+
+    async def read_latest(self, node: int) -> None:
+        """Send one read, if possible of the key whose write was acknowledged last."""
+        if self.acknowledged and (key := self.acknowledged[-1].key) in self.keys.own:
+            await self._read_key(node, key)
+        else:
+            await self.read_from_load(node)
+
+    async def _read_key(self, node: int, key: object) -> None:
+        answered = await self.send(node, Request(self._steering.workload.operations[0], key))
+        if answered and is_served(answered.response):
+            self.keys.read_back.add(key)
+
+    async def audit(self, random: Random) -> None:
+        """Wait until a node serves, and read through it the keys that have been written."""
+        nodes = random.sample(self._cluster.nodes, len(self._cluster.nodes))
+        if (node := await self.find_server(nodes, random, is_read=True)) is None:
+            return
+        unread = [key for key in self.keys.own if key not in self.keys.read_back]
+        async with trio.open_nursery() as reading:
+            for key in unread:
+                reading.start_soon(self._read_key, node, key)
+        if not unread:
+            await self.read(node, self.sample(random, _LATEST_MAX), random)
 
     def sample(self, random: Random, count: int) -> list[Any]:
         """Return about `count` keys: the latest that were written, the oldest, and some between."""

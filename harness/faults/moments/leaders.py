@@ -15,6 +15,7 @@ import trio
 from gong.harness.cluster.leadership import wait_leaders
 from gong.harness.cluster.network.traffic import Tap, Traffic, taps_of, traffic_of
 from gong.harness.cluster.nodes import SystemCluster
+from gong.harness.concurrency.waiting import notify, until
 from gong.harness.faults.interface import Cluster
 from gong.harness.faults.moments.logs import watch_logs
 from gong.harness.faults.moments.traffic import added
@@ -23,6 +24,7 @@ from gong.harness.faults.moments.watch import LEADER, SENT, Event, Watch
 ASK_PAUSE_S: Final = 0.004
 """The least time between two questions about the leader while a strategy awaits an election."""
 _LOG_SILENCE_S: Final = 1.0
+_ASK_ALL_BEATS: Final = 10
 
 
 def has_leaders(cluster: Cluster) -> bool:
@@ -53,6 +55,7 @@ async def watch_roles(
     """Offer each change of role. If gong cannot tell which node leads, `only_leaders` has no effect."""
     cluster = watch.run.cluster
     only_leaders &= has_leaders(cluster)
+    taps, beat_s = taps_of(cluster.network), watch.run.fault_stats.heartbeat_s
     async with trio.open_nursery() as nursery:
         nursery.start_soon(_give_up_without_election, watch)
         if traffic := traffic_of(cluster.network):
@@ -60,6 +63,9 @@ async def watch_roles(
             with added(tap, traffic.taps):
                 task_status.started()
                 await trio.sleep_forever()
+        elif only_leaders and beat_s and taps is not None and isinstance(cluster, SystemCluster):
+            task_status.started()
+            await _ask_senders(watch, cluster, taps, beat_s)
         elif only_leaders:
             task_status.started()
             await _ask_promptly(cluster, partial(_offer_new, watch, await cluster.leaders()))
@@ -86,6 +92,40 @@ async def _ask_promptly(cluster: Cluster, accept: Callable[[list[int]], bool]) -
     began = trio.current_time()
     while not accept(await cluster.leaders()):  # noqa: ASYNC110
         await trio.sleep(ASK_PAUSE_S * max(1, trio.current_time() - began))
+
+
+async def _ask_senders(
+    watch: Watch, cluster: SystemCluster, taps: list[Tap], beat_s: float
+) -> None:
+    """Mostly ask the nodes that have just sent a message, unless they talk only to a leader.
+
+    The links must be slow. Asking all nodes at each sign of an election would cost as much as the rest of
+    a drill.
+    """
+    known, senders = [*filter(cluster.leads, cluster.nodes)], set[int]()
+    campaigned_at: dict[int, float] = {}
+
+    def tap(source: int, target: int, _: str) -> None:
+        now = trio.current_time()
+        if not cluster.leads(source):
+            if not cluster.leads(target):
+                campaigned_at[source] = now
+            if now - campaigned_at.get(source, -inf) < beat_s:
+                senders.add(source)
+                notify()
+
+    with added(tap, taps):
+        all_due = trio.current_time() + _ASK_ALL_BEATS * beat_s
+        while True:
+            with trio.move_on_at(all_due):
+                await until(lambda: bool(senders))
+            await trio.sleep(beat_s / 10)  # a message may precede the change of the node's status
+            asked = senders | ({*known} - {cluster.leader})
+            senders.clear()
+            if trio.current_time() >= all_due:
+                asked, all_due = {*cluster.nodes}, trio.current_time() + _ASK_ALL_BEATS * beat_s
+            if _offer_new(watch, known, await cluster.update_leaders(asked)):
+                return
 
 
 def _offer_new(watch: Watch, known: list[int], leaders: list[int]) -> bool:

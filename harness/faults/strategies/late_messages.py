@@ -5,7 +5,7 @@ unless its receiver is a candidate or a leader again, and a stale request matter
 election or two.
 """
 
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Collection, Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass
 from random import Random
@@ -33,8 +33,8 @@ class LateMessages:
     """The messages that one fault keeps."""
 
     def __init__(self, traffic: Traffic, share: float, random: Random) -> None:
-        self.muted: frozenset[int] = frozenset()
-        """The nodes whose messages to the others must not arrive, even if they are on their way."""
+        self.cuts: Collection[tuple[int, int]] = ()
+        """The links whose messages must not arrive, even if they are on their way."""
         self._traffic, self._share, self._random = traffic, share, random
         self._kept: list[_Kept] = []
 
@@ -50,7 +50,7 @@ class LateMessages:
             self._traffic.interceptors.remove(self._intercept)
 
     def _intercept(self, source: int, target: int, deliver: Callable[[], None]) -> bool:
-        random, is_cut = self._random, source in self.muted and target not in self.muted
+        random, is_cut = self._random, (source, target) in self.cuts
         is_kept = self._share > 0 if is_cut else random.random() < self._share
         if is_kept := is_kept and len(self._kept) < _KEPT_MAX:
             role = self._traffic.last_types.get(target) if random.random() < _RETURN_SHARE else None

@@ -258,7 +258,7 @@ class PartitionNewLeaders(Strategy):
             cut_links(cuts, network)
 
         if self._late is not None:
-            self._late.muted = frozenset(muted)
+            self._late.cuts = [cut for cut in cuts if cut[0] in muted]
         await self._cluster.set_links(change, counts=Ability.CUT)
 
 

@@ -19,7 +19,7 @@ from gong.harness.faults.when import is_standing
 PARTITION: Final = "partition"
 BASIC: Final = (PARTITION, "kill", "kill-all", "pause", "slow", "lose", "duplicate", "reorder")
 """The faults that need neither a leader nor an event. Maelstrom has the first."""
-_MET: Final = {Need.LEADER, Need.KILL, Need.PAUSE, Need.MESSAGES, *ABILITIES}
+_MET: Final = {Need.LEADER, Need.KILL, Need.PAUSE, Need.MESSAGES, Need.REQUESTS, *ABILITIES}
 FAULTS: Final = tuple(
     dict.fromkeys([*BASIC, *(name for name, kind in KINDS.items() if {*kind.needs} <= _MET)])
 )

@@ -11,6 +11,7 @@ from gong.harness.planning.recipes import (
     connections,
     crashes,
     opening,
+    quorums,
     races,
     sequences,
     stacks,
@@ -23,6 +24,7 @@ FOR_PROTOCOLS: Final = Repertoire(
     opening=(opening.Basics(),),
     recipes=(
         opening.Basics(),
+        quorums.ThinQuorums(),
         swarms.Elections(),
         swarms.Storage(),
         storage_drills.SoleWitnesses(),

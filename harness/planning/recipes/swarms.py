@@ -11,6 +11,7 @@ from gong.harness.faults.fault import Kind, Need, Placement, Role
 from gong.harness.planning.memory import DRAWN, Choices, in_rotation
 from gong.harness.planning.recipe import Drawn, OfTheRest, Recipe
 from gong.harness.planning.recipes.profile import Profile
+from gong.harness.planning.recipes.quorums import ThinQuorums
 from gong.harness.planning.situation import Situation
 
 _FREQUENT_TURNS: Final = 5
@@ -72,7 +73,8 @@ class Others(Recipe):
         """Also take the runs for which there is no more specific group."""
         if situation.mix:
             return bool(situation.in_mix(_is_ordinary))
-        return not (_names_elections(situation) or _names_disks(situation))
+        is_drill = ThinQuorums().suits(situation)
+        return not (is_drill or _names_elections(situation) or _names_disks(situation))
 
     def share(self, situation: Situation) -> OfTheRest:
         """Take one part."""

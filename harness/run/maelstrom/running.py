@@ -17,6 +17,7 @@ from gong.harness.cluster.nodes import SystemCluster
 from gong.harness.concurrency.waiting import until
 from gong.harness.faults.control import ClusterControl
 from gong.harness.faults.interface import ActiveFault, FaultStats, Target
+from gong.harness.faults.traits import Need
 from gong.harness.formatting.text import value_text
 from gong.harness.run.maelstrom.clients import Client, Reactions, Shared, rejected_field
 from gong.harness.run.maelstrom.final_progress import FinalProgress, bound_for
@@ -24,6 +25,7 @@ from gong.harness.run.phases.adapter import AdapterRun
 from gong.harness.run.system_under_test import RunContext
 from gong.harness.run.topology import Topology
 from gong.harness.workloads import Load, Request, Worker, time_limit
+from gong.harness.workloads.steering import DrillKeys
 from gong.history import Response
 
 FINAL_READS_S: Final = 30.0
@@ -31,6 +33,8 @@ FINAL_READS_S: Final = 30.0
 _FINAL_LATENCY_S: Final = 0.001
 _FINAL_KEYS_MAX: Final = 20
 _EXIT_S: Final = 5.0
+_DRILL_KEYS: Final = range(1_000_000, 1_010_000)
+"""The load keeps moving on to new keys, but does not get this far."""
 
 
 class Running(AdapterRun):
@@ -105,6 +109,9 @@ class Running(AdapterRun):
             await self._stop.wait()
             return
         workers = [self._worker_for(number) for number in range(self._settings.clients)]
+        if self._settings.workload == "lin-kv" and Need.REQUESTS in self._context.needs:
+            unused = [f"k{number}" for number in reversed(_DRILL_KEYS)]
+            self._gate.steering.keys = DrillKeys(unused=unused, has_integers=True)
         await self._play_load(self._workload, self._workload.load, workers)
         await self._notice_exits()
 
