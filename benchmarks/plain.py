@@ -1,13 +1,13 @@
-"""Measure `gong check` with models that users write, beside Porcupine and another version of gong.
+"""Measure `gong check` with models that users write, and compare it with Porcupine.
 
     python -m benchmarks.plain [--only REGEX] [--limit SECONDS] [--write PAGE]
-                               [--porcupine PROGRAM] [--kv DIR] [--baseline GONG]
+                               [--porcupine PROGRAM] [--kv DIR]
     python -m benchmarks.plain --crashes [--operations N] [--seeds N] [the same options]
 
 Each time is the CPU time of a whole command, with its start, loading and explanation, as the least of
-`--rounds` runs. PROGRAM is described in `benchmarks.grid_porcupine`, DIR is Porcupine's folder
-`test_data/kv`, and GONG is the command of the other version. The benchmark fails if two verdicts
-contradict each other. `--crashes` prints the table of `benchmarks.plain_crashes` instead.
+`--rounds` runs. PROGRAM is described in `benchmarks.grid_porcupine`, and DIR is Porcupine's folder
+`test_data/kv`. The benchmark fails if two verdicts contradict each other.
+`--crashes` prints the table of `benchmarks.plain_crashes` instead.
 """
 
 import argparse
@@ -18,7 +18,7 @@ import resource
 import subprocess
 import sys
 import tempfile
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterator
 from functools import partial
 from pathlib import Path
 from typing import Final, NamedTuple
@@ -82,11 +82,12 @@ def cases(kv: Path | None) -> Iterator[Case]:
             yield _generated(name, type(workload.model).__name__, shape)
 
 
-def by_gong(gong: Sequence[str], path: Path, model: str, limit_s: float) -> str:
+def by_gong(path: Path, model: str, limit_s: float) -> str:
     """Return the verdict of a `gong check`."""
     options = "--model", f"{plain_models.__file__}:{model}", "--time-limit", str(limit_s), "--json"
-    command: list[str | Path] = [*gong, "check", path, *options, "--memory-limit", str(MEMORY_MB)]
-    done = subprocess.run(command, stdout=subprocess.PIPE, check=False)  # noqa: S603 - a given gong
+    gong = sys.executable, "-m", "gong"
+    command = *gong, "check", str(path), *options, "--memory-limit", str(MEMORY_MB)
+    done = subprocess.run(command, stdout=subprocess.PIPE, check=False)  # noqa: S603 - our own
     return str(json.loads(done.stdout)["verdict"])
 
 
@@ -111,15 +112,13 @@ def timed(command: Callable[[], str], rounds: int) -> tuple[str, float]:
 
 
 def measure(case: Case, directory: Path, arguments: argparse.Namespace) -> list[tuple[str, float]]:
-    """Run gong, the other version and Porcupine on one history."""
+    """Run gong and Porcupine on one history."""
     if isinstance(case.history, Path):
         path, history = case.history, list(load(case.history).operations)
     else:
         path, history = directory / "history.jsonl", case.history()
         write(history, path)
-    commands = [partial(by_gong, (sys.executable, "-m", "gong"), path)]
-    if arguments.baseline:
-        commands.append(partial(by_gong, (arguments.baseline,), path))
+    commands = [partial(by_gong, path)]
     if arguments.porcupine:
         commands.append(partial(by_porcupine, arguments.porcupine, history))
     return [timed(partial(one, case.model, arguments.limit), arguments.rounds) for one in commands]
@@ -133,7 +132,6 @@ def main() -> None:
     parser.add_argument("--rounds", type=int, default=1, help="runs of each command")
     parser.add_argument("--porcupine", type=Path, metavar="PROGRAM")
     parser.add_argument("--kv", type=Path, metavar="DIR")
-    parser.add_argument("--baseline", metavar="GONG")
     parser.add_argument("--crashes", action="store_true", help="measure histories with crashes")
     parser.add_argument("--operations", type=int, default=1_000, help="with --crashes")
     parser.add_argument(
@@ -144,9 +142,8 @@ def main() -> None:
     if arguments.crashes:
         plain_crashes.print_table(arguments)
         return
-    peers = {"Older gong": arguments.baseline, "Porcupine": arguments.porcupine}
-    given = [name for name, program in peers.items() if program]
-    print(table := table_head([TITLE, "Verdict", "gong", *given]))
+    peers = ["Porcupine"] if arguments.porcupine else []
+    print(table := table_head([TITLE, "Verdict", "gong", *peers]))
     with tempfile.TemporaryDirectory(prefix="plain-") as directory:
         for case in cases(arguments.kv):
             if not re.search(arguments.only, case.name):

@@ -15,8 +15,8 @@ which puts the whole history into one strongly connected component.
 `predicates` does the same for histories with inserts, deletes and predicate reads, at the level that
 the database provides. In one of them, every predicate covers all keys that ever exist.
 
-`levels` checks valid register histories of 200 clients at strict-serializable. `benchmarks.releases`
-compares the weaker levels with AWDIT.
+`levels` checks valid register histories of 200 clients at strict-serializable.
+`benchmarks.database_histories` compares the weaker levels with AWDIT.
 
 `agreement` checks small random histories of both models. For all levels, the reference must agree with
 enumeration and the native analysis with the reference, and the verifier must accept the certificate.

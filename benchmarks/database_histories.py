@@ -1,11 +1,11 @@
-"""Compare `gong check` with another release of gong, on the models with versions and transactions.
+"""Measure `gong check` on long histories of databases: versions, revisions, predicates and sessions.
 
-    python -m benchmarks.releases OTHER_GONG [--scale 1] [--awdit PROGRAM] [--keep DIR]
-                                  [--write PAGE] [CASE ...]
+    python -m benchmarks.database_histories [--scale 1] [--awdit PROGRAM] [--keep DIR]
+                                            [--write PAGE] [CASE ...]
 
 The histories are those of `benchmarks.models` and `benchmarks.transactions`, and `--scale` multiplies
 their sizes. Generating them takes longer than checking them, so `--keep` saves time. Each figure is the
-CPU time or the peak memory of one whole command. The benchmark fails if two verdicts differ.
+CPU time or the peak memory of one whole command. The benchmark fails if a verdict is wrong.
 """
 
 import argparse
@@ -41,6 +41,7 @@ class Case(NamedTuple):
     """Numbers of operations or transactions."""
     model: str
     level: str | None = None
+    is_valid: bool = True
 
 
 def _simulated(model: str, *, loses_write: bool = False) -> Case:
@@ -48,7 +49,7 @@ def _simulated(model: str, *, loses_write: bool = False) -> Case:
         save(path, history_of(model, size, loses_write=loses_write))
 
     if loses_write:
-        return Case(f"{model}-lossy.jsonl", write, (100_000,), model)
+        return Case(f"{model}-lossy.jsonl", write, (100_000,), model, is_valid=False)
     return Case(f"{model}-valid.jsonl", write, (100_000, 1_000_000), model)
 
 
@@ -81,36 +82,32 @@ def _by_awdit(awdit: Path, path: Path, level: str, verdict: str) -> str:
     return f"{seconds:.1f} s"
 
 
-def _compared(case: Case, path: Path, other: Path, awdit: Path | None) -> list[str]:
+def _measure(case: Case, path: Path, awdit: Path | None) -> list[str]:
     """Check the file with each program, and return the cells of its row."""
     level = ("--consistency", case.level) if case.level else ()
     arguments = "check", str(path), "--model", case.model, *level, "--json"
-    our_output, our_s = run(sys.executable, "-m", "gong", *arguments)
-    their_output, their_s = run(other, *arguments)
-    ours, theirs = json.loads(our_output), json.loads(their_output)
-    if ours["verdict"] != theirs["verdict"]:
-        sys.exit(f"{path.name}: the verdict is {ours['verdict']}, but was {theirs['verdict']}")
+    output, seconds = run(sys.executable, "-m", "gong", *arguments)
+    result = json.loads(output)
+    if result["valid"] is not case.is_valid:
+        sys.exit(f"{path.name}: the verdict {result['verdict']} is not the expected one")
     return [
-        f"{our_s:.1f} s, {ours['peak_rss_mb']:,.0f} MB",
-        f"{their_s:.1f} s, {theirs['peak_rss_mb']:,.0f} MB",
-        f"{their_s / our_s:.1f}",
-        _by_awdit(awdit, path, case.level, ours["verdict"]) if awdit and case.level else "",
+        f"{seconds:.1f} s, {result['peak_rss_mb']:,.0f} MB",
+        _by_awdit(awdit, path, case.level, result["verdict"]) if awdit and case.level else "",
     ]
 
 
 def main() -> None:
     """Print a row for each case and size."""
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
-    parser.add_argument("other", type=Path, help="the gong program of the other release")
     parser.add_argument("cases", nargs="*", default=[*CASES], help=", ".join(CASES))
     parser.add_argument("--scale", type=float, default=1.0)
-    parser.add_argument("--awdit", type=Path, help="AWDIT's program, to compare with as well")
+    parser.add_argument("--awdit", type=Path, help="AWDIT's program, to compare with")
     parser.add_argument("--keep", type=Path, help="a directory in which to keep and reuse files")
     add_write_option(parser, TITLE)
     options = parser.parse_intermixed_args()
     if unknown := [name for name in options.cases if name not in CASES]:
         parser.error(f"there is no case {unknown[0]}; expected one of {', '.join(CASES)}")
-    print(table := table_head([TITLE, "Size", "gong", "Older gong", "Speedup", "AWDIT"]))
+    print(table := table_head([TITLE, "Size", "gong", "AWDIT"]))
     with TemporaryDirectory() as folder:
         for name in options.cases:
             case = CASES[name]
@@ -118,7 +115,7 @@ def main() -> None:
                 path = (options.keep or Path(folder)) / f"{size}-{case.file}"
                 if not path.exists():
                     case.write(path, size)
-                cells = _compared(case, path, options.other, options.awdit)
+                cells = _measure(case, path, options.awdit)
                 print(row := table_row([f"`{name}`", f"{size:,}", *cells]), flush=True)
                 table += f"\n{row}"
     if options.write:
