@@ -1,4 +1,4 @@
-"""One verdict for one history, whoever judges it and however it came.
+"""A history gets the same verdict from every engine and entry point.
 
 Histories here are what careless recorders write: answers of every JSON type, clients by number and by name,
 fields that are missing. What is said of one is not looked at, only that all say the same: a verdict,

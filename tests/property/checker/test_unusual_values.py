@@ -1,4 +1,4 @@
-"""Whatever stands in a history, all engines and entries say the same of it: a verdict, or one refusal."""
+"""All engines and entry points treat a history with unusual values alike."""
 
 import os
 import random

@@ -1,4 +1,4 @@
-"""Linearizability by trying everything: dumb, and right at a glance.
+"""Decide linearizability by trying every order.
 
 Every subset of the crashed operations, in every order with all completed ones. Up to six
 operations that is at most 1957 orders.

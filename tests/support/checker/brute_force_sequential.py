@@ -1,4 +1,4 @@
-"""Orders other than real time by trying everything: dumb, and right at a glance.
+"""Decide sequential consistency and `mdl` by trying every order.
 
 Every subset of the unknown operations, in every order with all completed ones; each pair in it is
 looked at, and each pair of a session for the suffix rule. Two to six operations, a few hundred

@@ -1,4 +1,4 @@
-"""What an atomic collection of one to three different items answered to overlapping clients, or nearly so.
+"""Histories of a collection with one to three different items and concurrent clients.
 
 Items of the beginning, empty answers, looks, and inserts and takes without an answer are among them.
 """

@@ -1,4 +1,4 @@
-"""Operations as the events that a recorder would have seen, and what it is when one answer is wrong."""
+"""Convert operations to the stream of events that a recorder would have seen."""
 
 import random
 from collections.abc import Sequence

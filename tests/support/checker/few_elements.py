@@ -1,4 +1,4 @@
-"""What an atomic set of one to three elements answered to overlapping clients, or nearly so."""
+"""Histories of a set with one to three elements and concurrent clients."""
 
 import random
 

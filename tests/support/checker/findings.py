@@ -1,4 +1,4 @@
-"""When findings are true: what each kind claims, held to the whole history and to every order of it.
+"""Check the claim of each kind of finding against a history.
 
 Nothing here is taken from the engines. `hold` fails where a finding, and so its sentence, says what is not so.
 """

@@ -1,4 +1,4 @@
-"""Operations of sessions that bear stamps, or were lost."""
+"""Operations of sessions that have stamps or an unknown outcome."""
 
 from msgspec import structs
 

@@ -1,4 +1,4 @@
-"""What the sweeps find by themselves."""
+"""Run the sweeps without any other engine."""
 
 from gong.checker import Model
 from gong.checker.budget import Budget, Meter

@@ -1,4 +1,4 @@
-"""The meter: what it says when, and what it measures."""
+"""The meter measures time and memory, and reports a limit that has been reached."""
 
 import subprocess
 import sys

@@ -1,4 +1,4 @@
-"""The search against trying every order, on all kinds of small histories."""
+"""The search agrees with brute force on small histories of all kinds."""
 
 import random
 from collections.abc import Sequence

@@ -1,4 +1,4 @@
-"""Each order against trying every order, on small random histories of all shapes.
+"""The checks of sequential consistency and `mdl` agree with brute force on small histories.
 
 `GONG_BUDGET` sets how many histories the large test looks at.
 """

@@ -1,4 +1,4 @@
-"""Operations that did not find a value: what follows from that is right, and finds long orders.
+"""The constraints that follow from an operation that missed a value are sound.
 
 A compare-and-set that found another value stands before or behind the one stretch of time in which
 its value was there. Values here are made once each, where the search draws most from that.

@@ -1,4 +1,4 @@
-"""Claim: stamps decide where they tell an order that is one, and whatever they tell, no verdict changes.
+"""Stamps that imply a valid order decide a check, and other stamps never change its verdict.
 
 Histories are small and random; of those that have an order, one is drawn to be what the shards did. A key
 is in one shard, as it has to be. `GONG_HISTORIES_COUNT` asks for more of them.

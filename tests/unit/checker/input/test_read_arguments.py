@@ -1,4 +1,4 @@
-"""What a recorder writes as the argument of an operation that takes none: nobody may see it."""
+"""The recorded argument of an operation that takes none is ignored."""
 
 import pytest
 from msgspec import structs

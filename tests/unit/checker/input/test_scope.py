@@ -1,4 +1,4 @@
-"""What is judged: nothing at all is no success, and only a model tells a client from a commentator."""
+"""An empty history does not pass, and the model distinguishes clients from annotators."""
 
 import json
 from pathlib import Path

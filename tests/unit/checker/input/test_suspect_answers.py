@@ -1,4 +1,4 @@
-"""Answers that look like values and are none: refused, because taken at their word they accuse the innocent."""
+"""Results that look like values, but stand for errors or missing values, are rejected."""
 
 import io
 import json

@@ -1,4 +1,4 @@
-"""Transactions over several objects are no operations on one."""
+"""A model of one object rejects transactions over several objects."""
 
 from typing import Any, ClassVar
 

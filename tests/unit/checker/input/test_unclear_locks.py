@@ -1,4 +1,4 @@
-"""Locks whose history may be read in two ways: refused, because one of them accuses the innocent."""
+"""An ambiguous history of a lock is rejected, because it could cause a false violation."""
 
 import pytest
 

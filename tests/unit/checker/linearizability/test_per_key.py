@@ -1,4 +1,4 @@
-"""Parts that are judged by other processes, perhaps of other machines."""
+"""Keys can be checked in other processes."""
 
 import time
 from collections.abc import Iterator

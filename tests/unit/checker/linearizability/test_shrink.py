@@ -1,4 +1,4 @@
-"""Cores: what is left of a violation, and what it says."""
+"""A violation shrinks to a small core with an explanation."""
 
 import random
 import statistics

@@ -1,4 +1,4 @@
-"""The stream: when it rings, what it remembers, what it says when it gives up."""
+"""The streaming checker raises alarms, bounds its memory, and says why it gives up."""
 
 import random
 from itertools import count

@@ -1,4 +1,4 @@
-"""What follows, and in which words, when an operation did not find a value.
+"""An operation that missed a value constrains the order, and the explanation says how.
 
 That nothing else follows is in `tests/property/checker/sequential/test_misses.py`.
 """

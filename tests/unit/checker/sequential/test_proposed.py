@@ -1,4 +1,4 @@
-"""Claim: a proposed order decides exactly where it is one of the history, and never in favour of a bad one."""
+"""A proposed order decides a check only if it is valid for the history."""
 
 from collections.abc import Iterator, Sequence
 from itertools import permutations

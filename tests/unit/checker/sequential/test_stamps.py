@@ -1,4 +1,4 @@
-"""Claim: what a system tells of its order is put together, is verified, and never believed."""
+"""The order that a system's stamps imply is verified before it is accepted."""
 
 import pytest
 

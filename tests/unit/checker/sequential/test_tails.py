@@ -1,4 +1,4 @@
-"""What nobody saw at the end of a session may be left out first; what somebody saw may not."""
+"""Unobserved operations with unknown outcome can be removed from the end of a session."""
 
 from gong.checker import NotLinearizable, VerdictKind, check, find_model
 from gong.checker.sequential.tails import without_unseen_tails

@@ -1,4 +1,4 @@
-"""Claim: what was lost is found where somebody saw it, hidden where nobody did, in bounded work."""
+"""Operations with unknown outcome are placed in an order, whether or not they were observed."""
 
 import pytest
 from msgspec import structs

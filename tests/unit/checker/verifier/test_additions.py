@@ -1,4 +1,4 @@
-"""What adds up: numbers, texts and sessions stand for operations, and only where they may."""
+"""The verifier accepts a sum or a count in place of earlier operations only where that is sound."""
 
 import random
 from typing import Any

@@ -1,4 +1,4 @@
-"""Claim: on columns, the native search judges registers of few values as by trying every order.
+"""The native search on columns agrees with brute force for registers with few values.
 
 Larger histories are compared with the search that asks the Python model. `GONG_BUDGET` asks for
 more.

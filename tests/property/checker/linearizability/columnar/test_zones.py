@@ -1,4 +1,4 @@
-"""Claim: on columns, registers are judged as by trying every order, and with evidence that holds.
+"""The native zones agree with brute force, and their evidence can be verified.
 
 Small histories are compared with every order, larger ones with the Python engine. `GONG_BUDGET`
 asks for more of the small ones.

@@ -1,4 +1,4 @@
-"""Values that nobody asks about are one state to the search, and that changes no verdict.
+"""Merging the states that no operation observes changes no verdict.
 
 Half of the operations have no answer, and most written values are never read: all that the
 reduction is about, and small enough to try every order.

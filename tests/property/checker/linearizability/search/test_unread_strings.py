@@ -1,4 +1,4 @@
-"""Texts that nobody will see are one state to the search, and that changes no verdict.
+"""Merging the strings that are never read into one state changes no verdict.
 
 Few pieces, appended and replaced again and again, many of them by operations without an answer: small enough
 to try every order.

@@ -1,4 +1,4 @@
-"""Seen of some elements only, a legal history of a set or list stays legal: the claim of the rule ELEMENTS."""
+"""A valid history of a set or list stays valid when it is restricted to some elements."""
 
 import os
 import random

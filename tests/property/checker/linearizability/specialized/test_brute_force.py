@@ -1,4 +1,4 @@
-"""Each polynomial engine against trying every order, on small histories of every kind.
+"""Each specialized engine agrees with brute force on small histories of every shape.
 
 `GONG_BUDGET=40 pytest tests/property/checker/linearizability/specialized/test_brute_force.py` takes 20,000 of each kind.
 """

@@ -1,4 +1,4 @@
-"""Counters with lost adds, adds of less than nothing, and sums that are no whole numbers.
+"""The engines for counters handle unknown outcomes, negative amounts and fractions.
 
 `GONG_BUDGET=40` takes 40,000 random histories.
 """

@@ -1,4 +1,4 @@
-"""Searches that look far ahead, and go back far, against the general one: on histories that are long enough for that.
+"""The exact searches, which look ahead and backtrack far, agree with the general search.
 
 `GONG_BUDGET=200 pytest -m slow tests/property/checker/linearizability/specialized/test_exact_searches.py` takes 20,000 of each kind.
 """

@@ -1,4 +1,4 @@
-"""The stream that merges counts of crashed operations: it may fall silent, and never rings falsely.
+"""A streaming check that merges counts of crashed operations raises no false alarm.
 
 The histories are those where that hurts: most mutators crash, and take effect late or never. Some
 reads lie. `GONG_BUDGET` sets how many histories the large test looks at.

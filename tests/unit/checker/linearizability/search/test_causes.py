@@ -1,4 +1,4 @@
-"""What a person is told about a history that is not linearizable."""
+"""The general search explains why a history is not linearizable."""
 
 from gong.checker import Counterexample, Model, NotLinearizable, check, find_model
 from gong.checker.linearizability.search.causes import explain

@@ -1,4 +1,4 @@
-"""Several keys as one object, and parts judged side by side."""
+"""Several keys can be checked as one object, or separately in parallel."""
 
 import random
 from concurrent.futures import ProcessPoolExecutor, ThreadPoolExecutor

@@ -1,4 +1,4 @@
-"""What the native search is told, and how a model is held to what it says about itself."""
+"""The input of the native search is correct, and a model's declarations are cross-checked."""
 
 import sys
 

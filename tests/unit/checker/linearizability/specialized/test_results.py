@@ -1,4 +1,4 @@
-"""What the polynomial engines say: which rule, which operations, which sentence, and when they pass."""
+"""The specialized engines report the right rule, operations and explanation."""
 
 import re
 from collections.abc import Iterator

@@ -1,4 +1,4 @@
-"""Increments that answer a number: the sum after them or before them, and right."""
+"""An add to a counter may return the sum after it or the sum before it."""
 
 import random
 
