@@ -97,7 +97,8 @@ class NamedProcesses:
                 first = self._annotators[name]
                 where = "" if first is None else f" in line {first}"
                 raise HistoryError(
-                    f"{describe_process(name)} invokes an operation, but its info{where} had no invocation"
+                    f"{describe_process(name)} invokes an operation, but its info{where} had no "
+                    "invocation"
                 )
             self._clients.add(name)
         if isinstance(event, Info) and name not in self._clients:
@@ -291,8 +292,8 @@ class Pairing:
         elif process in self._open_by_process:
             first = self._open_by_process[process].line
             raise self._error(
-                f"{describe_process(process)} invokes again while its invocation in line {first} has no "
-                "response",
+                f"{describe_process(process)} invokes again while its invocation in line {first} "
+                "has no response",
                 line,
             )
         else:
@@ -310,7 +311,8 @@ class Pairing:
         if call is None:
             others = [other for other in self._open_by_process if str(other) == str(process)]
             hint = (
-                f"; the open invocation belongs to {describe_process(others[0])}, which is a different process"
+                f"; the open invocation belongs to {describe_process(others[0])}, which is a "
+                "different process"
                 if others
                 else ""
             )

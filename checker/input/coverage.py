@@ -30,8 +30,8 @@ def coverage_warnings(history: History, model: Model) -> Iterator[str]:
     total = ok + failed + unknown
     if failed + unknown > ok:
         yield (
-            f"most operations did not succeed ({_describe_outcomes(failed, unknown)} out of {total}), so the "
-            f"verdict rests on the {ok} that did"
+            f"most operations did not succeed ({_describe_outcomes(failed, unknown)} out of "
+            f"{total}), so the verdict rests on the {ok} that did"
         )
     if isinstance(model, GuaranteeModel):
         yield from _empty_transactions(history, model)
@@ -39,8 +39,8 @@ def coverage_warnings(history: History, model: Model) -> Iterator[str]:
     ok, failed, unknown = _counts(history, _READS)
     if not ok and failed + unknown:
         yield (
-            f"no read succeeded ({_describe_outcomes(failed, unknown)}), so the history cannot show a stale "
-            "read or a lost write"
+            f"no read succeeded ({_describe_outcomes(failed, unknown)}), so the history cannot "
+            "show a stale read or a lost write"
         )
     if traits_of(model).is_lock:
         yield from _foreign_releases(history)

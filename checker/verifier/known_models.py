@@ -9,10 +9,11 @@ from typing import Final
 from gong.checker.model import Model
 
 ELEMENTARY: Final = frozenset({
-    "append_list:AppendList", "cas_register:CasRegister", "counter:Counter", "counter:SumAfter",
-    "counter:SumBefore", "counter:SilentCounter", "fifo_queue:FifoQueue", "kv:KeyValue", "mutex:Mutex",
-    "priority_queue:PriorityQueue", "register:Register", "set:AlwaysChangingSet", "set:Set", "set:SilentSet",
-    "stack:Stack", "swap_register:SwapRegister",
+    "append_list:AppendList", "cas_register:CasRegister", "counter:Counter",
+    "counter:SilentCounter", "counter:SumAfter", "counter:SumBefore", "fifo_queue:FifoQueue",
+    "kv:KeyValue", "mutex:Mutex", "priority_queue:PriorityQueue", "register:Register",
+    "set:AlwaysChangingSet", "set:Set", "set:SilentSet", "stack:Stack",
+    "swap_register:SwapRegister",
 })  # fmt: skip
 
 VERSIONED: Final = frozenset(

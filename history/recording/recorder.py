@@ -272,8 +272,9 @@ class Recorder:
             )
         if not is_numbered and process in self._busy:
             raise ValueError(
-                f"{describe_process(process)} invokes {f} while its {self._busy[process]} is still in flight; "
-                "each thread or task needs its own process, which `recorder.client()` provides"
+                f"{describe_process(process)} invokes {f} while its {self._busy[process]} is "
+                "still in flight; each thread or task needs its own process, which "
+                "`recorder.client()` provides"
             )
 
     def _reject_fork(self) -> None:

@@ -184,9 +184,9 @@ class EventDialect(Dialect):
         spans = [] if clock else [name for name in names if plain(name) in _SPANS]
         if spans:
             raise HistoryError(
-                f"{describe_fields(spans)} could be the time, but an event has a single time in the "
-                "field time; a finished operation has no type, and its times are in the fields "
-                "call and return"
+                f"{describe_fields(spans)} could be the time, but an event has a single time in "
+                "the field time; a finished operation has no type, and its times are in the "
+                "fields call and return"
             )
         super().__init__(names, [clock] if clock else [])
         self._is_ours = "type" in names and _EVENT_NAMES.issuperset(names)

@@ -171,7 +171,7 @@ def agreed_value(record: Record, names: Iterable[str], part: str) -> Any:  # noq
             found, holder = value, name
         elif value != found:
             raise HistoryError(
-                f"{describe_fields((holder, name))} could each be the {part}; keep only one of them, "
-                f"named {part}"
+                f"{describe_fields((holder, name))} could each be the {part}; keep only one of "
+                f"them, named {part}"
             )
     return found

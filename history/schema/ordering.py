@@ -146,7 +146,10 @@ def _sorted(events: list[Lined], source: str | None) -> list[Lined]:
         if time < latest.get(owner, time) and event.process != NEMESIS:
             if event.process is None:
                 raise HistoryError(NO_PROCESS, line, source)
-            message = f"the time of {describe_process(event.process)} goes backwards from {latest[owner]} to {time}"
+            message = (
+                f"the time of {describe_process(event.process)} goes backwards from "
+                f"{latest[owner]} to {time}"
+            )
             raise HistoryError(message, line, source)
         latest[owner] = time
         keyed.append((time, (line, event)))

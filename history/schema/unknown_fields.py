@@ -241,8 +241,8 @@ class IgnoredFields:
                     source,
                 )
         unread = (
-            f"gong ignored {describe_fields(keys)}; if it identifies the object of an operation, rename "
-            "it to key"
+            f"gong ignored {describe_fields(keys)}; if it identifies the object of an operation, "
+            "rename it to key"
         )
         return [f"{unread}. Without a key, the history is checked as one object"]
 
@@ -250,8 +250,8 @@ class IgnoredFields:
         self, what: str, names: list[str], line: int | None, source: str | None
     ) -> HistoryError:
         return HistoryError(
-            f"{what}; the line has {describe_fields(names)}, which gong does not know. Put what was "
-            "written or read in the field value (for a cas, [old, new])",
+            f"{what}; the line has {describe_fields(names)}, which gong does not know. Put what "
+            "was written or read in the field value (for a cas, [old, new])",
             line,
             source,
         )

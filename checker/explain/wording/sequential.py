@@ -17,12 +17,16 @@ _CONSTRAINTS: Final = {
 _REASONS: Final = {
     EdgeKind.ISSUED: "{issuer} issued them in that order",
     EdgeKind.MADE: "only {before} can have written what {after} found",
-    EdgeKind.HIDDEN: "it comes before {about}, which found a value that only {after} can have written",
+    EdgeKind.HIDDEN: (
+        "it comes before {about}, which found a value that only {after} can have written"
+    ),
     EdgeKind.FOUND: (
         "{after} overwrites the value that {before} found, and follows every write of that value"
     ),
     EdgeKind.COMMON: "{after} found a value that was written by {before} or after it",
-    EdgeKind.MISSED: "it comes before {about}, which found a value that only {after} can have written",
+    EdgeKind.MISSED: (
+        "it comes before {about}, which found a value that only {after} can have written"
+    ),
     EdgeKind.GONE: "{before} found {value}, which was gone by {after}",
     EdgeKind.DESTROYED: "only {before} can have replaced {value} before {after}",
     EdgeKind.ONLY_THEN: "only {after} can have replaced what {before} wrote in time for {about}",

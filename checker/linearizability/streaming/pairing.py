@@ -81,7 +81,8 @@ class StreamingPairing:
         assert event.process is not None
         if event.f is None:
             raise HistoryError(
-                f"the invocation of {_describe_issuer(event)} has no f, expected the operation's name"
+                f"the invocation of {_describe_issuer(event)} has no f, expected the operation's "
+                "name"
             )
         value = None if event.value is UNSET else event.value
         call = PendingCall(
@@ -114,7 +115,8 @@ class StreamingPairing:
             )
         if event.f is not None and event.f.lower() != call.operation.f.lower():
             raise HistoryError(
-                f"{_describe_issuer(event)} invoked {call.operation.f!r}, but the response says {event.f!r}"
+                f"{_describe_issuer(event)} invoked {call.operation.f!r}, but the response says "
+                f"{event.f!r}"
             )
         return call
 

@@ -92,6 +92,7 @@ MOVED: Final[dict[str, str]] = {
     "checker.ranges": "checker.mvcc",
     "checker.routes": "checker.models.routes",
     "checker.search": "checker.linearizability.search",
+    "checker.search.mentions": "checker.linearizability.search.greedy.mentions",
     "checker.search.outgrown": "checker.linearizability.search.unread_strings",
     "checker.search.parallel": "checker.linearizability.per_key.parallel",
     "checker.search.reference": "checker.linearizability.search.wing_gong",
