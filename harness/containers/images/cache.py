@@ -3,6 +3,7 @@
     ID/root           the files of an image
     ID/entry.json     its configuration
     ID/in-use         a file that each process which uses the image has locked
+    layers/           the files of each layer, which the images share
     notes/            what is slow to find out again, such as the contents of an archive
     unfinished/       the work of the process that holds `lock`
 
@@ -26,6 +27,7 @@ from gong.harness.concurrency.interrupts import Termination
 from gong.harness.containers.images.archives import Archive, Listed
 from gong.harness.containers.images.configuration import Description, describe
 from gong.harness.containers.images.image import Image
+from gong.harness.containers.images.kept_layers import KeptLayer
 from gong.harness.containers.images.layers import Tree
 from gong.harness.containers.images.names import is_id
 from gong.harness.containers.images.streams import require_within_limit
@@ -33,6 +35,7 @@ from gong.harness.errors import InputError
 from gong.harness.files.stored_json import read_json
 from gong.harness.virtual.supervised import is_sandboxed
 
+BYTES_MAX: Final = 30 * 10**9
 _HOME_VARIABLE: Final = "XDG_CACHE_HOME"
 _ENTRY: Final = "entry.json"
 _IN_USE: Final = "in-use"
@@ -134,15 +137,20 @@ def store(archive: Archive, image: Listed, name: str, work: Path) -> None:
     description = describe(archive.read(image.config))
     if len(description.layer_digests) != len(image.layers):
         raise InputError("the manifest and the configuration of the image list different layers")
-    total = sum(map(archive.size_of, image.layers))
-    require_within_limit(total)
+    require_within_limit(sum(map(archive.size_of, image.layers)))
     (building := work / "image").mkdir()
     tree, done = Tree(str(building / "root")), 0
-    with _progress(name, total) as show:
-        for path, digest in zip(image.layers, description.layer_digests, strict=True):
-            with archive.open(path) as layer:
-                tree.apply(layer, digest, lambda: show(done + layer.tell()))  # noqa: B023 - it is called at once
-            done += archive.size_of(path)
+    places = _layers_of(description, has_owners=tree.has_owners)
+    layers = [*zip(image.layers, description.layer_digests, places, strict=True)]
+    new = {place: archive.size_of(path) for path, _, place in layers if not place.exists()}
+    with _progress(name, sum(new.values())) as show:
+        for path, digest, place in layers:
+            kept = KeptLayer(work / place.name if place in new else place)
+            if not kept.directory.exists():
+                with archive.open(path) as layer:
+                    tree.unpack(layer, digest, kept, lambda: show(done + layer.tell()))  # noqa: B023 - it is called at once
+                done += new[place]
+            tree.apply(kept)
     tree.finish()
     entry = Entry(
         id=image.id,
@@ -153,24 +161,55 @@ def store(archive: Archive, image: Listed, name: str, work: Path) -> None:
     )
     (building / _ENTRY).write_bytes(msgspec.json.encode(entry))
     (building / _IN_USE).touch()
+    for place in new:
+        place.parent.mkdir(exist_ok=True)
+        (work / place.name).rename(place)
+    _make_room(entry, work)
     building.rename(_place_of(image.id))
+    _remove_unused_layers(work)
+
+
+def _layers_of(description: Description, *, has_owners: bool) -> list[Path]:
+    """Return the places of the layers. The digests are hashed, because they may be any text."""
+    keys = (ascii((digest, has_owners)).encode() for digest in description.layer_digests)
+    return [directory() / "layers" / hashlib.sha256(key).hexdigest() for key in keys]
+
+
+def _make_room(new: Entry, work: Path) -> None:
+    """Remove the least recently used images beyond the limit. Shared layers count for each image."""
+    total = new.size_bytes
+    for entry in sorted(
+        entries(), key=lambda each: -(_place_of(each.id) / _IN_USE).stat().st_mtime
+    ):
+        total += entry.size_bytes
+        if total > BYTES_MAX and _place_of(entry.id) not in _used:
+            _remove_unless_used(_place_of(entry.id), work)
+
+
+def _remove_unless_used(place: Path, work: Path) -> bool:
+    with (place / _IN_USE).open("a") as file:
+        try:
+            fcntl.lockf(file, fcntl.LOCK_EX | fcntl.LOCK_NB)
+        except (BlockingIOError, PermissionError):
+            return False
+        place.rename(work / place.name)
+    return True
+
+
+def _remove_unused_layers(work: Path) -> None:
+    needed = {p for e in entries() for p in _layers_of(e.description, has_owners=e.has_owners)}
+    for place in {*directory().glob("layers/*")} - needed:
+        place.rename(work / place.name)
 
 
 def remove_unused() -> tuple[int, int]:
     """Empty the cache. Return how many images were removed, and how many are in use and remain."""
-    removed = kept = 0
     with workspace() as work:
-        for marker in sorted(directory().glob(f"*/{_IN_USE}")):
-            with marker.open("w") as file:
-                try:
-                    fcntl.lockf(file, fcntl.LOCK_EX | fcntl.LOCK_NB)
-                except (BlockingIOError, PermissionError):
-                    kept += 1
-                else:
-                    marker.parent.rename(work / marker.parent.name)
-                    removed += 1
+        markers = sorted(directory().glob(f"*/{_IN_USE}"))
+        removed = sum(_remove_unless_used(marker.parent, work) for marker in markers)
+        _remove_unused_layers(work)
         (directory() / "notes").rename(work / "notes")
-    return removed, kept
+    return removed, len(markers) - removed
 
 
 def recall(key: object, kind: type[_T]) -> _T | None:
@@ -217,6 +256,8 @@ def _mark_as_used(place: Path) -> bool:
         os.close(_used[place])
     _used[place] = descriptor
     fcntl.lockf(descriptor, fcntl.LOCK_SH)
+    with suppress(OSError):  # the cache may be read-only
+        os.utime(descriptor)
     return True
 
 

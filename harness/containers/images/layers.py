@@ -17,6 +17,7 @@ import tarfile
 from collections.abc import Callable
 from typing import IO, Final, cast
 
+from gong.harness.containers.images.kept_layers import KeptLayer
 from gong.harness.containers.images.rooted import resolve_in
 from gong.harness.containers.images.streams import (
     BLOCK_BYTES,
@@ -31,6 +32,8 @@ OWNER_ATTRIBUTE: Final = "user.gong.owner"
 """Holds `UID:GID` if this user cannot change owners. The supervisor then shows that owner."""
 _DEPTH_MAX: Final = 200
 """`shutil.rmtree` is recursive, and must be able to remove what has been unpacked."""
+_COPIED: Final = ("/etc/", "/var/spool/")
+"""Programs such as cron refuse a file in these directories if it has a second link."""
 _WHITEOUT: Final = ".wh."
 _OPAQUE: Final = ".wh..wh..opq"
 
@@ -87,8 +90,17 @@ class Tree:
         """What the current layer has written, with its parents. The layer's whiteouts spare these."""
         self._devices: set[str] = set()
 
-    def apply(self, layer: IO[bytes], digest: str, on_progress: Callable[[], None]) -> None:
-        """Unpack a layer, which may be compressed, and compare it with its digest."""
+    def apply(self, layer: KeptLayer) -> None:
+        """Add a layer that `unpack` has filled, for this tree or for another."""
+        self._written.clear()
+        self._parents.clear()
+        for number, entry in enumerate(layer.entries()):
+            self._add(entry, layer.file(number))
+
+    def unpack(
+        self, layer: IO[bytes], digest: str, kept: KeptLayer, on_progress: Callable[[], None]
+    ) -> None:
+        """Read a layer, which may be compressed, into `kept`, and compare it with its digest."""
 
         def count(size: int) -> None:
             self._read_bytes += size
@@ -96,8 +108,9 @@ class Tree:
                 require_within_limit(self._read_bytes)
                 on_progress()
 
-        self._written.clear()
-        self._parents.clear()
+        kept.directory.mkdir(0o700)
+        entries: list[tarfile.TarInfo] = []
+        size_bytes = self.size_bytes
         is_empty = not layer.read(1)
         layer.seek(0)
         stream = _HashedStream(decompressed(layer), count)
@@ -105,19 +118,36 @@ class Tree:
             file = cast("IO[bytes]", stream)
             with tarfile.TarFile(fileobj=file, tarinfo=BoundedHeader) as archive:
                 while (entry := archive.next()) is not None:
-                    self._add(entry, archive)
+                    _require_few(self._entries + len(entries))
+                    if _has_contents(entry):
+                        size_bytes += entry.size
+                        require_within_limit(size_bytes)
+                        self._extract(entry, archive, kept.file(len(entries)))
+                    entries.append(entry)
         if stream.digest() != digest:
             raise tarfile.ReadError(f"a layer does not have its digest {digest:.19}")
+        kept.write_entries(entries)
 
     def finish(self) -> None:
         """Give the directories their owners, modes and times."""
         for path in sorted(self._directories, reverse=True):
             self._set_status(path, self._directories[path])
 
-    def _add(self, entry: tarfile.TarInfo, archive: tarfile.TarFile) -> None:
+    def _extract(self, entry: tarfile.TarInfo, archive: tarfile.TarFile, path: str) -> None:
+        contents = archive.extractfile(entry)
+        assert contents is not None
+        try:
+            with open(path, "xb") as file:
+                shutil.copyfileobj(contents, file, BLOCK_BYTES)
+            self._set_status(path, entry)
+        except OSError as error:
+            if error.errno is None:  # a decompressor has raised it
+                raise
+            raise InputError(f"cannot unpack {entry.name!r:.100}: {error.strerror}") from error
+
+    def _add(self, entry: tarfile.TarInfo, contents: str) -> None:
         self._entries += 1
-        if self._entries > ENTRIES_MAX:
-            raise InputError(f"the image has more than the limit of {ENTRIES_MAX:,} files")
+        _require_few(self._entries)
         directory, name = _split(entry.name)
         if not name:
             if entry.isdir():
@@ -128,14 +158,12 @@ class Tree:
             if name == _OPAQUE:
                 self._hide(parent)
             elif not name.startswith(_WHITEOUT):
-                self._create(f"{parent}/{name}", entry, archive)
+                self._create(f"{parent}/{name}", entry, contents)
             elif (hidden := name.removeprefix(_WHITEOUT)) in ("", ".", ".."):
                 raise InputError(f"{entry.name!r:.100} is not a valid whiteout")
             else:
                 self._hide(f"{parent}/{hidden}")
         except OSError as error:
-            if error.errno is None:  # a decompressor has raised it
-                raise
             raise InputError(f"cannot unpack {entry.name!r:.100}: {error.strerror}") from error
 
     def _parent(self, directory: str) -> str:
@@ -155,7 +183,7 @@ class Tree:
             self._parents[directory] = path
         return self._parents[directory]
 
-    def _create(self, path: str, entry: tarfile.TarInfo, archive: tarfile.TarFile) -> None:
+    def _create(self, path: str, entry: tarfile.TarInfo, contents: str) -> None:
         self._written.add(path)
         if entry.isdir():
             if path not in self._directories:
@@ -180,10 +208,10 @@ class Tree:
         else:
             self.size_bytes += entry.size
             require_within_limit(self.size_bytes)
-            contents = archive.extractfile(entry)
-            assert contents is not None
-            with open(path, "xb") as file:
-                shutil.copyfileobj(contents, file, BLOCK_BYTES)
+            if not path.removeprefix(self._root).startswith(_COPIED):
+                os.link(contents, path)
+                return
+            shutil.copyfile(contents, path)
         self._set_status(path, entry)
 
     def _hide(self, path: str) -> None:
@@ -220,6 +248,15 @@ class Tree:
                 mode |= stat.S_IRWXU if entry.isdir() else stat.S_IRUSR
             os.chmod(path, mode)
         os.utime(path, (entry.mtime, entry.mtime), follow_symlinks=False)
+
+
+def _require_few(entries: int) -> None:
+    if entries > ENTRIES_MAX:
+        raise InputError(f"the image has more than the limit of {ENTRIES_MAX:,} files")
+
+
+def _has_contents(entry: tarfile.TarInfo) -> bool:
+    return not (entry.isdir() or entry.islnk() or entry.issym() or entry.isdev())
 
 
 def _split(name: str) -> tuple[str, str]:

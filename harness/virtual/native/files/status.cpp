@@ -84,6 +84,8 @@ void rewrite_status(const World& world, struct stat& status, timespec& born, std
     born = record.born;
     status.st_atim = record.accessed, status.st_mtim = record.modified, status.st_ctim = record.changed;
     if (!record.is_private) return;
+    // Images share the files of a layer through hard links, so the real number depends on the cache.
+    if (record.is_of_image && !record.was_changed && S_ISREG(status.st_mode)) status.st_nlink = 1;
     // These depend on the kind of file system, and on when it allocates space.
     status.st_blksize = kBlockBytes;
     if (S_ISDIR(status.st_mode)) status.st_size = kBlockBytes;
@@ -101,9 +103,9 @@ void rewrite_status(const World& world, struct statx& extended, std::optional<Ow
                                                                  {extended.stx_mtime, status.st_mtim},
                                                                  {extended.stx_ctime, status.st_ctim}};
   auto ours = std::tie(status.st_ino, status.st_mode, status.st_size, status.st_blocks, status.st_blksize,
-                       status.st_uid, status.st_gid);
+                       status.st_uid, status.st_gid, status.st_nlink);
   auto theirs = std::tie(extended.stx_ino, extended.stx_mode, extended.stx_size, extended.stx_blocks,
-                         extended.stx_blksize, extended.stx_uid, extended.stx_gid);
+                         extended.stx_blksize, extended.stx_uid, extended.stx_gid, extended.stx_nlink);
   ours = theirs;
   status.st_dev = makedev(extended.stx_dev_major, extended.stx_dev_minor);
   for (const auto& [stamp, time] : times) time = from_statx(stamp);

@@ -228,7 +228,7 @@ def test_a_command_lists_and_empties_the_cache(tmp_path, capsys, image_cache):
     listed = json.loads(gong("images", "--json").out)["images"]
     assert listed == [{"name": "a:1", "id": image_id, "bytes": 4}]
     assert gong("images", "--clear") == (0, "Removed 1 image.\n", "")
-    assert {path.name for path in image_cache.iterdir()} == {"CACHEDIR.TAG", "lock"}
+    assert {path.name for path in image_cache.rglob("*")} == {"CACHEDIR.TAG", "layers", "lock"}
 
 
 def test_the_option_overrides_the_argument():

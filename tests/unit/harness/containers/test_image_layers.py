@@ -6,7 +6,7 @@ import tarfile
 
 import pytest
 
-from gong.harness.containers.images import Wanted, find_images, layers
+from gong.harness.containers.images import Wanted, cache, find_images, layers
 from gong.harness.errors import InputError
 from tests.support.harness.images import MTIME, entry, hard_link, symlink, tar, write_archive
 
@@ -25,6 +25,24 @@ def unpack(tmp_path):
 
 def listing(image):
     return sorted(str(path.relative_to(image.root)) for path in image.root.rglob("*"))
+
+
+def test_a_rebuilt_image_shares_the_files_of_its_old_layers(unpack):
+    base = [entry("lib", "large"), entry("app", "one"), entry("gone"), entry("etc/crontab")]
+    old, new = unpack(base), unpack(base, [entry("app", "two"), entry(".wh.gone")])
+    assert (old.root / "lib").samefile(new.root / "lib")
+    assert [(each.root / "app").read_text() for each in (old, new)] == ["one", "two"]
+    assert {*listing(old)} - {*listing(new)} == {"gone"}
+    assert (new.root / "etc/crontab").stat().st_nlink == 1
+
+
+def test_an_unused_image_and_its_layers_make_room(unpack, monkeypatch, image_cache):
+    monkeypatch.setattr(cache, "BYTES_MAX", 5)
+    unused, used = unpack([entry("a", "one")]), unpack([entry("a", "two")])
+    os.close(cache._used.pop(unused.root.parent))
+    unpack([entry("a", "six")])
+    assert (unused.root.exists(), used.root.exists()) == (False, True)
+    assert len([*image_cache.glob("layers/*")]) == 2
 
 
 def test_a_whiteout_hides_only_what_the_lower_layers_have(unpack):
