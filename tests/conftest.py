@@ -60,10 +60,11 @@ def pytest_runtest_call():
 
 
 @pytest.fixture(scope="session", autouse=True)
-def _private_state_directory(tmp_path_factory):
-    """Keeps the models that tests name out of the developer's own state directory."""
+def _private_directories(tmp_path_factory):
+    """Keeps the models and the set-ups of tests out of the developer's own state and cache."""
     with pytest.MonkeyPatch.context() as patch:
         patch.setenv("XDG_STATE_HOME", str(tmp_path_factory.mktemp("state")))
+        patch.setenv("XDG_CACHE_HOME", str(tmp_path_factory.mktemp("cache")))
         yield
 
 

@@ -8,6 +8,7 @@ from gong.harness.containers.images.names import short_id
 from gong.harness.errors import as_input_error
 from gong.harness.formatting.plurals import count_of
 from gong.harness.formatting.terminal import echo
+from gong.harness.run.set_up import cache as set_ups
 
 _EPILOG = """\b
 Example:
@@ -16,7 +17,9 @@ Example:
 
 
 @click.command("images", epilog=_EPILOG)
-@click.option("--clear", is_flag=True, help="Remove all images that no gong process is using.")
+@click.option(
+    "--clear", is_flag=True, help="Remove the saved set-ups, and all images that are not in use."
+)
 @click.option("--json", "is_json", is_flag=True, help="Print the result as one JSON object.")
 def command(*, clear: bool, is_json: bool) -> None:
     """List the container images that gong has unpacked, or remove them.
@@ -28,9 +31,11 @@ def command(*, clear: bool, is_json: bool) -> None:
     with as_input_error(OSError, where=str(cache.directory())):
         if clear:
             removed, kept = cache.remove_unused()
+            set_ups.trim(0)
             in_use = f" {count_of(kept, 'image is', 'images are')} still in use." if kept else ""
             echo(f"Removed {count_of(removed, 'image')}.{in_use}", err=is_json)
         entries = cache.entries()
+        sizes = [status.st_size for status in set_ups.statuses().values()]
     if is_json:
         listed = [{"name": e.name, "id": e.id, "bytes": e.size_bytes} for e in entries]
         echo(msgspec.json.encode({"directory": str(cache.directory()), "images": listed}))
@@ -40,3 +45,6 @@ def command(*, clear: bool, is_json: bool) -> None:
             echo(f"{entry.name:{width}}  {short_id(entry.id)}  {entry.size_bytes / 1e6:6,.0f} MB")
         total_mb = sum(entry.size_bytes for entry in entries) / 1e6
         echo(f"{cache.directory()} has {count_of(len(entries), 'image')} ({total_mb:,.0f} MB).")
+        if sizes:
+            saved = count_of(len(sizes), "saved set-up")
+            echo(f"{set_ups.directory()} has {saved} ({sum(sizes) / 1e6:,.0f} MB).")

@@ -384,6 +384,15 @@ class Supervisor(ABC):
         for member in self._members.values():
             self._check_alive(member)
 
+    def has_unexpected_end(self) -> bool:
+        """Return whether `check_alive` would report a server, without disturbing the faults."""
+        return bool(self.unexpected_ends) or any(
+            member.is_up and member.server.exit_status() is not None
+            for member in self._members.values()
+            if not (member.is_restarted or member.may_exit or member.is_removed)
+            and not self._has_finished(member)
+        )
+
     def _check_alive(self, member: Member) -> None:
         if self._has_finished(member) or member.is_restarted:
             return

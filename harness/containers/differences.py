@@ -34,7 +34,36 @@ DIFFERENCES: Final = (
         "gong pretends the users and enforces no permissions. In real time, `chown` has no effect, "
         "and each file seems to belong to the user that looks at it.",
     ),
-    Difference("`ping`", "Works", "Fails without root"),
+    Difference(
+        "Owners after a reused set-up, without root",
+        "Files keep their owners across a restart.",
+        "The files that the set-up has changed seem to belong to the user that looks at them.",
+    ),
+    Difference(
+        "`user`, `group_add` and `read_only`",
+        "Apply to every service",
+        "Need images. A result names them if a service has run from its source.",
+    ),
+    Difference(
+        "Capabilities",
+        "Root has Docker's default set.",
+        "Root has that set without `CAP_MKNOD`. Without root, a service from source has none.",
+    ),
+    Difference("`tmpfs`", "Its files cannot be executed by default.", "They can be executed."),
+    Difference(
+        "Hard links",
+        "A file has the number of links that it has in the image.",
+        "An unchanged file shows one link in virtual time, and those of gong's cache in real time. "
+        "Its first change gives it a new inode number.",
+    ),
+    Difference(
+        "The init of `init: true`",
+        "`docker-init`",
+        "`gong-keeper`, which is also the parent of health checks and other commands",
+    ),
+    Difference("The default host name", "The container's ID", "The node's name"),
+    Difference("`/etc/hosts`", "Has no other containers", "Also has the other containers"),
+    Difference("`ping`", "Works for every user", "Needs root, both for gong and in the container"),
     Difference("Addresses", "IPv4, and IPv6 if it is enabled", "Only IPv4"),
     Difference(
         "A container that is down",

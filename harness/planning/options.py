@@ -28,6 +28,8 @@ FaultOrder: TypeAlias = Literal[
     "repeated outage",
 ]
 """Only the stored runs of older versions have "second crashes"."""
+Stage: TypeAlias = Literal["nothing", "migrations", "set-up"]
+"""How much of an application's start a run takes over from an earlier one, in rising order."""
 _TIME_OF_DAY: Final = re.compile(r"([01][0-9]|2[0-3])(:[0-5][0-9]){1,2}")
 
 COMMON: Final = "Common options"
@@ -221,6 +223,12 @@ class Options:
         "Check the history during the run. At the first violation, stop without healing, and keep "
         "the data directories and logs as they are.",
     )
+    full_length: bool = option(
+        False,
+        VERDICT,
+        "Let the load of a stack go on until the time limit, even if the run has already failed. "
+        "gong then reads the effects only before and after the load.",
+    )
     check_time_limit_s: float | None = option(
         None,
         VERDICT,
@@ -236,6 +244,13 @@ class Options:
         flag="--check-memory-limit",
         metavar="MB",
         shown_default="75% of the memory of the machine or container, divided among the jobs",
+    )
+    start_from: Stage | None = option(  # noqa: RUF009 - it returns a field
+        None,
+        SERVERS,
+        "In virtual time, the saved files from which a stack starts: those after its whole set-up, "
+        "those after its migrations, or none, which tests its first start.",
+        shown_default="the latest that work; some runs of a search start from nothing",
     )
     hosts: Sequence[str] = option(
         (),
@@ -422,8 +437,10 @@ class PartialOptions(TypedDict, total=False):
     expect_losses: bool
     busy_limit_s: float | None
     fail_fast: bool
+    full_length: bool
     check_time_limit_s: float | None
     check_memory_limit_mb: float | None
+    start_from: Stage | None
     hosts: str | Sequence[str]
     transport: str | None
     protocol: str

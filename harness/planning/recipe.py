@@ -7,7 +7,7 @@ from typing import ClassVar
 
 from gong.harness.faults.selection import SWARM
 from gong.harness.planning.draft import Step
-from gong.harness.planning.options import FaultOrder
+from gong.harness.planning.options import FaultOrder, Stage
 from gong.harness.planning.situation import Situation
 
 
@@ -36,6 +36,7 @@ class Drawn:
     trials: int | None = None
     replicas: int | None = None
     start_time: str | None = None
+    start_from: Stage | None = None
     nemesis: tuple[str, ...] | None = None
     workload: str | None = None
     settings: tuple[str, ...] | None = None

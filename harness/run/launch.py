@@ -7,7 +7,6 @@ from collections.abc import Awaitable, Callable, Iterable, Sequence
 from contextlib import nullcontext
 from copy import copy
 from dataclasses import asdict, dataclass, replace
-from functools import partial
 from os import PathLike
 from pathlib import Path
 from signal import raise_signal
@@ -23,22 +22,22 @@ from gong.harness.files.full_disk import (
     reporting_full_disk,
     require_space,
     require_space_for_servers,
-    watch_space,
 )
 from gong.harness.formatting.secret_values import Secrets
 from gong.harness.formatting.terminal import echo
 from gong.harness.planning.options import ALIASES, without
 from gong.harness.report import write_run_report
-from gong.harness.run.display import show_progress, showing_phase, summary
+from gong.harness.run.display import showing_phase, summary
 from gong.harness.run.job import Job, Reporting
+from gong.harness.run.monitoring import run_monitored
 from gong.harness.run.observations import Observed, Progress
 from gong.harness.run.preparation import PreparedRun, prepare_job
 from gong.harness.run.result import CODES, RunResult
 from gong.harness.run.runner import run_cluster
+from gong.harness.run.set_up.reuse import starting_point
 from gong.harness.run.stored.directory import RunDirectory
 from gong.harness.run.stored.masking import mask_files, masked_result
 from gong.harness.run.supervised.inputs import preloaded_runner
-from gong.harness.run.supervised.migrated_data import migrated_data
 from gong.harness.run.supervised.parent import (
     run_in_sandbox,
     run_virtually,
@@ -49,7 +48,6 @@ from gong.harness.run.user_tests.pickling import pickled_test
 from gong.harness.run.user_tests.references import UNNAMED, is_loading_a_file, reference_to
 from gong.harness.run.verdicts import judge
 from gong.node.runtime.descriptors import raise_limit
-from gong.node.runtime.nursery import bare_errors
 
 _Keep: TypeAlias = Callable[
     [RunDirectory, trio.CancelScope, Observed, Sequence[NodePlace]], Awaitable[None]
@@ -236,8 +234,9 @@ def perform(
     raise_limit()
     with (
         preloaded_runner(run) if is_virtual else nullcontext() as runner,
-        migrated_data(run, runner, test, shows_progress=shows_progress) as supply,
+        starting_point(run, runner, test, shows_progress=shows_progress) as start,
     ):
+        run = start.run
         directory = _create_directory(run)
 
         async def run_here_or_in_child(progress: Progress, display: trio.CancelScope) -> Observed:
@@ -255,41 +254,16 @@ def perform(
             return await run_cluster(run, directory, progress, check_and_keep)
 
         try:
-            with reporting_full_disk(directory.path), bare_errors(InputError):
-                supply(directory.path)
-                observed = trio.run(
-                    partial(
-                        _monitored, run_here_or_in_child, directory, shows_progress=shows_progress
-                    )
+            with reporting_full_disk(directory.path), start.supplied(directory.path):
+                observed = run_monitored(
+                    run_here_or_in_child, directory, shows_progress=shows_progress
                 )
+            start.remark(observed)
             _require_space(run, directory)
         except BaseException:
             mask_files(directory.path, run.secrets)  # `save` will not be called
             raise
         return directory, observed
-
-
-async def _monitored(
-    work: Callable[[Progress, trio.CancelScope], Awaitable[Observed]],
-    directory: RunDirectory,
-    *,
-    shows_progress: bool,
-) -> Observed:
-    """Watch the free space and show the progress during `work`, which may cancel the display."""
-    progress = Progress()
-    display = trio.CancelScope()
-
-    async def show() -> None:
-        with display:
-            await show_progress(progress)
-
-    async with trio.open_nursery() as monitoring:
-        monitoring.start_soon(watch_space, directory.path)
-        if shows_progress:
-            monitoring.start_soon(show)
-        observed = await work(progress, display)
-        monitoring.cancel_scope.cancel()
-    return observed
 
 
 def _create_directory(run: PreparedRun) -> RunDirectory:

@@ -145,6 +145,8 @@ class Observed:
     retries: int = 0
     load_s: float = 0.0
     """How long the load lasted."""
+    early_failure: str | None = None
+    """The failure because of which the load has ended before its time limit."""
     healing_s: float = 0.0
     """The time from the end of the load to the end of the final reads."""
     signal: int | None = None

@@ -20,7 +20,7 @@ import trio
 from gong.harness.cluster.disk.mount import DiskError
 from gong.harness.cluster.hosts.shell import HostError
 from gong.harness.concurrency.interrupts import until_signal
-from gong.harness.concurrency.waiting import until
+from gong.harness.concurrency.waiting import move_on_when, until
 from gong.harness.errors import NeverHealthy, StartError, UserCodeError
 from gong.harness.faults import Target
 from gong.harness.faults.aimed import confined_needs
@@ -219,7 +219,7 @@ class _Run:
             branching.cancel_scope.cancel()
         self._watch.end()
         self._tested.end()
-        if self._observed.problem is None and self._watch.alarm is None:
+        if not (self._observed.problem or self._watch.alarm or self._observed.early_failure):
             self._observed.faults_skipped = never_injected(
                 self._kinds, self._observed.fault_stats, has_success=self._progress.ok > 0
             )
@@ -269,23 +269,24 @@ class _Run:
             self._stop_loading()
 
     async def _inject_until(self, end: float) -> None:
-        """Inject the faults, and stop the load at `end`, or when the run's `Changes` say."""
+        """Inject the faults, and stop the load at `end`, at a failure, or when `Changes` say."""
         overtime_s = self._changes.overtime_s
         first_success = end - self._options.time_limit_s
         early_end = first_success + (self._changes.load_s or inf)
         all_injected = trio.Event()
         async with trio.open_nursery() as injecting:
             injecting.start_soon(self._inject_faults, end + overtime_s, all_injected)
-            with trio.move_on_at(min(end, early_end)):
-                if self._options.trials:
-                    await all_injected.wait()
-                else:
-                    await trio.sleep_forever()
-            if overtime_s:
-                with trio.move_on_after(overtime_s):
-                    await all_injected.wait()
+            with move_on_when(lambda: self._observed.early_failure):
+                with trio.move_on_at(min(end, early_end)):
+                    if self._options.trials:
+                        await all_injected.wait()
+                    else:
+                        await trio.sleep_forever()
+                if overtime_s:
+                    with trio.move_on_after(overtime_s):
+                        await all_injected.wait()
             self._stop_loading()  # undoing the last fault counts as healing
-            if early_end < end:
+            if early_end < end or self._observed.early_failure:
                 await self._schedule.end_early()
                 injecting.cancel_scope.cancel()
 

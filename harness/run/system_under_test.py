@@ -23,7 +23,7 @@ from gong.harness.faults.selection import SWARM
 from gong.harness.formatting.plurals import count_of
 from gong.harness.formatting.secret_values import Secrets, Variable, secrets_among
 from gong.harness.planning.declarations import Declared
-from gong.harness.planning.options import PartialOptions, RunOptions
+from gong.harness.planning.options import PartialOptions, RunOptions, Stage
 from gong.harness.planning.recipe import Repertoire
 from gong.harness.planning.recipes.repertoires import FOR_PROTOCOLS
 from gong.harness.run.checks.evidence import Evidence
@@ -116,6 +116,18 @@ class SystemUnderTest(Protocol):
 
     def places(self) -> Sequence[NodePlace]:
         """For `--keep`, return where each node is."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class ReusableSetUp:
+    """What the runs of a system can share."""
+
+    stages: Sequence[Stage] = ()
+    """The stages whose files are worth saving, with the latest one first."""
+    sources: Sequence[Path] = ()
+    """Any change in these files and directories makes the saved files out of date."""
+    has_only_images: bool = False
+    """Whether the containers see no other files of this machine."""
 
 
 class SystemFactory(ABC):
@@ -218,9 +230,9 @@ class SystemFactory(ABC):
         found = secrets_among([*os.environ.items(), *settings, *self.variables()])
         return Secrets(each for each in found if each not in names)
 
-    def migration_sources(self) -> list[Path]:
-        """Return the directories on which migrated data depends, if runs can share such data."""
-        return []
+    def reusable_set_up(self) -> ReusableSetUp:
+        """Return which files of its start the system can take over from an earlier run."""
+        return ReusableSetUp()
 
     def fill_caches(self) -> None:  # noqa: B027 - most systems have none
         """Do what later runs need not repeat. This is never in virtual time. Raises InputError."""

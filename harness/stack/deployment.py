@@ -99,9 +99,13 @@ class Deployment:
 
     @property
     def sources(self) -> list[Path]:
-        """The files and directories of this machine that the containers of jobs and servers get."""
-        names = (*(job.container for job in self.jobs), *self.like)
-        return [path for name in names for path in self.containers[name].sources]
+        """The files and directories of this machine that the containers get."""
+        return [path for each in self.containers.values() for path in each.sources]
+
+    @property
+    def has_only_images(self) -> bool:
+        """Whether there are containers, and each has an image."""
+        return bool(self.containers) and all(each.image for each in self.containers.values())
 
     def differences(self) -> list[str]:
         """Say in a few words how a run differs from the file. `substitutions` has the details."""

@@ -1,9 +1,10 @@
 """Run the commands that prepare a stack's data, and store or restore their result.
 
-`gong.harness.run.supervised.migrated_data` decides when a run gets the result of an earlier migration.
+`gong.harness.run.set_up` decides when a run gets the result of an earlier one.
 """
 
 import os
+import pickle  # noqa: TID251 - the cache authenticates it, and drops it when the code changes
 import subprocess
 import time
 from collections.abc import Mapping, Sequence
@@ -16,14 +17,15 @@ from gong.harness.cluster.servers import environment_in, under_keeper
 from gong.harness.containers.instance import Instance
 from gong.harness.containers.views import UNCOUNTED, VIEWS, WRITTEN, unmount_all
 from gong.harness.errors import StartError
-from gong.harness.virtual.supervisor import MOUNT_POINT
+from gong.harness.virtual.supervisor import MOUNT_POINT, is_supervised
 
 ARCHIVE: Final = MOUNT_POINT / "migrated.tar"
 """A run in virtual time that finds this file does not migrate."""
 WANTED: Final = MOUNT_POINT / "migrate-only"
-"""One that finds this file only migrates, and creates the archive."""
+"""One that finds this file only goes to the stage that it names, and creates the archive."""
 LOG: Final = Path("logs", "migrate.log")
 _DATA, _ENDED = MOUNT_POINT / "data", WRITTEN / "migrated-at"
+_PREPARED: Final = WRITTEN / "prepared"
 
 
 class Migrated(StartError):
@@ -58,8 +60,39 @@ def run_once(
     return True
 
 
-def store(temporary_files: Sequence[Path]) -> None:
-    """Create the archive, once the dependencies have stopped.
+def wanted_stage() -> str | None:
+    """Return the stage at which this run must create the archive, if that is its purpose."""
+    return WANTED.read_text() if is_supervised() and WANTED.exists() else None
+
+
+def keep_prepared(prepared: object) -> None:
+    """Add the result of the test's `set_up` to the files. Raises StartError."""
+    try:
+        _PREPARED.write_bytes(pickle.dumps(prepared))
+    except Exception as error:  # an object may refuse with any exception
+        raise StartError(f"the result of set_up cannot be pickled: {error}") from error
+
+
+def has_prepared() -> bool:
+    """Return whether the restored files are those of a whole set-up."""
+    return _PREPARED.exists()
+
+
+def read_prepared() -> object:
+    """Return what `keep_prepared` has received. Raises StartError."""
+    try:
+        return pickle.loads(_PREPARED.read_bytes())  # noqa: S301 - see the import
+    except Exception as error:
+        raise StartError(f"the result of set_up cannot be unpickled: {error}") from error
+
+
+def temporary_files() -> set[Path]:
+    """Return the entries of the run's own /tmp."""
+    return {*Path("/tmp").iterdir()}  # noqa: S108
+
+
+def store(temporary: Sequence[Path]) -> None:
+    """Create the archive, once all nodes have stopped.
 
     The views follow as a second archive in the same file, which tar reads only with --ignore-zeros.
     """
@@ -68,16 +101,18 @@ def store(temporary_files: Sequence[Path]) -> None:
     unmount_all()
     VIEWS.mkdir(exist_ok=True)
     create = "--create", "--sort=name", "--file=-"
-    with ARCHIVE.open("wb") as file:
-        _tar(*create, f"--exclude={VIEWS}", _DATA, *logs, WRITTEN, *temporary_files, output=file)
+    with (unfinished := ARCHIVE.with_suffix(".new")).open("wb") as file:
+        _tar(*create, f"--exclude={VIEWS}", _DATA, *logs, WRITTEN, *temporary, output=file)
         _tar(*create, VIEWS, output=file)
+    unfinished.rename(ARCHIVE)
 
 
 def restore() -> float:
     """Unpack and remove the archive. Return the time at which the migrations had ended."""
-    extract = "--extract", "--touch", "--preserve-permissions", f"--file={ARCHIVE}"
+    extract = "--extract", "--warning=no-timestamp", "--preserve-permissions", f"--file={ARCHIVE}"
     _tar(*extract)
-    _tar(*extract, "--ignore-zeros", VIEWS, env=os.environ | UNCOUNTED)
+    # Outside its overlay, a changed file shows the real time.
+    _tar(*extract, "--touch", "--ignore-zeros", VIEWS, env=os.environ | UNCOUNTED)
     ARCHIVE.unlink()
     return float(_ENDED.read_text())
 

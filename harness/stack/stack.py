@@ -23,7 +23,7 @@ from gong.harness.cluster.network.interface import Network
 from gong.harness.cluster.roles import WithRoles
 from gong.harness.cluster.shutdown import Shutdown, shutdown_of
 from gong.harness.cluster.terms import Terms
-from gong.harness.containers.container import Mount, Tmpfs
+from gong.harness.containers.container import Mount, Tmpfs, Volume
 from gong.harness.containers.images import Image, source_of
 from gong.harness.containers.instance import Instance
 from gong.harness.errors import InputError, as_input_error
@@ -39,6 +39,7 @@ from gong.harness.stack.overdue import OverdueRequests
 from gong.harness.stack.private_files import refused_writes
 from gong.harness.stack.procfile import read_env_file, read_procfile
 from gong.harness.stack.service import Server, Service, names_in, require_variables
+from gong.harness.stack.side_effects import Variables
 from gong.harness.stack.surroundings import Surroundings, open_surroundings
 from gong.harness.stack.wiring import MIGRATE, wire
 from gong.harness.user_code import with_place
@@ -58,8 +59,8 @@ class Stack(WithRoles, Configurable):
         env_file: a `.env` file with further variables.
         migrate: shell commands that run once, after the dependencies and before the services start.
             A `gong.Service` among them has its own `env` and `directory`.
-        reuse_migrations: whether the runs of a search share the migrated data. By default, they do
-            if every dependency is known to keep all its data on disk.
+        reuse_migrations: whether runs share the files of the migrations and the set-up. By default,
+            they do if every dependency is known to keep all its data on disk.
         set_up: a function that gets a client when all services have started, before any fault.
         directory: the working directory. By default, it is that of the file that creates the stack.
         settle_s: the longest time for which the application may leave work untouched, for example
@@ -346,21 +347,49 @@ class Stack(WithRoles, Configurable):
             )
 
     def migration_sources(self) -> list[Path]:
-        """Return the paths on which the migrated data depends, or none if it is not reused."""
-        parts = {role: self._parts[role] for role in self.layout.dependencies}
-        is_alone = self._wiring.first_service == self._wiring.first_migrated
-        if not (parts and is_alone and (self._reuses_migrations or self._reuses_first_start)):
+        """Return the paths in which any change makes the saved files out of date."""
+        if not (self._reuses_set_up or self._reuses_dependencies):
             return []
-        files = (f for part in parts.values() if isinstance(part, Dependency) for f in part.init)
+        if self.deployment.has_only_images and self._parts == self.deployment.roles:
+            return self.deployment.sources
+        parts = self._parts.values()
+        files = (file for part in parts if isinstance(part, Dependency) for file in part.init)
         places = [Path(), *(Path(each.directory) for each in self._migrations)]
         places += (Path(each).parent for each in files)
         places += self.deployment.sources
         return [self._directory / each for each in places]
 
     @property
-    def _reuses_migrations(self) -> bool:
+    def _reuses_set_up(self) -> bool:
+        """Whether the runs share the files after the start of all services and after `set_up`."""
+        deployment = self.deployment
+        servers = (self._parts | deployment.like).values()
+        has_database = any(isinstance(each, Postgres | MariaDB) for each in servers)
+        if deployment.roles:
+            mounts = (
+                m for each in deployment.containers.values() if each.image for m in each.mounts
+            )
+            has_volume = any(isinstance(each, Volume) for each in mounts)
+            is_useful = has_database or has_volume or self._set_up is not None
+        else:  # without a database, the data may be in files of the machine, which no run owns
+            is_useful = self._set_up is not None and (has_database or bool(self._reuse))
+        return is_useful and self._may_reuse and not self._has_peers
+
+    @property
+    def _reuses_dependencies(self) -> bool:
+        """Whether the runs can share the files from before the start of the first service."""
+        is_alone = self._wiring.first_service == self._wiring.first_migrated
+        is_useful = self._reuses_migrations or self._reuses_first_start
+        return bool(self.layout.dependencies) and is_alone and is_useful
+
+    @property
+    def _may_reuse(self) -> bool:
         is_safe = all(map(self._keeps_data, self.layout.dependencies))
-        return bool(self._migrations) and (is_safe if self._reuse is None else self._reuse)
+        return is_safe if self._reuse is None else self._reuse
+
+    @property
+    def _reuses_migrations(self) -> bool:
+        return bool(self._migrations) and self._may_reuse
 
     @property
     def _reuses_first_start(self) -> bool:
@@ -414,6 +443,8 @@ class Stack(WithRoles, Configurable):
         layout, part, around = self.layout, self._part(node), self._surroundings
         if around and node.number == layout.nodes_in(layout.stages[0])[0]:
             self._install(around, node.all)
+        if around and around.is_set_up:
+            return
         wiring, is_due = self._wiring, node.number == self._wiring.first_migrated
         jobs = wiring.jobs.get(node.number, ())
         is_repeated = is_due and not self._reuses_migrations
@@ -427,7 +458,7 @@ class Stack(WithRoles, Configurable):
             part.set_up(alone(node))
         if node.number == wiring.first_service:
             self._run_once([*self._provision(node.all)], node)
-        is_last = bool(is_due and around and migrations.WANTED.exists())
+        is_last = is_due and migrations.wanted_stage() == "migrations"
         if not (is_last and is_repeated):
             self._run_once(jobs, node)
         if is_last:
@@ -440,10 +471,16 @@ class Stack(WithRoles, Configurable):
                 for command in part.provision(nodes[self.layout.roles[role][0] - 1]):
                     yield Job(command, container=self.deployment.spare)
 
+    def _gong_restore(self) -> None:
+        """Unpack the files of an earlier set-up, if the run has received any. Raises StartError."""
+        if (around := self._surroundings) and migrations.ARCHIVE.exists():
+            around.migrated_at = migrations.restore()
+            around.is_set_up = migrations.has_prepared()
+            if around.is_set_up:  # no timestamp may lie in the future
+                time.sleep(max(0, around.migrated_at - time.monotonic()))
+
     def _install(self, around: Surroundings, nodes: Sequence[Node]) -> None:
         """Prepare the files and the network for the first node's start."""
-        if migrations.ARCHIVE.exists():
-            around.migrated_at = migrations.restore()
         self._containers = Containers(self.deployment, self.layout, nodes, around.files)
         self.containers.update(self._containers.by_name)  # a run has a shallow copy of the stack
         around.install(nodes, self._parts, self._directory, in_containers=bool(self.containers))
@@ -466,8 +503,12 @@ class Stack(WithRoles, Configurable):
 
     def begin(self, nodes: Sequence[Node]) -> None:
         """Run the commands and the set-up step that need the services."""
+        if self._surroundings and self._surroundings.is_set_up:
+            self._prepared = migrations.read_prepared()
+            return
         node = nodes[self._wiring.first_migrated - 1]
         self._run_once(self._wiring.jobs.get(None, ()), node)
+        before = Variables(self._set_up, self._client) if migrations.wanted_stage() else None
         if self._set_up is not None:
             try:
                 self._prepared = self._set_up(self._bare_client(node))
@@ -475,6 +516,10 @@ class Stack(WithRoles, Configurable):
                 raise StartError(
                     f"the stack's set_up raised {with_place(error, self._set_up)}"
                 ) from error
+        if before is not None:
+            if before.have_changed():
+                raise StartError("set_up changes variables of the test instead of returning values")
+            migrations.keep_prepared(self._prepared)
 
     def _run_once(self, jobs: Sequence[Job], node: Node) -> None:
         """Run migrations and other jobs, which bypass the proxies."""

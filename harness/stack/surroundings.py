@@ -36,6 +36,8 @@ class Surroundings:
         self.variables = {"no_proxy": "*"}  # a proxy of the machine is out of reach
         self.migrated_at: float | None = None
         """When the migrations ended, if the run has received their result."""
+        self.is_set_up = False
+        """Whether that result also includes the first start of the services, and `set_up`."""
         self._files_of: dict[int, dict[Path, Path]] = {}
         self._has_authority = False
 

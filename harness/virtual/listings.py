@@ -10,6 +10,7 @@ from pathlib import Path
 from typing import Final, NamedTuple
 
 OF_THE_RUN: Final = "listings"
+OF_THE_SET_UP: Final = "set-up-listings"
 OF_THE_SNAPSHOT: Final = "snapshot-listings"
 """The names of their files, in a run's folder for virtual time."""
 

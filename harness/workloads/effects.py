@@ -29,6 +29,8 @@ from gong.history import Event, History, Ok, Operation, Outcome, Recorder
 from gong.history.analysis import NS_PER_S
 
 LOST: Final = "lost effect"
+DUPLICATE: Final = "duplicate effect"
+SURPLUS: Final = "surplus effect"
 _ATTEMPTS_SHOWN: Final = 6
 _IDS_SHOWN: Final = 8
 _SURPLUS_MAX: Final = 50
@@ -102,13 +104,13 @@ class Effects:
         initial = self._initial(history)
         counts = self._count(history, initial or Counter())
         found = {
-            "duplicate effect": [name for name in counts.attempts if counts.new[name] > 1],
+            DUPLICATE: [name for name in counts.attempts if counts.new[name] > 1],
             "effect of a refused request": [
                 *filter(counts.new.get, counts.with_outcome(Outcome.FAILED))
             ],
             LOST: counts.lost,
         }
-        allowed = {"at least once": "duplicate effect", "at most once": LOST}
+        allowed = {"at least once": DUPLICATE, "at most once": LOST}
         violations = [
             self._explain(anomaly, names, counts, history)
             for anomaly, names in found.items()
@@ -298,7 +300,7 @@ class Effects:
         if counts.anonymous:
             reason = f"{unknown} without a response may have caused one each. {reason}"
         return Violation(
-            anomaly="surplus effect",
+            anomaly=SURPLUS,
             summary=f"{self.effects} listed {count_of(extra, 'effect')} more than the requests of "
             f"{self.request} can explain",
             lines=[(counts.read, f"{self.effects} {listed}: {_some([*counts.unmatched])}")],
@@ -316,7 +318,7 @@ class Effects:
         )
         name, count = names[0], counts.new[names[0]]
         subject = f"{self.request} {name}"
-        if anomaly == "duplicate effect":
+        if anomaly == DUPLICATE:
             summary = f"{subject} took effect {times(count)}"
             reason = "The work was repeated, as after a lost response, a crash or an expired lease."
             if _overlap(counts.attempts[name]):

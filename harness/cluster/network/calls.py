@@ -117,6 +117,7 @@ class Calls:
         self.catch_up: Callable[[], None] = lambda: None
         """Makes the network report the calls so far, and tells it whether there are holders."""
         self._role_of = role_of
+        self._learns = True
         self._vocabularies: dict[tuple[str, str], Vocabulary] = defaultdict(Vocabulary)
         self.holders: list[Callable[[Stop], bool]] = []
 
@@ -153,6 +154,21 @@ class Calls:
         self._update()
         for learned in self._seen, self._links, self._vocabularies, self._contents:
             learned.clear()
+
+    @contextmanager
+    def ignoring_new(self) -> Iterator[None]:
+        """Neither learn nor hold new calls during the block, in which gong sends its own requests."""
+        self._update()
+        self._learns = False
+        try:
+            yield
+        finally:
+            self._update()
+            self._learns = True
+
+    def is_ignored(self, call: Call) -> bool:
+        """Return whether `ignoring_new` applies to a call."""
+        return not self._learns and call not in self._seen
 
     @contextmanager
     def offering(self, holds: Callable[[Stop], bool]) -> Iterator[None]:
@@ -194,8 +210,9 @@ class Calls:
         call = Call(*roles, self._vocabularies[roles].bounded(name))
         if call not in self._seen and len(self._seen) >= CALLS_MAX:
             call = Call(*roles, _OTHER)
-        self._seen[call] += 1
-        self._links[call].add((source, target))
+        if not self.is_ignored(call):
+            self._seen[call] += 1
+            self._links[call].add((source, target))
         return Request(call, source, target, name, bytearray())
 
     def classify(self, stop: Stop) -> None:
@@ -299,6 +316,8 @@ class Conversation:
         return self._entry
 
     def _offer(self, stop: Stop, entry: Entry) -> Hold | None:
+        if self._calls.is_ignored(stop.request.call):
+            return None
         is_held = any(holds(stop) for holds in self._calls.holders)
         return partial(self._hold, stop, entry, time.monotonic_ns()) if is_held else None
 

@@ -2,8 +2,7 @@
 
 Midnight is a full minute, hour and day at once, so these runs start shortly before it. They then start
 between now and the start of an ordinary run, so a certificate or a token that is valid at both times
-is valid for them too. No other full hour ensures that. There are only two start times, because each
-needs its own migrated data.
+is valid for them too. No other full hour ensures that.
 """
 
 from dataclasses import replace
@@ -25,7 +24,10 @@ _THREE_MINUTES: Final = replace(_ONE_MINUTE, start_time="23:58:30", time_limit_s
 
 
 class PeriodicJobs(Recipe):
-    """For a stack's periodic job that runs twice, overlaps requests, or is interrupted."""
+    """For a stack's periodic job that runs twice, overlaps requests, or is interrupted.
+
+    These runs also test the first start, because the saved set-up is from a later time than theirs.
+    """
 
     name = "midnight"
     after_runs = 1
@@ -43,9 +45,15 @@ class PeriodicJobs(Recipe):
         given, turn = situation.draft.given, situation.choices.memory.tries(RECIPE)[self.name]
         drawn = _THREE_MINUTES if turn % 3 == 2 and situation.is_open else _ONE_MINUTE
         start_time = given.get("start_time") or drawn.start_time
+        start_from = given.get("start_from") or "nothing"
         if not situation.is_open:
-            return Drawn(drawn_faults=(), start_time=start_time)
-        drawn = replace(drawn, start_time=start_time, rate=None if "rate" in given else drawn.rate)
+            return Drawn(drawn_faults=(), start_time=start_time, start_from=start_from)
+        drawn = replace(
+            drawn,
+            start_time=start_time,
+            start_from=start_from,
+            rate=None if "rate" in given else drawn.rate,
+        )
         outages = _outages_of_services(situation)
         # A run has only one midnight, and a crash of all nodes cannot miss the one with the job.
         crashes = situation.in_mix(lambda kind: is_crash(kind) and kind.role is Role.CLUSTER)

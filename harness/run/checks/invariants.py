@@ -19,7 +19,7 @@ from gong.checker.values import show
 from gong.harness.errors import UserCodeError
 from gong.harness.run.observations import Quiet
 from gong.harness.user_code import user_code
-from gong.harness.workloads.effects import Effects, Summary, Violation
+from gong.harness.workloads.effects import DUPLICATE, SURPLUS, Effects, Summary, Violation
 from gong.harness.workloads.workload import Invariant
 from gong.history import History, Operation, Outcome
 from gong.history.memory import limit_reason
@@ -53,6 +53,8 @@ class Complaint(NamedTuple):
     """The operations of the load that it cites. A ready-made invariant has its count instead."""
     is_permanent: bool = False
     has_never_worked: bool = False
+    is_excess: bool = False
+    """Whether there are too many effects, which no later request can explain."""
 
     @property
     def is_specific(self) -> bool:
@@ -173,6 +175,7 @@ def first_look(history: History, invariants: Sequence[Invariant], *, load_size: 
                             evidence=(found.count,),
                             is_permanent=found.is_permanent,
                             has_never_worked=found.has_never_worked,
+                            is_excess=found.anomaly in (DUPLICATE, SURPLUS),
                         )
                     )
                 elif isinstance(found, tuple):

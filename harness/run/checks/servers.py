@@ -13,6 +13,11 @@ _BUSY_MIN_S: Final = 5.0
 def check_completion(run: EndedRun) -> Iterator[Finding]:
     """The run must have reached its end, with a working adapter."""
     yield from findings(Level.INCOMPLETE, [run.observed.problem], kind=run.observed.problem_kind)
+    if failure := run.observed.early_failure:
+        ended = f"gong ended the load after {run.observed.load_s:.0f} s, because {failure}"
+        yield Finding(Level.NOTE, f"{ended}. --full-length lets it go on.", IF_FAILED)
+        text = f"{ended}, but the final check did not confirm that; pass --full-length"
+        yield Finding(Level.INCONCLUSIVE, text, ["undecided"], kind=FindingKind.CUT_SHORT)
     busy = run.observed.busy
     if busy and not busy.is_hung and busy.cpu_s >= _BUSY_MIN_S and run.observed.stuck:
         yield Finding(Level.WARNING, str(busy))

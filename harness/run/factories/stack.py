@@ -12,7 +12,7 @@ from gong.harness.errors import InputError, StartError, as_input_error
 from gong.harness.faults.fault import Lacks, Need
 from gong.harness.formatting.secret_values import Variable
 from gong.harness.planning.faults import OF_PACKETS
-from gong.harness.planning.options import PartialOptions, RunOptions
+from gong.harness.planning.options import PartialOptions, RunOptions, Stage
 from gong.harness.planning.recipes.repertoires import FOR_STACKS
 from gong.harness.run.checks.application import (
     check_calls,
@@ -25,6 +25,7 @@ from gong.harness.run.checks.findings import EndedRun, Finding, Level
 from gong.harness.run.factories.adapter import Adapted
 from gong.harness.run.phases.stack import StackRun
 from gong.harness.run.result import FindingKind, RunResult
+from gong.harness.run.system_under_test import ReusableSetUp
 from gong.harness.run.user_tests.definition import Test
 from gong.harness.run.user_tests.references import PYTEST, UNNAMED
 from gong.harness.stack.given_values import variables_of
@@ -78,6 +79,9 @@ class Stacked(Adapted):
                 raise InputError(problem)
         if given.get("replicas", self.adapter.nodes) != self.adapter.nodes:
             raise InputError("--nodes: the `count` of each service decides the size of a stack")
+        # A whole set-up and a restart would delay the load beyond the time that the user has chosen.
+        stage: Stage = "migrations" if given.get("start_time") else "set-up"
+        given = PartialOptions(start_from=stage) | given
         if self.needs_sandbox:
             if problem := supervisor.why_no_sandbox():
                 raise InputError(f"containers need namespaces of their own, but {problem}")
@@ -116,9 +120,18 @@ class Stacked(Adapted):
         """Return the variables, the commands and the accounts of all roles."""
         return variables_of(self.stack)
 
-    def migration_sources(self) -> list[Path]:
-        """Return the files on which the stack's migrations may depend."""
-        return self.stack.migration_sources()
+    def reusable_set_up(self) -> ReusableSetUp:
+        """Return the stages that the stack allows, and the files on which they may depend."""
+        stack = self.stack
+        stages: dict[Stage, bool] = {
+            "set-up": stack._reuses_set_up,  # noqa: SLF001 - subclasses own the public names
+            "migrations": stack._reuses_dependencies,  # noqa: SLF001
+        }
+        return ReusableSetUp(
+            stages=[stage for stage, is_reused in stages.items() if is_reused],
+            sources=stack.migration_sources(),
+            has_only_images=stack.deployment.has_only_images,
+        )
 
     def fill_caches(self) -> None:
         """Let the dependencies prepare their data."""

@@ -54,7 +54,7 @@ _READ_S: Final = 0.1
 _HEALTH_PAUSE_S: Final = 0.1
 _CATCH_UP_PAUSE_S: Final = 0.5
 """The first pause before the final reads are repeated. Each further one is twice as long."""
-_UNUSED_PROCESS: Final = 2**31 - 1
+UNUSED_PROCESS: Final = 2**31 - 1
 
 
 def concurrency_of(options: RunOptions) -> int:
@@ -93,6 +93,7 @@ class AdapterRun(Loading):
         self._clients: list[Client] = []
         self._regulars: list[Client] = []
         self._initial_reads: Sequence[Event] = ()
+        self._served_initially: list[tuple[Request, Ok]] = []
         self._early_error = ""
         """How the final reads failed before the load, if that counts."""
         self._served = set() if served is None else served
@@ -137,6 +138,8 @@ class AdapterRun(Loading):
             if not isinstance(response := await client.perform(request), Ok):
                 errors.append(f"the final read {request.f} failed with {response.error}")
                 trying.cancel()
+            else:
+                self._served_initially.append((request, response))
             return response
 
         async with closing_all([client]):
@@ -147,7 +150,7 @@ class AdapterRun(Loading):
         if not trying.cancelled_caught and not errors:
             # They stand in for the final reads, when the load may have retired their process.
             self._initial_reads = [
-                structs.replace(e, process=_UNUSED_PROCESS) for e in scratch.events
+                structs.replace(e, process=UNUSED_PROCESS) for e in scratch.events
             ]
         return record_initial(self.workload.invariants, scratch.events, self._context.recorder)
 

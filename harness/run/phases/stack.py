@@ -1,6 +1,6 @@
 """What the run of a stack adds to that of any adapter: the application must show that it recovers."""
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from typing import Final
 
@@ -11,19 +11,24 @@ from gong.harness.cluster.interface import Node
 from gong.harness.cluster.network.proxies import Proxies
 from gong.harness.cluster.nodes import SystemCluster
 from gong.harness.cluster.roles import CLIENTS_ROLE
+from gong.harness.concurrency.waiting import notify
 from gong.harness.errors import StartError
 from gong.harness.run.observations import MissedIds
 from gong.harness.run.phases.application import ApplicationRun
+from gong.harness.run.phases.early_end import FailureWatch
 from gong.harness.run.phases.masked_outages import masked_outages
 from gong.harness.run.phases.quiet import patience_for
 from gong.harness.run.phases.recovery import Recovery, answer_of
 from gong.harness.run.system_under_test import RunContext
 from gong.harness.run.topology import Topology
+from gong.harness.run.user_tests.references import PYTEST
+from gong.harness.stack import migrations
 from gong.harness.stack.stack import Stack
 from gong.harness.stack.stand_ins.recording import StandIn, records_in, remarks_in
 from gong.harness.timeline.faults import faults_of
-from gong.harness.workloads import Load, Request, Worker, play
+from gong.harness.workloads import Load, Request, Worker, Workload, play
 from gong.history import Response, load
+from gong.node.runtime.nursery import bare_errors
 
 _LAST_CALLS, _COUNT_EVERY_S = 600, 2.3
 _PATIENCE_MAX_S: Final = 300.0
@@ -43,6 +48,29 @@ class StackRun(ApplicationRun):
         self._stuck: str | None = None
         self._received_before: dict[str, int] = {}
         """The number of records that each stand-in had when the load began."""
+
+    async def start(self) -> None:
+        """Start from the files of an earlier set-up, or create them if that is the run's purpose."""
+        assert isinstance(self._system, Stack)
+        if migrations.wanted_stage():
+            await self._save_set_up()
+            raise migrations.Migrated("the files have been saved")
+        if self._context.options.virtual_time:
+            restore = self._system._gong_restore  # noqa: SLF001
+            await trio.to_thread.run_sync(restore, abandon_on_cancel=True)
+        await super().start()
+
+    async def _save_set_up(self) -> None:
+        layout, earlier = self._layout, migrations.temporary_files()
+        with suppress(migrations.Migrated):
+            await super().start()
+        # A kill would empty unlogged tables, and make each run begin with a recovery.
+        for node in (each for stage in reversed(layout.stages) for each in layout.nodes_in(stage)):
+            is_dependency = layout.role_of(node) in layout.dependencies
+            await self.cluster.terminate(
+                node, self._system.start_timeout_s if is_dependency else None
+            )
+        migrations.store(sorted(migrations.temporary_files() - earlier))
 
     async def load(self) -> None:
         """Leave out what the stand-ins have received so far, such as a mail to a new user.
@@ -64,6 +92,35 @@ class StackRun(ApplicationRun):
             self._context.observed.never_answered = dict.fromkeys(
                 await overdue.wait(limit_s), limit_s
             )
+
+    async def _play_load(
+        self,
+        workload: Workload,
+        load: Load,
+        workers: Sequence[Worker],
+        *,
+        counts: bool = True,
+        paces: bool = True,
+    ) -> None:
+        options = self._context.options
+        with bare_errors():
+            async with trio.open_nursery() as watching:
+                if not options.full_length and options.test != PYTEST:
+                    watching.start_soon(self._end_at_failure)
+                await super()._play_load(workload, load, workers, counts=counts, paces=paces)
+                watching.cancel_scope.cancel()
+
+    async def _end_at_failure(self) -> None:
+        failure = await FailureWatch(
+            self.cluster,
+            self._context,
+            self.workload,
+            client=self._client(0),
+            initial_reads=self._served_initially,
+        ).wait_failure()
+        if not self._stop.is_set():
+            self._context.observed.early_failure = failure
+            notify()
 
     def _stand_ins(self) -> Iterator[tuple[str, StandIn, Node]]:
         assert isinstance(self._system, Stack)

@@ -32,7 +32,6 @@ from gong.harness.run.observations import Observed, Progress
 from gong.harness.run.preparation import PreparedRun, bind
 from gong.harness.run.runner import run_cluster
 from gong.harness.run.stored.directory import RunDirectory
-from gong.harness.run.supervised.migration_child import migrate_if_wanted
 from gong.harness.run.user_tests.pickling import unpickled_test
 from gong.harness.run.user_tests.references import UNNAMED
 from gong.harness.virtual.supervisor import MOUNT_POINT, is_supervised
@@ -187,8 +186,6 @@ def main() -> None:
 
 def _perform() -> None:
     raise_limit()
-    if migrate_if_wanted():
-        quick_exit(0)
     create_mark()
     folder = MOUNT_POINT / FOLDER
     try:

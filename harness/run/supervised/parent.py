@@ -6,7 +6,7 @@ containers needs the same child and the same namespaces in real time.
 
 import shutil
 import signal
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from functools import partial
 from pathlib import Path
 from typing import Final
@@ -35,7 +35,7 @@ from gong.harness.virtual.shell import Restored
 from gong.harness.virtual.snapshot import Program
 
 _TRACE: Final = "trace"
-_REPORT: Final = "report.json"
+REPORT: Final = "report.json"
 
 
 async def run_virtually(
@@ -44,18 +44,24 @@ async def run_virtually(
     progress: Progress,
     test: bytes | None,
     runner: Program,
+    *,
+    inputs: bytes | None = None,
+    files: Mapping[str, Path | None] = {},
 ) -> Observed:
-    """Like `run_cluster`, but in virtual time. `test` is the result of `pickled_test`."""
+    """Like `run_cluster`, but in virtual time. `test` is the result of `pickled_test`.
+
+    `inputs` replaces those of the run, and `files` has further options of the supervisor.
+    """
     folder = directory.virtual_inputs.parent
     folder.mkdir()
-    directory.virtual_inputs.write_bytes(inputs_of(run, runner.day))
+    directory.virtual_inputs.write_bytes(inputs or inputs_of(run, runner.day))
     # Opening a file reads the clock, so a run must open this one too to equal its branches.
     (directory.path / CHANGES).write_bytes(msgspec.json.encode(run.changes or {}))
     if test is not None:
         (folder / child.TEST).write_bytes(test)
     evicted_before = evicted_pages()
     watch = BusyWatch(directory.path, run.busy_limit_s, run.allowance)
-    signals = await _supervise(run, runner, folder, progress, watch)
+    signals = await _supervise(run, runner, folder, progress, watch, files=files)
     require_space(folder)
     has_disks = any(Need.DISK in kind.needs for kind in run.kinds.values())
     had_evictions = has_disks and evicted_pages() > evicted_before
@@ -64,7 +70,7 @@ async def run_virtually(
     for name in (child.TEST, child.PROGRESS):
         (folder / name).unlink(missing_ok=True)
 
-    report = supervisor.read_report(folder / _REPORT)
+    report = supervisor.read_report(folder / REPORT)
     ending = child.read_ending(directory.path)
     observed = _unfinished(report, folder) if ending is None else ending.observed
     is_hung = _note_busy_thread(observed, watch.longest)
@@ -157,7 +163,13 @@ def _prepare_for_checks(
 
 
 async def _supervise(
-    run: PreparedRun, runner: Program, folder: Path, progress: Progress, watch: BusyWatch
+    run: PreparedRun,
+    runner: Program,
+    folder: Path,
+    progress: Progress,
+    watch: BusyWatch,
+    *,
+    files: Mapping[str, Path | None],
 ) -> list[int]:
     """Run the child to its end, and return the signals that have interrupted it."""
     earlier = None if run.replayed is None else run.replayed / child.FOLDER / _TRACE
@@ -173,14 +185,14 @@ async def _supervise(
         variables=runner.variables,
         branches=[(each.at, each.seed) for each in read_changes(folder.parent).branches],
         stop_at=run.stop_at,
-        report=folder / _REPORT,
+        report=folder / REPORT,
         trace=folder / _TRACE,
         compare=earlier if earlier is not None and earlier.exists() else None,
         listings=folder / listings.OF_THE_RUN,
         relist=surroundings.earlier_file(listings.OF_THE_RUN),
         test=surroundings.test,
     )
-    return await run_child(start, folder, progress, run.secrets, watch)
+    return await run_child(partial(start, **files), folder, progress, run.secrets, watch)
 
 
 def _unfinished(report: supervisor.Report | None, folder: Path) -> Observed:

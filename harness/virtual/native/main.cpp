@@ -16,6 +16,7 @@
 //     --restore=FD      continues the same command from that snapshot
 //     --listings=FILE   receives the entries of the machine's directories that the command lists
 //     --relist=FILE     the listings of an earlier run, which the command sees again
+//     --used=FILE       receives the paths that the command names; see `note_use`
 //     --test=FILE       the test, next to which the command does not see any new file
 //     --real-time       runs the command in the same namespaces, but in real time; see namespaces/real_time.hpp
 //
@@ -137,7 +138,7 @@ int supervise(char** words) {
   try {
     std::map<std::string, std::string> options{{"--seed", "0"}, {"--date", next_midnight()}, {"--patience", "20"}};
     for (const char* name : {"--report", "--trace", "--compare", "--log", "--directory", "--mount-point", "--branches",
-                             "--stop-at", "--listings", "--relist", "--test"}) {
+                             "--stop-at", "--listings", "--relist", "--test", "--used"}) {
       options[name] = "";
     }
     options["--real-time"] = options["--save"] = options["--restore"] = "";
@@ -154,6 +155,7 @@ int supervise(char** words) {
     if (!options["--compare"].empty()) world.trace.compare_with(read_file(options["--compare"]));
     world.trace.write_to(create(options["--trace"]));
     world.trace.log_to(create(options["--log"]));
+    world.files.used_file = create(options["--used"]);
     keep_listings(world.files, create(options["--listings"]), read_file(options["--relist"]), options["--test"]);
 
     const bool is_real_time = !options["--real-time"].empty();

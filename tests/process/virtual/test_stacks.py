@@ -80,6 +80,38 @@ def test_a_duplicate_is_found_when_the_lease_has_expired(run):
     assert 20 < finished.result["healing_s"] < 45
 
 
+class Repeating(Shop):
+    def order(self, number):
+        super().order(number)
+        if number == 3:
+            self.queue.command("RPUSH", "charges", number)
+
+
+def test_a_run_ends_soon_after_a_duplicate(run):
+    finished = run(shop(client=Repeating), ["pause:worker"], time_limit_s=30)
+    assert "Duplicate effect: order 3 took effect 2 times." in str(finished)
+    assert "gong ended the load after" in str(finished.result["notes"])
+    assert finished.result["operations"] < 100
+
+
+def test_a_run_ends_soon_after_a_log_pattern_unless_it_has_its_full_length(run):
+    stack = shop(log_patterns=["working on 2$"], settle_s=1)
+    short, full = (run(stack, [], time_limit_s=12, full_length=each) for each in (False, True))
+    assert (short.outcome, full.outcome) == ("failed", "failed")
+    assert short.result["operations"] < full.result["operations"] / 2
+
+
+class Paging(Shop):
+    def charges(self):
+        """Repeat a row while the list is short and growing, as a shifted page would."""
+        rows = super().charges()
+        return rows + rows[-1:] if len(rows) < 30 else rows
+
+
+def test_a_row_that_one_read_repeats_does_not_end_the_run(run):
+    run(shop(client=Paging, settle_s=1), [], time_limit_s=10).assert_passed()
+
+
 def test_an_effect_is_lost_only_after_the_stated_time(run):
     finished = run(shop(env={"BUG": "lost"}, settle_s=20), ["kill:worker@log:working on 9$"])
     assert "Lost effect: order 9 was acknowledged" in str(finished)

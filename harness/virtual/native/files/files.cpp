@@ -306,6 +306,21 @@ void refuse_terminal_timeout(const Thread& thread, const Descriptor& terminal) {
       " with a timeout (VTIME), which virtual time lacks. Give the program a pipe instead, or run it in real time"};
 }
 
+// Records a path as a word that ends with a zero byte. Its first letter says whether the caller is in a container or on
+// the machine, and the second whether it lists, writes or only reads the file.
+void note_use(Files& files, const Thread& thread, const FileName& name) {
+  if (name.path.empty() || thread.process->is_setting_up) return;
+  const int flags = thread.call.type->handler == on_open ? open_flags(thread) : 0;
+  const char use = flags & (O_WRONLY | O_RDWR) ? 'w' : (flags & (O_DIRECTORY | O_PATH)) == O_DIRECTORY ? 'l' : 'r';
+  std::string word{thread.process->space ? 'c' : 'm', use};
+  if (!name.path.starts_with('/')) {
+    const std::string link = name.directory == AT_FDCWD ? "/cwd" : "/fd/" + std::to_string(name.directory);
+    word += read_link("/proc/" + std::to_string(thread.id) + link) + "/";
+  }
+  word += name.path + '\0';
+  if (files.used_words.insert(word).second) write_all(files.used_file, word, "the used files");
+}
+
 constexpr FileArgument descriptor(int index) { return {index, -1, true}; }
 constexpr FileArgument path(int index) { return {-1, index, true}; }
 constexpr FileArgument entry(int index) { return {-1, index, false}; }
@@ -396,6 +411,7 @@ Cost inspect_names(World& world, Thread& thread) {
     call.names.push_back({argument.directory < 0 ? AT_FDCWD : call.integer(argument.directory),
                           argument.path < 0 ? "" : read_path(thread, call[argument.path]),
                           argument.follows_link ? !(flags & AT_SYMLINK_NOFOLLOW) : (flags & AT_SYMLINK_FOLLOW) != 0});
+    if (world.files.used_file) note_use(world.files, thread, call.names.back());
   }
   call.status = look_up(world.files, thread, call.names[0]);
   call.file = kind_of(world.files, call.status);

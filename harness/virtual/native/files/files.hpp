@@ -96,6 +96,8 @@ struct Files {
   uint64_t unnamed_files = 0;
   std::pair<FileId, std::vector<DirectoryEntry>> last_listing;
   Listings listings;
+  Descriptor used_file;                   // receives the paths that programs name
+  std::set<std::string> used_words;       // what it has received
   std::map<ino_t, FileWatcher> watchers;  // by the inode of the program's socket
 
   std::set<dev_t> procs;  // each PID namespace has its own /proc

@@ -9,8 +9,10 @@ from pathlib import Path
 
 import pytest
 
+from gong.harness.containers.differences import DIFFERENCES
 from gong.harness.virtual.supervisor import why_not
-from tests.support.harness.images import MTIME, entry, hard_link, symlink, write_image
+from tests.process.harness.containers import probe
+from tests.support.harness.images import entry, symlink, write_image
 
 pytestmark = pytest.mark.process
 
@@ -107,14 +109,19 @@ class Project:
         (self.path / "shop.py").write_text(TEST % images)
         self.hand_over()
 
-    def run(self, compose, scripts, *options, images=None):
+    def observe(self, *options):
         """Return the result, and the outputs of the operations with each name."""
-        self.write(compose, scripts, images)
-        result, outputs = self.gong("run", "shop.py", *options), {}
+        result, outputs = self.gong("run", "shop.py", "--start-from=nothing", *options), {}
         for line in (self.path / "runs/latest/history.jsonl").read_text().splitlines():
             if (event := json.loads(line)).get("type") == "ok":
                 outputs.setdefault(event["f"], []).append(event["value"])
         assert "observed" in outputs, result["reason"]
+        return result, outputs
+
+    def run(self, compose, scripts, *options, images=None):
+        """Like `observe`, for scripts that each have their expected output."""
+        self.write(compose, scripts, images)
+        result, outputs = self.observe(*options)
         for (_, script, expected), (status, output) in zip(
             scripts, outputs["observed"][0], strict=True
         ):
@@ -286,50 +293,30 @@ def test_a_container_sees_neither_the_logs_nor_the_files_of_another(project):
     assert not [*project.path.glob("runs/latest/logs/*.output")]
 
 
-PROBED = """
-name: shop
-services:
-  store:
-    image: app
-    command: [sh, -c, 'echo $$$$ >> /pids; trap "echo got >> /hup" HUP; while :; do sleep 1; done']
-    volumes: [/seeded]
-    stop_signal: SIGRTMIN+3
-    stop_grace_period: 1s
-  reader: {image: app, command: cat, stdin_open: true, restart: "no", shm_size: 1m, scale: 2}
-  reaped: {image: app, command: sleep 999, init: true}
-"""
-AS_UNDER_DOCKER = [
-    ("store", "cat /pids; cat /proc/1/comm; echo $PPID", "1\nsh\n0"),
-    ("store", "kill -TERM 1; kill -KILL 1; kill -HUP 1; sleep 2; cat /hup", "got"),
-    ("reader-1", "cat /proc/[0-9]*/comm", "cat\nsh"),
-    ("reader-1", "(sleep 0 &); sleep 1; cat /proc/[0-9]*/status | grep -c zombie", "1"),
-    ("reaped", "(sleep 0 &); sleep 1; cat /proc/[0-9]*/status | grep zombie", None),
-    ("reaped", "cat /proc/2/comm", "sleep"),
-    ("store", "ls -d /.dockerenv /dev/mqueue", "/.dockerenv\n/dev/mqueue"),
-    ("store", "echo $(($(stat -f -c '%b * %S' /dev/shm) >> 20))", "64"),
-    ("reader-2", "echo $(($(stat -f -c '%b * %S' /dev/shm) >> 20))", "1"),
-    ("store", "stat -c '%Y %h' /seeded/a", f"{MTIME} 2"),
-    ("store", "grep -c shop-reader-2 /etc/hosts", "1"),
-]
-"""What the documentation of Docker and Linux says. See `differences` for what differs."""
-
-
-@pytest.mark.parametrize("time", ["--virtual-time", "--no-virtual-time"])
-def test_a_probe_finds_what_it_would_under_docker(project, time):
-    write_image(
-        project.path / "images",
-        "app:latest",
-        programs=["sh", "cat", "grep", "ls", "sleep", "stat"],
-        entries=[entry("seeded/a"), hard_link("seeded/b", "seeded/a")],
+@pytest.mark.parametrize(
+    ("source", "time"),
+    [("images", "--virtual-time"), ("images", "--no-virtual-time"), ("source", "--virtual-time")],
+)
+def test_a_probe_finds_what_it_has_found_under_docker(project, source, time):
+    questions, has_faults = (
+        probe.questions_for(source),
+        (source, time) == ("images", "--virtual-time"),
     )
+    compose = probe.write_project(project.path, source)
+    project.write(compose, questions, "images" if source == "images" else None)
     faults = ("--faults=none", "--time-limit=2")
-    if time == "--virtual-time":
+    if has_faults:
         faults = ("--faults=kill,terminate:store,pause", "--fault-interval=2", "--time-limit=25")
-    result, outputs = project.run(
-        PROBED, AS_UNDER_DOCKER, *faults, time, "--clients=4", "--rate=4", images="images"
-    )
+    result, outputs = project.observe(*faults, time, "--clients=4", "--rate=4")
+    of_docker = json.loads(probe.ANSWERS.read_text())[source]
+    listed, unlisted = {each.subject for each in DIFFERENCES}, {}
+    for question, (status, output) in zip(questions, outputs["observed"][0], strict=True):
+        is_equal = (None if status else output) == of_docker[str(question)]
+        if not is_equal and question.difference not in listed:
+            unlisted[str(question)] = output
+    assert not unlisted
     assert result["outcome"] == "passed", result["reason"]
-    if time == "--virtual-time":
+    if has_faults:
         assert True in outputs["wait"]
         assert "process 1 ignores a signal" in json.dumps(result)
         assert project.gong("run", "--replay=runs/latest")["replay"] == "identical"

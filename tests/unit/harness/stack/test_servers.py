@@ -7,7 +7,7 @@ import pytest
 import gong
 from gong.harness.cluster.network.call_names import Namer
 from gong.harness.cluster.network.call_texts import Reader
-from gong.harness.run.supervised.migrated_data import state_of
+from gong.harness.run.set_up.sources import UsedFiles, state_of
 from gong.harness.stack.handles import _multipart
 from gong.harness.stack.private_files import refused_writes
 from gong.harness.stack.stand_ins.provider_server import Ledger
@@ -78,9 +78,11 @@ def test_migrated_data_depends_on_linked_folders_and_on_init_files_elsewhere(tmp
     db, api = gong.Postgres(init=["../sql/1.sql"]), gong.Service("serve")
     stack = gong.Stack(db=db, api=api, migrate="migrate", directory=tmp_path / "app")
     for name, matters in ("sql/1.sql", True), ("shared/2.sql", True), ("other", False):
-        before = state_of(stack.migration_sources(), tmp_path / "runs")
+        before = state_of(stack.migration_sources(), tmp_path / "runs", UsedFiles())
         (tmp_path / name).touch()
-        assert (state_of(stack.migration_sources(), tmp_path / "runs") != before) == matters
+        assert (
+            state_of(stack.migration_sources(), tmp_path / "runs", UsedFiles()) != before
+        ) == matters
 
 
 def test_a_write_to_a_file_of_another_group_is_explained(tmp_path, monkeypatch):
@@ -100,7 +102,7 @@ def test_a_write_to_a_file_of_another_group_is_explained(tmp_path, monkeypatch):
     ],
 )
 def test_migrated_data_depends_on_every_file_of_the_project(tmp_path, name, matters):
-    before = state_of([tmp_path], tmp_path / "runs")
+    before = state_of([tmp_path], tmp_path / "runs", UsedFiles())
     (tmp_path / name.rpartition("/")[0]).mkdir(parents=True, exist_ok=True)
     (tmp_path / name).touch()
-    assert (state_of([tmp_path], tmp_path / "runs") != before) == matters
+    assert (state_of([tmp_path], tmp_path / "runs", UsedFiles()) != before) == matters

@@ -1,0 +1,92 @@
+"""Runs share the files of an application's set-up, but only if that changes nothing else."""
+
+import json
+import shutil
+import subprocess
+import sys
+
+import pytest
+
+from gong.harness.virtual.supervisor import why_not
+from tests.support.harness.images import write_image
+
+pytestmark = pytest.mark.process
+
+COMPOSE = """
+services:
+  store:
+    image: app
+    command: sh -c 'echo start >> /starts; exec sleep 999'
+    init: true
+    tmpfs: /memory
+    volumes: [/data]
+"""
+TEST = """
+import pathlib, uuid, gong
+
+def shell(script):
+    done = stack.containers["store"].execute(["sh", "-c", script])
+    if done.status:
+        raise gong.NotExecuted(script)
+    return done.output.decode().split()
+
+def set_up(client):
+    print("set_up is running", flush=True)
+    token = pathlib.Path("prefix.txt").read_text() + uuid.uuid4().hex
+    shell(f"echo {token} > PLACE/token")
+    return token
+
+class Client(gong.StackClient):
+    def read(self):
+        return shell(f"[ $(cat PLACE/token) = {self.prepared} ] && cat PLACE/token /starts")
+
+stack = gong.Stack.from_compose(".", images="images", client=Client, set_up=set_up, settle_s=0.1)
+load = gong.Workload(lambda _: gong.Request("read"), invariants=[lambda _: ()])
+test = gong.Test(stack, load, [], seed=1, time_limit_s=0.5)
+"""
+
+
+@pytest.fixture
+def run(tmp_path, image_cache):
+    if problem := why_not():
+        pytest.skip(problem)
+    write_image(tmp_path / "images", "app:latest", programs=["sh", "cat", "sleep"])
+    (tmp_path / "compose.yaml").write_text(COMPOSE)
+    (tmp_path / "prefix.txt").write_text("old")
+    (tmp_path / "shop.py").write_text(TEST.replace("PLACE", "/data"))
+
+    def perform(*words):
+        """Return the result, with the calls of `set_up` and with what the client has read."""
+        command = sys.executable, "-m", "gong", "run", "--json", *(words or ["shop.py"])
+        done = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, check=False)
+        assert done.returncode == 0, done.stdout + done.stderr
+        events = map(json.loads, (tmp_path / "runs/latest/history.jsonl").read_text().splitlines())
+        token, *starts = next(each["value"] for each in events if each.get("type") == "ok")
+        calls = done.stderr.count("set_up is running")
+        return json.loads(done.stdout) | {"calls": calls, "token": token, "starts": len(starts)}
+
+    return perform
+
+
+def test_later_commands_reuse_the_set_up_until_an_input_changes(run, tmp_path, image_cache):
+    first = run()
+    (tmp_path / "notes.md").touch()
+    second = run("shop.py", "--seed=2")
+    assert (first["calls"], second["calls"]) == (1, 0)
+    assert (second["token"], second["starts"]) == (first["token"], 2)
+
+    shutil.rmtree(image_cache.parent)
+    replay = run("--replay", second["run"])
+    assert (replay["calls"], replay["replay"]) == (1, "identical")
+
+    assert run()["token"].startswith("old")
+    (tmp_path / "prefix.txt").write_text("new")
+    assert run()["token"].startswith("new")
+    assert run("shop.py", "--start-from=nothing")["starts"] == 1
+
+
+def test_a_set_up_that_a_restart_would_lose_is_repeated(run, tmp_path):
+    (tmp_path / "shop.py").write_text(TEST.replace("PLACE", "/memory"))
+    first, second = run(), run()
+    assert (first["starts"], first["calls"], second["calls"]) == (1, 2, 1)
+    assert any(note.startswith("Each run repeats the set-up") for note in second["notes"])
