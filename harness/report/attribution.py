@@ -11,7 +11,7 @@ from dataclasses import dataclass
 from math import inf
 from typing import Final, TypeVar
 
-from gong.harness.cluster.network.call_journal import CLIENT, Exchange
+from gong.harness.cluster.calls.journal import CLIENT, Exchange
 from gong.history import History, Operation, Outcome
 
 _T = TypeVar("_T")

@@ -9,7 +9,7 @@ from math import inf
 from pathlib import Path
 from typing import Any, Final, Literal
 
-from gong.harness.cluster.network.call_journal import CLIENT, Exchange, read_calls
+from gong.harness.cluster.calls.journal import CLIENT, Exchange, read_calls
 from gong.harness.faults.coverage.calls import READ
 from gong.harness.formatting.plurals import count_of
 from gong.harness.formatting.text import log_text, name_text, visible

@@ -5,7 +5,7 @@ from collections import Counter, defaultdict
 from collections.abc import Iterator, Mapping, Sequence
 from typing import NamedTuple
 
-from gong.harness.cluster.network.call_journal import CLIENT, Exchange
+from gong.harness.cluster.calls.journal import CLIENT, Exchange
 from gong.harness.report.attribution import SUBJECTS_MAX, by_id, pattern_for
 from gong.history import Operation, Outcome
 

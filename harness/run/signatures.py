@@ -8,7 +8,7 @@ faults have hit the request, any of them may be to blame, and one match suffices
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Final
 
-from gong.harness.cluster.network.call_journal import CLIENT
+from gong.harness.cluster.calls.journal import CLIENT
 from gong.harness.faults.plan import LOSING
 from gong.harness.report.sequence import RequestStory, Row
 from gong.harness.run.result import Signature

@@ -10,7 +10,7 @@ import pytest
 
 from gong.checker.models import trusted_files
 from gong.harness.cluster.assertions import read_assertions
-from gong.harness.cluster.network.call_journal import StoredCalls
+from gong.harness.cluster.calls.journal import StoredCalls
 from gong.harness.files.log_times import read_arrivals
 from gong.harness.files.stored_json import read_json
 from gong.harness.report.explained import Branching

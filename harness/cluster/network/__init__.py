@@ -24,4 +24,4 @@ peers and the clients. The addresses that a server advertises to clients therefo
 `way(CLIENTS, n, port)` has been called for them.
 """
 
-__all__ = []
+__all__ = ["interface", "opening", "partitions"]

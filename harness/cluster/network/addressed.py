@@ -8,7 +8,7 @@ from ssl import SSLContext
 
 import trio
 
-from gong.harness.cluster.network.decryption import decrypted
+from gong.harness.cluster.calls.decryption import decrypted
 from gong.harness.cluster.network.direct import LOOPBACK
 from gong.harness.cluster.network.hub import Hub
 from gong.harness.cluster.network.interface import CLIENTS

@@ -16,8 +16,8 @@ from random import Random
 
 import trio
 
+from gong.harness.cluster.calls.tracking import Calls, Connection, Conversation
 from gong.harness.cluster.network.bypasses import Bypasses
-from gong.harness.cluster.network.calls import Calls, Connection, Conversation
 from gong.harness.cluster.network.direct import LOOPBACK, OnLoopback
 from gong.harness.cluster.network.interface import CLIENTS, Ability, CannotIsolate
 from gong.harness.cluster.network.relay import Link, Port

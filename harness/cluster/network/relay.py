@@ -20,7 +20,7 @@ from typing import Final, TypeAlias
 
 import trio
 
-from gong.harness.cluster.network.calls import Connection, Conversation
+from gong.harness.cluster.calls.tracking import Connection, Conversation
 from gong.harness.cluster.network.interface import Ability
 from gong.harness.cluster.network.relay_fast_path import Mover
 from gong.harness.concurrency.waiting import until

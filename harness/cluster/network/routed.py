@@ -3,7 +3,7 @@
 The supervisor knows which node has bound each port, so servers use each other's own addresses, as
 they do in namespaces. It relays their TCP connections, and applies the faults to those and to UDP;
 see `harness/virtual/native/network/links.hpp`. This process sees no traffic, unless it follows calls
-(see `capture`). It then relays only the connections that it must decrypt.
+(see `calls.capture`). It then relays only the connections that it must decrypt.
 """
 
 import socket
@@ -19,9 +19,9 @@ from typing import Final, NamedTuple
 
 import trio
 
+from gong.harness.cluster.calls.capture import Capture
+from gong.harness.cluster.calls.tracking import Calls
 from gong.harness.cluster.network.addressed import AddressedProxies
-from gong.harness.cluster.network.calls import Calls
-from gong.harness.cluster.network.capture import Capture
 from gong.harness.cluster.network.direct import LOOPBACK
 from gong.harness.cluster.network.hub import Hub
 from gong.harness.cluster.network.interface import CLIENTS, Ability

@@ -9,9 +9,9 @@ from typing import Final
 
 import trio
 
-from gong.harness.cluster.network.call_names import is_http
-from gong.harness.cluster.network.call_texts import public_ids
-from gong.harness.cluster.network.calls import Stop
+from gong.harness.cluster.calls.names import is_http
+from gong.harness.cluster.calls.texts import public_ids
+from gong.harness.cluster.calls.tracking import Stop
 from gong.harness.cluster.network.interface import CLIENTS
 from gong.harness.concurrency.waiting import until
 from gong.harness.errors import UserCodeError

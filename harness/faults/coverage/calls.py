@@ -8,9 +8,9 @@ from math import inf
 from random import Random
 from typing import Any, Final
 
-from gong.harness.cluster.network.call_names import BINARY, ENCRYPTED, Name
-from gong.harness.cluster.network.call_responses import Content
-from gong.harness.cluster.network.calls import CALLS_MAX, Call
+from gong.harness.cluster.calls.names import BINARY, ENCRYPTED, Name
+from gong.harness.cluster.calls.responses import Content
+from gong.harness.cluster.calls.tracking import CALLS_MAX, Call
 from gong.harness.faults.coverage.points import PointCoverage
 from gong.harness.faults.plan import ACTIONS, LOSING, Action
 from gong.harness.formatting.plurals import count_of

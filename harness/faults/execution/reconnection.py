@@ -7,7 +7,7 @@ from typing import Final
 
 import trio
 
-from gong.harness.cluster.network.calls import Call, Calls
+from gong.harness.cluster.calls.tracking import Call, Calls
 from gong.harness.faults.fault import Kind
 
 _REPEATS: Final = 2

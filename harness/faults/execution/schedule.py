@@ -28,7 +28,7 @@ import trio
 from msgspec import UNSET
 from msgspec.structs import replace
 
-from gong.harness.cluster.network.calls import Calls
+from gong.harness.cluster.calls.tracking import Calls
 from gong.harness.cluster.network.traffic import traffic_of
 from gong.harness.concurrency.waiting import move_on_when, notify, until
 from gong.harness.faults.cues import Cues

@@ -6,7 +6,7 @@ from typing import Final, TypeVar
 
 import trio
 
-from gong.harness.cluster.network.calls import Calls, Side, Stop
+from gong.harness.cluster.calls.tracking import Calls, Side, Stop
 from gong.harness.cluster.network.proxies import Proxies
 from gong.harness.cluster.network.traffic import taps_of, traffic_of
 from gong.harness.faults.moments.watch import Event, Watch

@@ -12,7 +12,7 @@ from typing import Final, TypeAlias
 
 import trio
 
-from gong.harness.cluster.network.calls import Stop
+from gong.harness.cluster.calls.tracking import Stop
 from gong.harness.faults.interface import Target
 from gong.harness.faults.plan import Moment, Source, Step
 

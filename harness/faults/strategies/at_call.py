@@ -7,9 +7,9 @@ from typing import Final
 
 import trio
 
-from gong.harness.cluster.network.call_names import is_http
-from gong.harness.cluster.network.call_responses import Content
-from gong.harness.cluster.network.calls import Call, Request, Side
+from gong.harness.cluster.calls.names import is_http
+from gong.harness.cluster.calls.responses import Content
+from gong.harness.cluster.calls.tracking import Call, Request, Side
 from gong.harness.cluster.network.interface import CLIENTS, Ability
 from gong.harness.cluster.roles import stated_settle_s
 from gong.harness.faults.actions.calls import AT_CALLS

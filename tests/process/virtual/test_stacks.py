@@ -6,7 +6,7 @@ import sys
 import pytest
 
 import gong
-from gong.harness.cluster.network.call_journal import read_calls
+from gong.harness.cluster.calls.journal import read_calls
 from gong.harness.virtual.supervisor import why_not
 from tests.support.needed import is_missing
 from tests.support.paths import TESTS

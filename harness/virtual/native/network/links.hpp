@@ -84,7 +84,7 @@ struct Notice {
   Descriptor sockets[2];
 };
 
-// The head of an entry in the capture; see gong.harness.cluster.network.capture. The first bytes of a chunk follow it.
+// The head of an entry in the capture; see gong.harness.cluster.calls.capture. The first bytes of a chunk follow it.
 struct Captured {
   enum Kind : uint16_t { kPassed, kStopped, kEnded };
   uint64_t connection;

@@ -15,8 +15,8 @@ from random import Random
 
 import trio
 
-from gong.harness.cluster.network.call_journal import Journal, read_calls
-from gong.harness.cluster.network.calls import Calls
+from gong.harness.cluster.calls.journal import Journal, read_calls
+from gong.harness.cluster.calls.tracking import Calls
 from gong.harness.cluster.network.interface import CLIENTS
 from gong.harness.cluster.network.proxies import open_proxies
 from gong.harness.cluster.network.routed import RoutedProxies

@@ -6,9 +6,9 @@ from types import SimpleNamespace
 import pytest
 
 import gong
+from gong.harness.cluster.calls.names import Namer
+from gong.harness.cluster.calls.tracking import Call
 from gong.harness.cluster.hosts import network
-from gong.harness.cluster.network.call_names import Namer
-from gong.harness.cluster.network.calls import Call
 from gong.harness.cluster.network.interface import Ability
 from gong.harness.errors import InputError
 from gong.harness.faults import KINDS, FaultStats, Need, Role

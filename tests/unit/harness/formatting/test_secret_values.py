@@ -10,8 +10,8 @@ import pytest
 from msgspec.structs import replace
 
 import gong
-from gong.harness.cluster.network.call_journal import CALLS_FILE, Journal
-from gong.harness.cluster.network.calls import Calls, Conversation
+from gong.harness.cluster.calls.journal import CALLS_FILE, Journal
+from gong.harness.cluster.calls.tracking import Calls, Conversation
 from gong.harness.faults.moments.logs import new_lines
 from gong.harness.faults.plan import Moment
 from gong.harness.formatting.secret_values import Secrets, secrets_among

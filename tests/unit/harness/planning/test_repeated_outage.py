@@ -4,7 +4,7 @@ import pytest
 import trio
 
 import gong
-from gong.harness.cluster.network.calls import Calls
+from gong.harness.cluster.calls.tracking import Calls
 from gong.harness.faults.execution.reconnection import Reconnection
 from gong.harness.faults.fault import variant
 from gong.harness.faults.kinds import KINDS

@@ -4,10 +4,10 @@ import msgspec
 import pytest
 from hypothesis import given, strategies as st
 
-from gong.harness.cluster.network.call_journal import CALLS_FILE, Exchange, Journal, StoredCalls
-from gong.harness.cluster.network.call_names import Namer
-from gong.harness.cluster.network.call_texts import Reader, public_ids
-from gong.harness.cluster.network.calls import Calls, Conversation
+from gong.harness.cluster.calls.journal import CALLS_FILE, Exchange, Journal, StoredCalls
+from gong.harness.cluster.calls.names import Namer
+from gong.harness.cluster.calls.texts import Reader, public_ids
+from gong.harness.cluster.calls.tracking import Calls, Conversation
 from gong.harness.report.attribution import pattern_for, set_up_of
 from gong.harness.report.cause import cause_of
 from gong.harness.report.sequence import RequestStory, Row, request_story

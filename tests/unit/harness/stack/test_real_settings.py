@@ -8,7 +8,7 @@ from types import SimpleNamespace
 import pytest
 
 import gong
-from gong.harness.cluster.network.call_names import Namer, Vocabulary
+from gong.harness.cluster.calls.names import Namer, Vocabulary
 from gong.harness.stack.handles import _read
 from tests.support.harness.stack_nodes import nodes_of
 

@@ -5,8 +5,8 @@ from email import message_from_bytes
 import pytest
 
 import gong
-from gong.harness.cluster.network.call_names import Namer
-from gong.harness.cluster.network.call_texts import Reader
+from gong.harness.cluster.calls.names import Namer
+from gong.harness.cluster.calls.texts import Reader
 from gong.harness.run.set_up.sources import UsedFiles, state_of
 from gong.harness.stack.handles import _multipart
 from gong.harness.stack.private_files import refused_writes

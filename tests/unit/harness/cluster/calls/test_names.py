@@ -7,8 +7,8 @@ from string import ascii_lowercase
 
 import pytest
 
-from gong.harness.cluster.network.call_names import Name, Namer, ids_in
-from gong.harness.cluster.network.calls import CALLS_MAX, Call, Calls
+from gong.harness.cluster.calls.names import Name, Namer, ids_in
+from gong.harness.cluster.calls.tracking import CALLS_MAX, Call, Calls
 from gong.harness.faults.coverage.calls import LONG_PAUSE, CallCoverage, point_of
 from gong.harness.faults.plan import ACTIONS
 from tests.support.harness.wire_messages import postgres, resp

@@ -2,8 +2,8 @@
 
 import pytest
 
-from gong.harness.cluster.network.call_responses import Content, Polls
-from gong.harness.cluster.network.calls import Calls, Conversation
+from gong.harness.cluster.calls.responses import Content, Polls
+from gong.harness.cluster.calls.tracking import Calls, Conversation
 from gong.harness.faults.coverage.calls import CallCoverage, at_empty_poll, point_of
 from gong.harness.faults.moments.watch import Event
 from gong.harness.faults.plan import Moment

@@ -15,7 +15,7 @@ import pytest
 import trio
 import trio.testing
 
-from gong.harness.cluster.network.calls import Calls, Conversation
+from gong.harness.cluster.calls.tracking import Calls, Conversation
 from gong.harness.cluster.network.interface import CLIENTS, Ability, Network
 from gong.harness.cluster.network.opening import open_network
 from gong.node.runtime.nursery import bare_errors

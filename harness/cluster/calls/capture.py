@@ -13,7 +13,7 @@ from typing import Final
 
 import trio
 
-from gong.harness.cluster.network.calls import Calls, Connection, Conversation, Hold
+from gong.harness.cluster.calls.tracking import Calls, Connection, Conversation, Hold
 
 _HEAD: Final = struct.Struct("Q2q2i2HI")
 """The struct `Captured` of `network/links.hpp`."""

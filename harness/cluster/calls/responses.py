@@ -8,7 +8,7 @@ import re
 from enum import Enum, auto
 from typing import Final
 
-from gong.harness.cluster.network.call_syntax import HTTP_STATUS, REDIS_NIL, http_body
+from gong.harness.cluster.calls.syntax import HTTP_STATUS, REDIS_NIL, http_body
 
 _INTERIM: Final = re.compile(rb"(?:HTTP/1\.[01] 1(?!01)\d\d\b[^\r\n]*\r\n(?:[^\r\n]+\r\n)*\r\n)+")
 """`101 Switching Protocols` is the last response of its request (RFC 9110, section 15.2)."""

@@ -10,9 +10,9 @@ from functools import lru_cache
 from typing import Final
 from uuid import UUID
 
-from gong.harness.cluster.network.amqp_names import GREETING, amqp_words
-from gong.harness.cluster.network.call_names import BINARY, SENSITIVE, ids_in, is_http
-from gong.harness.cluster.network.call_syntax import HTTP_STATUS, REDIS_NIL, http_body
+from gong.harness.cluster.calls.amqp_names import GREETING, amqp_words
+from gong.harness.cluster.calls.names import BINARY, SENSITIVE, ids_in, is_http
+from gong.harness.cluster.calls.syntax import HTTP_STATUS, REDIS_NIL, http_body
 
 _STATEMENTS_MAX: Final = 512
 _HTTP_REQUEST: Final = re.compile(rb"([A-Z]+ \S+) HTTP/1\.\d\r\n")

@@ -10,7 +10,7 @@ from collections import Counter
 from functools import lru_cache
 from typing import Final, NamedTuple
 
-from gong.harness.cluster.network.amqp_names import GREETING, amqp_words
+from gong.harness.cluster.calls.amqp_names import GREETING, amqp_words
 
 ENCRYPTED: Final = "encrypted data"
 BINARY: Final = "binary data"

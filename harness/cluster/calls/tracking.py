@@ -22,15 +22,15 @@ from typing import Final, Literal, NamedTuple, Protocol, TypeAlias
 
 import trio
 
-from gong.harness.cluster.network.call_journal import Entry, Journal
-from gong.harness.cluster.network.call_names import CUT, Name, Namer, Vocabulary, is_http
-from gong.harness.cluster.network.call_responses import (
+from gong.harness.cluster.calls.journal import Entry, Journal
+from gong.harness.cluster.calls.logins import Logins
+from gong.harness.cluster.calls.names import CUT, Name, Namer, Vocabulary, is_http
+from gong.harness.cluster.calls.responses import (
     Content,
     Polls,
     is_interim,
     is_unfinished_interim,
 )
-from gong.harness.cluster.network.logins import Logins
 from gong.harness.concurrency.waiting import notify, until
 from gong.harness.formatting.secret_values import Secrets, secrets_among
 

@@ -12,8 +12,8 @@ from typing import Final
 
 import msgspec
 
-from gong.harness.cluster.network.call_names import ENCRYPTED, Name
-from gong.harness.cluster.network.call_texts import Reader
+from gong.harness.cluster.calls.names import ENCRYPTED, Name
+from gong.harness.cluster.calls.texts import Reader
 from gong.harness.files.stored_json import read_json
 from gong.harness.formatting.secret_values import Secrets
 
