@@ -16,6 +16,11 @@ ROOT: Final = Path(__file__).parents[2]
 PAGES: Final = ROOT / "build" / "pages"
 OUTSIDE: Final = "project/"
 """The folder of the site that holds the files from outside `docs/`."""
+SOURCES: Final = (
+    *("*.md", "LICENSE", "docs/**/*", "examples/**/*"),
+    *("benchmarks/README.md", "benchmarks/*/README.md"),
+    "checker/linearizability/search/wing_gong.py",  # the README links to it
+)
 LINK: Final = re.compile(r"(?<=\]\()[\w./-]+(?=[#)])")
 
 
@@ -48,7 +53,7 @@ def main() -> None:
     """Replace the contents of `build/pages`, and fail if a link is broken."""
     if PAGES.exists():
         shutil.rmtree(PAGES)
-    for pattern in ("*.md", "LICENSE", "docs/**/*", "examples/**/*", "benchmarks/*/README.md"):
+    for pattern in SOURCES:
         for path in ROOT.glob(pattern):
             source = path.relative_to(ROOT).as_posix()
             if path.is_dir() or "__pycache__" in path.parts or source.startswith("docs/tools/"):
