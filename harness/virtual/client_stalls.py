@@ -1,8 +1,8 @@
 """Stall a user's clients in virtual time, without their cooperation.
 
 A client stalls at the end of a wait, such as that for the response to one statement. The supervisor
-draws all stalls, and holds back threads; see `scheduling/client_stalls.cpp`. Async clients share a thread with
-each other and with gong, so this module holds back their tasks.
+draws all stalls, and holds back threads; see `scheduling/client_stalls.cpp`. Async clients share a
+thread with each other and with gong, so this module holds back their tasks.
 """
 
 import asyncio  # noqa: TID251 - users may have client libraries for asyncio

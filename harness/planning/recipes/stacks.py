@@ -1,5 +1,6 @@
 """The load and the recipes of a stack."""
 
+from dataclasses import replace
 from functools import partial
 from typing import Final
 
@@ -64,15 +65,14 @@ class RepeatedOutage(Recipe):
         return Fixed(0.25)
 
     def draw(self, situation: Situation) -> Drawn:
-        """Take the roles in turn. The load is light, because the run mostly waits for reconnections."""
-        draft = situation.draft
-        return Drawn(
+        """Take the roles in turn. The run is longer than usual only if its load can be light."""
+        drawn = Drawn(
             drawn_faults=(situation.choices.pick(self.name, self._outages(situation)),),
             fault_order="repeated outage",
             trials=_OUTAGES,
-            time_limit_s=120.0,
-            rate=1.0 if "rate" in draft.chosen and "rate" not in draft.given else None,
         )
+        is_rate_drawn = "rate" in situation.draft.chosen and "rate" not in situation.draft.given
+        return replace(drawn, rate=1.0, time_limit_s=120.0) if is_rate_drawn else drawn
 
     def _outages(self, situation: Situation) -> list[str]:
         """Return the kill of each called role. If that is left out, return the resets of its links."""

@@ -2,12 +2,18 @@
 
 import shutil
 import sys
+from itertools import pairwise
 
 import pytest
 
 import gong
 from gong.harness.cluster.calls.journal import read_calls
+from gong.harness.planning import variation
+from gong.harness.planning.recipes.stacks import RepeatedOutage
+from gong.harness.timeline.faults import faults_of
 from gong.harness.virtual.supervisor import why_not
+from gong.history import load
+from gong.history.analysis import NS_PER_S
 from tests.support.needed import is_missing
 from tests.support.paths import TESTS
 
@@ -66,6 +72,18 @@ def test_a_correct_shop_survives_its_faults_and_its_workers_are_restarted(run):
     assert any(note.startswith("worker-1 exited by itself") for note in finished.result["notes"])
     logs = {log.name for log in (finished.path / "logs").iterdir()}
     assert logs == {"queue.log", "api.log", "worker-1.log", "worker-2.log"}
+
+
+def test_a_repeated_outage_waits_until_a_slow_worker_is_back(run, monkeypatch):
+    monkeypatch.setattr(variation, "choose", lambda *_: RepeatedOutage())
+    worker = gong.Service(["sh", "-c", 'sleep 5; exec "$@"', "sh", *SHOP, "worker"])
+    stack = shop(worker=worker, env={"LEASE_S": "2"}, settle_s=20)
+    finished = run(stack, ["all"], vary=True, time_limit_s=None)
+    finished.assert_passed()
+    kills = faults_of(load(finished.path / "history.jsonl"))
+    assert {each.name for each in kills} == {"kill:queue"}
+    assert len(kills) >= 6
+    assert all(b.start - a.start > 5 * NS_PER_S for a, b in pairwise(kills))
 
 
 def test_a_slow_start_does_not_crowd_out_the_faults_at_calls(run):
