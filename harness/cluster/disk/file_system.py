@@ -219,7 +219,7 @@ class FileSystem:
             case "aim-at-long-sync", ():
                 self._tripwire.awaits_long_sync = True
             case "drop-cache", ():
-                self._tripwire.sees_reads = True
+                self._tripwire.note_dropped_cache()
             case "reached", ():
                 return self._tripwire.reached
             case "crashed", ():

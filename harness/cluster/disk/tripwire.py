@@ -72,7 +72,7 @@ class Tripwire:
         """How many more points the server passes, whether or not they are wanted."""
         self.awaits_long_sync = False
         """Whether it also stops before a sync of several blocks, which a power cut can tear."""
-        self.sees_reads = False
+        self._sees_reads = False
         """Whether there is also a point before each read that the page cache cannot serve."""
         self._previous = self._previous_read = ""
         self._is_recovering = False
@@ -91,6 +91,10 @@ class Tripwire:
         self.aim((), is_inverted=False)
         self._previous, self._previous_read, self._is_recovering = "", "start", True
 
+    def note_dropped_cache(self) -> None:
+        """Count the reads from now on."""
+        self._sees_reads, self._previous_read = True, "cache eviction"
+
     def note_recovered(self) -> None:
         """Count the following operations as normal work."""
         self._is_recovering = False
@@ -100,10 +104,12 @@ class Tripwire:
         operation = self._describe(request, inode_of)
         if operation is None or _is_from_harness(request.thread):
             return False
-        if request.operation == "read":  # it changes nothing, so the other points keep their names
-            previous, self._previous_read = self._previous_read or self._previous, operation
+        if (
+            request.operation == "read"
+        ):  # reads have their own sequence, so other points keep their names
+            previous, self._previous_read = self._previous_read, operation
         else:
-            previous, self._previous, self._previous_read = self._previous, operation, ""
+            previous, self._previous = self._previous, operation
         point = f"after `{previous}` and before `{operation}`"
         if self._is_recovering:
             point += IN_RECOVERY
@@ -129,7 +135,7 @@ class Tripwire:
             # A store to a mapping has already happened, and survives the death of its process.
             case "write", _ if not request.is_from_mapping:
                 return f"write {path()}"
-            case "read", place if self.sees_reads and inode_of(request.node).file.needs_disk(
+            case "read", place if self._sees_reads and inode_of(request.node).file.needs_disk(
                 *place
             ):
                 return f"read {path()}"

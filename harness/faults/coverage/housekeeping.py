@@ -15,6 +15,7 @@ from gong.harness.cluster.disk.tripwire import (
 from gong.harness.faults.coverage.crashes import CrashCoverage, faults_at
 
 CRASHES: Final = ("kill", "power-cut")
+READ_ERROR: Final = "disk-read-error"
 _RESEMBLING: Final = ("torn-write", "disk-write-error", "disk-full")
 """These all leave a write incomplete, so each gets only every second turn."""
 
@@ -98,7 +99,11 @@ def least_tried(
 
     def rank(point: str) -> tuple[float, ...]:
         # A point that has come up only once may belong to the first use of the data directory.
-        tries = met[fault, point] + (coverage.seen[point] < 2)
+        tries: float = met[fault, point] + (coverage.seen[point] < 2)
+        if (
+            fault == READ_ERROR
+        ):  # one point stands for all reads of a scan, and each try fails another
+            tries /= max(1, coverage.seen[point])
         # An error does the most harm in the files that hold the data, and those are written most.
         # Without the discount, each fault would spend its first turn on the log.
         promise = writes[_path(point)] / (1 + of_file[_path(point)]) ** 2
@@ -112,6 +117,8 @@ def least_tried(
 
     def accepts(point: str) -> bool:
         is_alike = _effect(fault, point) == _effect(fault, chosen) and fault in faults_at(point)
+        if fault == READ_ERROR:
+            return point == chosen
         return is_alike and point not in unwanted and met[fault, point] <= met[fault, chosen]
 
     return Cell(fault, chosen, accepts)

@@ -16,21 +16,20 @@ from gong.harness.cluster.disk.tripwire import IN_RECOVERY, operations_at
 from gong.harness.cluster.network.interface import Ability
 from gong.harness.faults.control import ClusterControl
 from gong.harness.faults.coverage.crashes import POINT_FAULTS
-from gong.harness.faults.coverage.housekeeping import CRASHES, Cause, Cell, least_tried
+from gong.harness.faults.coverage.housekeeping import CRASHES, READ_ERROR, Cause, Cell, least_tried
 from gong.harness.faults.drills.storage_trial import StorageTrial
 from gong.harness.faults.drills.work import BATCH, BULK_WRITES, IDLE, READS, WRITES, WRITES_PER_STEP
 from gong.harness.faults.fault import Need
 from gong.harness.faults.moments.watch import FILE, Choice
 from gong.harness.faults.plan import Moment, Step
 
-_READ_ERROR: Final = "disk-read-error"
 GROUPS: Final[Mapping[str, tuple[str, ...]]] = {
     "kill": ("crash-points",),
     "power-cut": ("crash-points",),
     "torn-write": ("crash-points", "power-cut"),
     "disk-write-error": ("disk-error",),
     "disk-sync-error": ("disk-error",),
-    _READ_ERROR: ("disk-error",),
+    READ_ERROR: ("disk-error",),
     "disk-full": (),
 }
 """For each of the `POINT_FAULTS`, the other kinds with which a test names it or leaves it out."""
@@ -84,7 +83,7 @@ class SoleWitness(StorageTrial):
                 "work",
                 work=work,
                 amount=amount if work in {WRITES, READS, IDLE} else 1,
-                drops_cache=cell.fault == _READ_ERROR,
+                drops_cache=cell.fault == READ_ERROR,
                 has_writes=work in cluster.maintenance and random.random() < 0.5,
             )
             yield from self._strike(cell, random, reads, amount if work == IDLE else 0)
@@ -105,7 +104,7 @@ class SoleWitness(StorageTrial):
         )
 
     def _survey_step(self, work: str, amount: float = 1) -> Step:
-        drops_cache = _READ_ERROR in self.faults()
+        drops_cache = READ_ERROR in self.faults()
         return self._step("survey", work=work, amount=amount, drops_cache=drops_cache)
 
     def _surveys(self) -> Iterator[Step]:
@@ -158,7 +157,7 @@ class SoleWitness(StorageTrial):
             step = self._step("crash", how=cell.fault.replace("-", " "), **options)
         else:
             # The kernel retries a failed read, and most libraries retry the rest of a short write.
-            if cell.fault == _READ_ERROR:
+            if cell.fault == READ_ERROR:
                 options = {"times": 2, "after": random.randrange(ceil(repeats))}
             elif operations_at(cell.point)[1].startswith("write ") and random.random() < 0.5:
                 options = {"times": 2, "is_short": True}

@@ -24,6 +24,7 @@ from gong.harness.faults.control import ClusterControl
 from gong.harness.faults.drills.drill import Drill
 from gong.harness.faults.drills.work import BATCH, IDLE, WRITES, Background, Work
 from gong.harness.faults.fault import Actions
+from gong.harness.streams import stream
 
 _ERRORS: Final[Mapping[str, DiskFault]] = {
     "disk-write-error": "write-error",
@@ -60,7 +61,7 @@ class StorageTrial(Drill):
 
     async def perform_trial(self, cluster: ClusterControl, random: Random) -> None:
         """Perform the steps, restart the victim, and read new and old data."""
-        reading = Random(random.random())  # a replay draws nothing for its steps
+        reading = stream(random.random(), "trial")  # a replay draws nothing for its steps
         self._work = Work(cluster, self.ledger, cluster.nodes[0])
         await super().perform_trial(cluster, random)
         await self._finish_background()

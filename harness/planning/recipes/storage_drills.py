@@ -160,12 +160,7 @@ class BulkData(Recipe):
 
 def _with_few_nodes(situation: Situation) -> Situation:
     """Replace a large size that the run has drawn. A trial tests one node, and the others only cost."""
-    draft, options = situation.draft, situation.options
-    smaller = [size for size in draft.system.cluster_sizes or () if 1 < size < options.replicas]
-    if not smaller or "replicas" in draft.given or "replicas" not in draft.chosen:
-        return situation
-    draft.choices.note("nodes", draft.system.cluster_sizes, min(smaller))
-    return replace(situation, options=replace(options, replicas=min(smaller)))
+    return situation.with_nodes(3) if situation.options.replicas > 3 else situation
 
 
 def _named(situation: Situation) -> list[str]:

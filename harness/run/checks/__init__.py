@@ -10,7 +10,7 @@ from gong.harness.run.checks.coverage import check_coverage
 from gong.harness.run.checks.final_reads import check_final_reads
 from gong.harness.run.checks.findings import Check
 from gong.harness.run.checks.hangs import check_hangs, check_lasting_errors
-from gong.harness.run.checks.history import check_history
+from gong.harness.run.checks.history import check_history, remark_on_first_loss
 from gong.harness.run.checks.logs import check_logs
 from gong.harness.run.checks.progress import check_progress
 from gong.harness.run.checks.servers import (
@@ -34,6 +34,7 @@ CHECKS: Final[tuple[Check, ...]] = (
     check_hangs,
     check_lasting_errors,
     pass_on_remarks,
+    remark_on_first_loss,
     remark_on_stalls,
     remark_on_virtual_time,
     check_coverage,

@@ -66,15 +66,18 @@ def budget_of(options: RunOptions) -> Budget:
     )
 
 
+def remark_on_first_loss(run: EndedRun) -> Iterator[Finding]:
+    """Name the crash that lost data. A short summary keeps the last notes, so this one comes late."""
+    if run.is_violated and run.options.write_once_keys:
+        yield from findings(Level.NOTE, first_loss(run.timeline))
+
+
 def check_history(run: EndedRun) -> Iterator[Finding]:
     """The history must have the guarantee of its model, and satisfy the invariants."""
     if run.is_violated:
         is_own = run.observed.has_broken_invariant
         kind = FindingKind.BROKEN_INVARIANT if is_own else FindingKind.VIOLATION
         yield Finding(Level.VIOLATION, "", kind=kind)  # the counterexample explains it
-        yield from findings(
-            Level.NOTE, first_loss(run.timeline) if run.options.write_once_keys else ()
-        )
         return
     why = run.verdict.reason if isinstance(run.verdict, Undecided) else None
     if (alarm := run.observed.streaming.alarm) is not None:

@@ -84,7 +84,7 @@ def test_a_stored_point_is_hit_and_the_finding_names_it(tmp_path):
     result = run("WithGap", tmp_path, plan).result
     assert result["outcome"] == "failed", json.dumps(result)
     assert f"kill {GAP}" in result["counterexample"]["explanation"]
-    assert f"kill {GAP}" in result["notes"][0]
+    assert any(f"kill {GAP}" in note for note in result["notes"])
     plan = prepare_replay(Path(result["run"]), {}).plan
     size = {"faults": msgspec.to_builtins(plan), "clients": 2, "time_limit_s": 8}
     search = dict.fromkeys(["reproduced", "attempts", "failures", "measured"], 1)

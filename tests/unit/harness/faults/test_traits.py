@@ -105,7 +105,7 @@ def with_helpers(modules):
 
 
 def is_part_of_a_fault(module):
-    return re.match(r"gong\.harness\.faults\.(actions|strategies)\.", module.__name__)
+    return re.match(r"gong\.harness\.faults\.(actions|drills|strategies)\.", module.__name__)
 
 
 def given_the_cluster(module):
