@@ -72,6 +72,8 @@ class FaultStats:
     """The time between heartbeats, once a drill has measured it."""
     elections_s: list[float] = field(default_factory=list)
     """The time that each election has taken which a drill has caused."""
+    styles: list[str] = field(default_factory=list)
+    """The style that each trial of a drill has chosen, so that the next can take another."""
     backoff_s: float = 0.0
     """How long the nodes may wait before they retry, after a long outage. Each limit on the recovery
     is extended by this time."""

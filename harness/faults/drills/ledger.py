@@ -38,6 +38,7 @@ class Ledger:
         self.timeout_s = cluster.system.operation_timeout_s
         self.patience_s = 3 * self.timeout_s
         """The time for a failover. One request may hang at the old leader, and one in the election."""
+        self._earlier_keys = len(self.keys.own)
         self.acknowledged: list[Request] = []
         """The writes that have been served in this trial."""
 
@@ -130,15 +131,23 @@ class Ledger:
             self.keys.read_back.add(key)
 
     async def audit(self, random: Random) -> None:
-        """Wait until a node serves, and read through it the keys that have been written."""
+        """Wait until a node serves, and read through it what this trial has written."""
         nodes = random.sample(self._cluster.nodes, len(self._cluster.nodes))
-        if (node := await self.find_server(nodes, random, is_read=True)) is None:
-            return
-        unread = [key for key in self.keys.own if key not in self.keys.read_back]
+        if (node := await self.find_server(nodes, random, is_read=True)) is not None:
+            await self._read_at_once(node, self.keys.own[self._earlier_keys :], random)
+
+    async def read_uncertain(self, node: int, random: Random) -> None:
+        """Read some of the keys whose writes in this trial may or may not have taken effect."""
+        new, certain = self.keys.own[self._earlier_keys :], [each.key for each in self.acknowledged]
+        keys = [key for key in new if key not in certain] or new
+        await self._read_at_once(node, random.sample(keys, min(len(keys), _LATEST_MAX)), random)
+
+    async def _read_at_once(self, node: int, keys: Sequence[Any], random: Random) -> None:
+        """Read these new keys. If the workload has none, read what its load has written."""
         async with trio.open_nursery() as reading:
-            for key in unread:
+            for key in keys:
                 reading.start_soon(self._read_key, node, key)
-        if not unread:
+        if not keys:
             await self.read(node, self.sample(random, _LATEST_MAX), random)
 
     def sample(self, random: Random, count: int) -> list[Any]:

@@ -10,6 +10,7 @@ In a system without leaders, a node that has just received a write takes the lea
 
 from collections.abc import Iterator, Sequence
 from contextlib import ExitStack
+from dataclasses import dataclass, replace
 from itertools import product
 from random import Random
 from statistics import median
@@ -19,7 +20,7 @@ import trio
 from msgspec import UNSET, Meta
 
 from gong.harness.cluster.network.interface import Ability, Network
-from gong.harness.cluster.network.partitions import Cut, cut_links
+from gong.harness.cluster.network.partitions import Cut, apart, cut_links
 from gong.harness.cluster.network.traffic import traffic_of
 from gong.harness.faults.actions.partition_steps import describe_cuts
 from gong.harness.faults.control import ClusterControl
@@ -35,28 +36,66 @@ Reach: TypeAlias = Literal["none", "too few", "just enough"]
 _Count: TypeAlias = Annotated[int, Meta(ge=0, le=1000)]
 
 STEPS: Final = 10
-"""The steps of a trial. The reads at its end make all nodes agree again."""
+"""The audiences of a trial. The reads that follow make all nodes agree again."""
 RESETS: Final = "break"
 _ONE_WAY: Final = "partition-one-way"
 _BRIDGE: Final = "partition-bridge"
-_MIXES: Final[Sequence[Sequence[Reach]]] = (
-    ("too few",),
-    ("none", "too few", "just enough"),
-    ("too few", "just enough"),
-    ("just enough",),
-)
-"""A trial keeps to one of these, because a bug often needs the same choice several times in a row."""
 _DELAYS_BEATS: Final = (0.15, 0.15, 0.3, 0.6)
 """The delays of the links, in heartbeats. With the longest, a leader sends its next heartbeat before
 the last one has been acknowledged, but more votes are split."""
-_WRITES: Final = (1, 1, 1, 1, 8)
-"""After a burst has been discarded, a log is shorter than its leader and old responses remember."""
 _SERVING_BEATS: Final = 4
 """The mean time for which a leader keeps an audience that is just enough."""
 _ELECTIONS_MAX: Final = 3
 """A step waits for a new leader for this multiple of the time that an election usually takes."""
 _LATE_SHARE: Final = 0.02
 """Between Maelstrom nodes, so many of the messages on intact links also arrive much later."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class _Style:
+    """How a trial draws the options of its steps. A bug needs fitting choices several times in a row."""
+
+    reaches: Sequence[Reach]
+    writes: Sequence[int] = (1,)
+    serving_share: float = 0.0
+    waiting_share: float = 0.0
+    late_share: float = 0.0
+    one_way_share: float = 0.0
+    reset_share: float = 1.0
+
+    def draw(self, nodes: int, random: Random) -> dict[str, object]:
+        shares = {
+            "serves": self.serving_share,
+            "is_late": self.late_share,
+            "is_one_way": self.one_way_share,
+            "resets": self.reset_share,
+        }
+        options = {"reach": random.choice(self.reaches), "writes": random.choice(self.writes)}
+        if random.random() < self.waiting_share:  # between one and four round trips to a majority
+            options["messages"] = random.randint(nodes // 2, 4 * (nodes // 2))
+        return options | {name: True for name, share in shares.items() if random.random() < share}
+
+
+_STYLES: Final = {
+    # An entry reaches a majority under a later leader, and is still replaced (figure 8 of the Raft paper).
+    "rival entries": _Style(reaches=("too few",), waiting_share=0.4),
+    "lost responses": _Style(reaches=("just enough",), late_share=0.3, one_way_share=1.0),
+    # After a burst has been discarded, a log is shorter than its leader and old responses remember.
+    "short terms": _Style(
+        reaches=("none", "none", "too few", "just enough"),
+        writes=(1, 1, 8),
+        serving_share=0.5,
+        one_way_share=0.3,
+    ),
+    "late responses": _Style(
+        reaches=("too few", "too few", "just enough"),
+        writes=(1, 1, 5),
+        waiting_share=0.4,
+        late_share=0.5,
+        one_way_share=1.0,
+        reset_share=0.3,
+    ),
+}
 
 
 class ThinQuorums(Drill):
@@ -69,29 +108,29 @@ class ThinQuorums(Drill):
 
     @property
     def actions(self) -> Actions:
-        """The action for each leader."""
-        return {"limit": self._limit}
+        """The actions for the leaders that cause the damage, and for those that show it."""
+        return {"limit": self._limit, "read": self._read}
 
     def propose(self, cluster: ClusterControl, random: Random) -> Iterator[Step]:
         """Propose a step for each new leader, or for each new audience of a leader that stays."""
-        mix, wait_s = random.choice(_MIXES), 0.0
-        waiting_share = random.choice((0, 0.5, 0.5)) if self._has_leaders else 0.8
-        shares = {
-            "serves": random.choice((0, 0, 0.5)),
-            "is_late": random.choice((0, 0.5, 1)),
-            "is_one_way": random.choice((0, 0.5, 1)),
-            "resets": random.choice((0.3, 1, 1)),
-        }
+        names = random.sample(list(_STYLES), len(_STYLES))
+        name = min(names, key=cluster.stats.styles.count)
+        cluster.stats.styles.append(name)
+        style, wait_s = _STYLES[name], 0.0
+        if not self._has_leaders:  # a proposer must get through some of its phases
+            style = replace(style, waiting_share=0.8)
         for _ in range(STEPS):
-            options = {"reach": random.choice(mix), "writes": random.choice(_WRITES)}
-            if random.random() < waiting_share:
-                options["messages"] = random.randint(1, len(cluster.nodes) + 1)
-            options |= {name: True for name, share in shares.items() if random.random() < share}
+            options = style.draw(len(cluster.nodes), random)
             if self._has_leaders:
                 at = Moment("election", within_s=wait_s, is_optional=True) if wait_s else UNSET
                 yield Step(kind="limit", at=at, options=options, stays=True)
             else:
                 yield Step(kind="limit", start_s=wait_s, options=options, stays=True)
+            wait_s = round(self._wait_s(cluster.stats.elections_s, random), 3)
+        may_diverge = self._has_leaders and "too few" in style.reaches
+        for _ in range(len(cluster.nodes) // 2 + 1 if may_diverge else 0):
+            at = Moment("election", within_s=wait_s, is_optional=True)
+            yield Step(kind="read", at=at, stays=True)
             wait_s = round(self._wait_s(cluster.stats.elections_s, random), 3)
 
     def _wait_s(self, elections_s: Sequence[float], random: Random) -> float:
@@ -104,6 +143,7 @@ class ThinQuorums(Drill):
         own = stream(random.random(), "trial")  # a replay draws nothing for its steps
         self._cuts: list[Cut] = []
         self._leaders: list[int] = []
+        self._readers: list[int] = []
         self._checked = 0
         """The number of acknowledged writes when a new leader was last asked for one."""
         self._deposed_at: float | None = None
@@ -175,6 +215,21 @@ class ThinQuorums(Drill):
         if incoming:  # what is already on its way to the leader still arrives
             await trio.sleep(2 * self._delay_s)
             await self._set_cuts(cluster, [*cuts, *incoming], late)
+
+    async def _read(self, cluster: ClusterControl, random: Random) -> None:
+        """Read through the leader, and cut it off. A replica may show its state only while it leads."""
+        leader = await self._find_leader(cluster, random)
+        if not cluster.event:  # this leader may have no majority
+            await self._set_cuts(cluster, [], [])
+            cluster.end()
+        with trio.move_on_after(self.ledger.timeout_s):
+            await self.ledger.read_uncertain(leader, random)
+        self._readers = [*dict.fromkeys([leader, *self._readers])]
+        minority = self._readers[: (len(cluster.nodes) - 1) // 2]
+        cuts = apart(minority, [node for node in cluster.nodes if node not in minority])
+        await self._set_cuts(cluster, [*cuts], [])
+        cluster.begin(leader, details=describe_cuts(cluster, "thin", cuts), step="partition-thin")
+        self._deposed_at = trio.current_time()
 
     async def _find_leader(self, cluster: ClusterControl, random: Random) -> int:
         """Return the node that has just been elected, or else one that still leads, or else any."""
