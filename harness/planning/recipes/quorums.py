@@ -7,7 +7,7 @@ from gong.harness.faults.drills import quorums
 from gong.harness.faults.fault import Role
 from gong.harness.planning.memory import RECIPE
 from gong.harness.planning.recipe import Drawn, OfTheRest, Recipe
-from gong.harness.planning.recipes.profile import Profile
+from gong.harness.planning.recipes.profile import Profile, share_of_methods
 from gong.harness.planning.situation import Situation
 
 _DRILL: Final = quorums.ThinQuorums
@@ -29,6 +29,7 @@ class ThinQuorums(Recipe):
         clients_per_node=(12,),
         keys=(2, 3),
         adapts_to_transactions=True,
+        maintenance=share_of_methods(0.0),  # without a majority, it would only fail
     )
     """The rate is that before the first trial. Many requests hang, and each occupies a client."""
 

@@ -1,0 +1,48 @@
+"""When a search chooses thin quorums, and with how many nodes."""
+
+import pytest
+
+import gong
+from gong.harness.run.preparation import prepare
+from gong.harness.run.result import RunResult
+from gong.harness.search.tally import Tally
+from tests.support.harness.varied_systems import Server, capable_machine
+
+__all__ = ["capable_machine"]  # an automatic fixture
+
+pytestmark = pytest.mark.slow
+
+
+def drills(sizes=(3, 3, 5), **given):
+    system = type("Sized", (Server,), {"cluster_sizes": sizes})
+    tally, runs = Tally(first_seed=0, limit_s=1), []
+    for seed in range(30):
+        options = {"vary": True, "seed": seed, "already_tried": tuple(tally.tried)}
+        runs.append(prepare(options | given, test=gong.Test(system)))
+        tally.add(RunResult(outcome="passed", choices=dict(runs[-1].options.choices)))
+    return [run for run in runs if "thin-quorums" in run.kinds]
+
+
+def test_most_drills_of_a_default_search_have_five_nodes():
+    assert [run.options.replicas for run in drills()][:3] == [5, 5, 3]
+
+
+@pytest.mark.parametrize("given", [{"replicas": 3}, {"sizes": (1, 3, 3)}, {"sizes": ()}])
+def test_the_user_and_the_adapter_decide_the_size(given):
+    assert {run.options.replicas for run in drills(**given)} == {3}
+
+
+def test_the_users_clients_and_time_limit_are_kept():
+    runs = drills(clients=7, time_limit_s=9.0)
+    assert {(run.options.clients, run.options.time_limit_s) for run in runs} == {(7, 9.0)}
+
+
+@pytest.mark.parametrize("nemesis", ["all,-partition", "all,-thin-quorums", "kill"])
+def test_a_test_without_partitions_has_no_drill(nemesis):
+    assert drills(nemesis=nemesis) == []
+
+
+def test_named_partitions_allow_no_resets():
+    assert {run.kinds["thin-quorums"].left_out for run in drills(nemesis="partition")} == {
+        ("break",)
+    }
