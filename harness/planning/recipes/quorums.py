@@ -57,6 +57,8 @@ class ThinQuorums(Recipe):
         if options.named_faults == (_DRILL.variant_of,):
             resets = situation.available([situation.registry[quorums.RESETS]])
             drawn = replace(drawn, nemesis=(_DRILL.name, *(f"-{kind.name}" for kind in resets)))
+        elif not options.mixes_faults:  # the user has named the drill
+            drawn = replace(drawn, drawn_faults=())
         trials = max(1, round((drawn.time_limit_s or options.time_limit_s) / _TRIAL_S))
         if drawn.time_limit_s is not None:
             drawn = replace(drawn, trials=trials, time_limit_s=_SLACK * _TRIAL_S * trials)

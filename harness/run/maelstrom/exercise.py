@@ -214,8 +214,9 @@ class Exercise(Adapted):
                 f"{'all' if required == 1 else f'{required * 100:g}%'} must succeed",
                 kind=FindingKind.UNAVAILABLE,
             )
-        # Maelstrom's own faults may find no traffic.
-        if aimed := tuple(n for n in run.options.named_faults if n not in (*BASIC, *PARTITIONS)):
+        # Maelstrom's own faults may find no traffic, and so may those that a search puts in their place.
+        excused = (*BASIC, *PARTITIONS, *run.options.drawn_faults)
+        if aimed := tuple(n for n in run.options.named_faults if n not in excused):
             why = why_faults_proved_nothing(
                 replace(run.options, nemesis=aimed), observed.fault_stats
             )

@@ -8,6 +8,7 @@ from gong.harness.run.launch import launch
 from gong.harness.run.preparation import prepare, prepare_replay
 from gong.harness.virtual.supervisor import why_not
 from tests.support.needed import is_missing
+from tests.support.paths import ROOT
 
 pytestmark = pytest.mark.process
 
@@ -17,9 +18,13 @@ LOST_RESPONSES = tuple(
 )
 
 
-def run(out, name, plan=None, **more):
+@pytest.fixture(autouse=True)
+def _can_run():
     if problem := why_not():
         is_missing(problem)
+
+
+def run(out, name, plan=None, **more):
     options = {"system": f"{adapter.__file__}:{name}", "nemesis": "thin-quorums", "out": out}
     options |= {"virtual_time": True, "seed": 1, "rate": 20, "clients": 18, "time_limit_s": 100}
     return launch(prepare(options | {"trials": 1} | more, plan=plan))
@@ -42,3 +47,13 @@ def test_the_correct_server_passes_many_elections_and_the_run_repeats(tmp_path, 
     assert hits["logs: an entry is replaced"]
     reports.write_text("")
     assert launch(prepare_replay(finished.path, {})).result["replay"] == "identical"
+
+
+@pytest.mark.parametrize(("drawn", "outcome"), [(("thin-quorums",), "passed"), ((), "undecided")])
+def test_maelstrom_nodes_must_talk_only_if_the_user_has_named_the_drill(tmp_path, drawn, outcome):
+    system = f"maelstrom-test:{ROOT}/examples/maelstrom/lin_kv.py"
+    finished = run(
+        tmp_path, "", system=system, workload="lin-kv", replicas=3, vary=True, drawn_faults=drawn
+    )
+    assert finished.result["outcome"] == outcome
+    assert '"k1000000"' in (finished.path / "history.jsonl").read_text()
