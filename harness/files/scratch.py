@@ -62,3 +62,8 @@ def _locking(folder: Path, how: int) -> Iterator[OSError | None]:
         except OSError as error:
             refusal = error
         yield refusal
+
+
+def is_of_a_search(folder: Path) -> bool:
+    """Return whether a folder holds the runs of a search that is in progress."""
+    return folder.name.startswith(_PREFIX)

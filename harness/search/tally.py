@@ -29,6 +29,7 @@ from gong.harness.run.result import (
     Signature,
     same_failure,
 )
+from gong.harness.run.set_up.producing import SET_UP_PREFIX
 from gong.harness.run.stored.directory import RunDirectory
 from gong.harness.run.supervised.child import read_progress
 from gong.harness.search.cpu_meter import CpuMeter
@@ -444,6 +445,9 @@ def _as_retried(result: RunResult, retry: Retry) -> RunResult:
 
 def _first_run(folder: Path | None) -> list[str]:
     """Say how far the oldest run in a directory has come."""
+    for link in folder.glob(f"{SET_UP_PREFIX}*") if folder else ():
+        waits_for = (shown := read_progress(link)) and shown.figures["waits_for"]
+        return [f"set-up waits for {waits_for}" if waits_for else "setting the application up"]
     run = min(folder.glob("[!.]*-*/run.json"), default=None) if folder else None
     if run is None or not (history := RunDirectory(run.parent).history).exists():
         return ["waiting for the first run"]

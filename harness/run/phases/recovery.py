@@ -96,6 +96,8 @@ class Recovery:
         streaks = self._streaks.values()
         if any(each.is_failing for each in streaks):
             return self._patience_s
+        if any(each.probes and not each.is_recovered for each in streaks):
+            return _PROBE_S  # a service may refuse a valid token while its database recovers
         is_done = sent >= _REQUESTS_MAX or all(each.is_recovered for each in streaks)
         return 0.0 if is_done else _PROBE_S
 

@@ -8,16 +8,18 @@ run without faults passes with them.
 import os
 import shutil
 import signal
+import sysconfig
 import tempfile
 import time
 from collections.abc import Iterator
-from contextlib import contextmanager, nullcontext
+from contextlib import ExitStack, contextmanager, nullcontext
 from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Final
 
 import msgspec
 
+from gong.harness.files.scratch import is_of_a_search
 from gong.harness.formatting.terminal import echo
 from gong.harness.planning.options import RunOptions, Stage
 from gong.harness.run.display import showing_phase
@@ -34,6 +36,7 @@ from gong.harness.virtual import listings, supervisor
 from gong.harness.virtual.snapshot import Program
 from gong.history import Outcome, load
 
+SET_UP_PREFIX: Final = ".set-up-"
 _SEED: Final = int.from_bytes(b"migrate")
 """No run has this seed, so none draws the identifiers that the set-up has drawn."""
 _TRIAL_S, _TRIAL_RATE, _TRIAL_CLIENTS = 4.0, 5.0, 6
@@ -83,7 +86,9 @@ def inputs_of_set_up(inputs: Inputs) -> Inputs:
         rate=_TRIAL_RATE,
         clients=_TRIAL_CLIENTS,
     )
-    return msgspec.structs.replace(inputs, options=options, plan=(), kinds=())
+    # The command `gong` has its own directory on the path, but the workers of a search do not.
+    path = tuple(each for each in inputs.import_path if each != sysconfig.get_path("scripts"))
+    return msgspec.structs.replace(inputs, options=options, import_path=path, plan=(), kinds=())
 
 
 def supply(archive: int, directory: Path) -> None:
@@ -188,7 +193,9 @@ class Producer:
                 system=self.run.system,
                 allowance=self.run.allowance,
             )
-            yield run, RunDirectory.create(options, model=run.model)
+            directory = RunDirectory.create(options, model=run.model)
+            with _shown_to_search(directory.path, self.run.options.out):
+                yield run, directory
 
     def _perform(
         self, run: PreparedRun, directory: RunDirectory, **files: Path | None
@@ -204,6 +211,16 @@ class Producer:
         if observed.signal is not None:
             raise Interrupted(observed.signal)
         return judge(run, directory, observed)
+
+
+@contextmanager
+def _shown_to_search(run: Path, out: Path) -> Iterator[None]:
+    """Link a run into the directory of a search, whose progress line follows it."""
+    with ExitStack() as undo:
+        if is_of_a_search(out):
+            (link := out / f"{SET_UP_PREFIX}{os.getpid()}").symlink_to(run)
+            undo.callback(link.unlink, missing_ok=True)
+        yield
 
 
 def _reason_of(result: RunResult) -> str:

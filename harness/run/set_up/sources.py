@@ -11,6 +11,7 @@ from typing import Final, TypeAlias
 import msgspec
 from xxhash import xxh3_128_hexdigest
 
+from gong.harness.files.scratch import is_of_a_search
 from gong.harness.run.set_up import cache
 from gong.harness.virtual import supervisor
 
@@ -18,8 +19,13 @@ State: TypeAlias = dict[str, tuple[int, int]]
 """The size of each file, and the time of its last change."""
 
 _MIRRORS: Final = (".git", ".hg", ".svn", "__pycache__")
-_OUTPUTS: Final = (("run.json", "plan.json"), ("suite.json", "junit.xml"), ("latest/run.json",))
-"""The files by which the directory of a run, of a suite or of several runs is recognized."""
+_OUTPUTS: Final = (
+    ("run.json", "plan.json"),
+    ("suite.json", "junit.xml"),
+    ("search.json", "search.html"),
+    ("latest/run.json",),
+)
+"""The files by which the directory of a run, a suite, a search or several runs is recognized."""
 _OF_THE_RUNNING_SYSTEM: Final = ("/dev/", "/proc/", "/run/", "/sys/")
 _TEMPORARY: Final = "/tmp"  # noqa: S108 - a run has its own
 _HARNESS: Final = Path(__file__).parents[2]
@@ -59,6 +65,7 @@ def digest_of(state: State) -> str:
 
 def state_of(sources: Sequence[Path], out: Path, used: UsedFiles) -> State:
     """Return the state of all files below `sources`, and of those that a set-up has used."""
+    out = out.parent if is_of_a_search(out) else out
     files = _state_of_used(used, out) | _state_below([*sources, _HARNESS], out)
     # gong's own output may be redirected to a file in the project.
     outputs = {os.path.realpath(f"/proc/{pid}/fd/{n}") for pid in _ancestors() for n in (1, 2)}
@@ -71,17 +78,15 @@ def _state_of_used(used: UsedFiles, out: Path) -> State:
     for path in (Path(os.fsdecode(each)) for each in used.named):
         with suppress(OSError):  # programs look for many files that do not exist
             status = path.stat()
-            if path.is_relative_to(out):
-                continue
             if stat.S_ISREG(status.st_mode):
                 files[str(path)] = status.st_size, status.st_ctime_ns
                 suffixes[path.parent].add(path.suffix)
-            else:
+            elif not _is_left_out(path, out):
                 files[str(path)] = 0, 0
     # A new file matters if it resembles those that were read, like a fixture among fixtures.
     for folder in (Path(os.fsdecode(each)) for each in used.listed):
         with suppress(OSError):
-            for entry in () if folder.is_relative_to(out) else folder.iterdir():
+            for entry in folder.iterdir():
                 is_similar = folder not in suffixes or entry.suffix in suffixes[folder]
                 if is_similar and not _is_left_out(entry, out):
                     files.setdefault(str(entry), (0, 0))
@@ -111,7 +116,7 @@ def _state_below(sources: Sequence[Path], out: Path) -> State:
 
 def _is_left_out(folder: Path, out: Path) -> bool:
     """Return whether a folder only mirrors other files, or holds gong's own output."""
-    if folder.name in _MIRRORS or folder == out or folder.name.startswith(".search-"):
+    if folder.name in _MIRRORS or folder == out or is_of_a_search(folder):
         return True
     return any(all(os.access(folder / name, os.F_OK) for name in each) for each in _OUTPUTS)
 

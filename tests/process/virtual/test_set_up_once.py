@@ -4,6 +4,7 @@ import json
 import shutil
 import subprocess
 import sys
+from pathlib import Path
 
 import pytest
 
@@ -12,6 +13,7 @@ from tests.support.harness.images import write_image
 
 pytestmark = pytest.mark.process
 
+GONG = Path(sys.executable).with_name("gong")
 COMPOSE = """
 services:
   store:
@@ -57,7 +59,7 @@ def run(tmp_path, image_cache):
 
     def perform(*words):
         """Return the result, with the calls of `set_up` and with what the client has read."""
-        command = sys.executable, "-m", "gong", "run", "--json", *(words or ["shop.py"])
+        command = GONG, "run", "--json", *(words or ["shop.py"])
         done = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, check=False)
         assert done.returncode == 0, done.stdout + done.stderr
         events = map(json.loads, (tmp_path / "runs/latest/history.jsonl").read_text().splitlines())
@@ -74,6 +76,9 @@ def test_later_commands_reuse_the_set_up_until_an_input_changes(run, tmp_path, i
     second = run("shop.py", "--seed=2")
     assert (first["calls"], second["calls"]) == (1, 0)
     assert (second["token"], second["starts"]) == (first["token"], 2)
+    search = GONG, "search", "shop.py", "--time=0.1", "--jobs=1"
+    subprocess.run(search, cwd=tmp_path, capture_output=True, check=True)
+    assert len([*image_cache.parent.glob("set-ups-*/*")]) == 1
 
     shutil.rmtree(image_cache.parent)
     replay = run("--replay", second["run"])

@@ -7,7 +7,7 @@ import pytest
 
 from gong.harness.concurrency.shared_cache import contents_of, unnamed_file
 from gong.harness.run.set_up import cache
-from gong.harness.run.set_up.sources import read_used_files, state_of
+from gong.harness.run.set_up.sources import UsedFiles, read_used_files, state_of
 
 pytestmark = pytest.mark.usefixtures("image_cache")
 
@@ -66,6 +66,12 @@ def test_a_set_up_depends_on_what_it_has_read_listed_or_missed(tmp_path, name, m
     words = f"ml{tmp_path}\0mr{tmp_path}/1.sql\0mr{tmp_path}/.env\0cr{tmp_path}/of-image\0"
     (log := tmp_path / "log").write_text(words)
     used = read_used_files(log, (), skips_containers=True)
-    before = state_of([], tmp_path / "runs", used)
+    before = state_of([], tmp_path, used)
     (tmp_path / name).write_text("new")
-    assert (state_of([], tmp_path / "runs", used) != before) == matters
+    assert (state_of([], tmp_path, used) != before) == matters
+
+
+def test_the_output_of_a_search_is_no_input(tmp_path):
+    before = state_of([tmp_path], tmp_path / "runs", UsedFiles())
+    (out := tmp_path / "runs/.search-1").mkdir(parents=True)
+    assert state_of([tmp_path], out, UsedFiles()) == before

@@ -57,6 +57,10 @@ async def test_each_connection_of_a_large_pool_may_fail_once(autojump_clock):
     assert await states(chain([500] * 100, repeat(200))) == []
 
 
+async def test_refusals_during_a_slow_recovery_do_not_use_up_the_requests(autojump_clock):
+    assert await states(chain([401] * 40, repeat(200))) == []
+
+
 async def test_a_working_node_does_not_hide_a_broken_one(autojump_clock):
     assert await states(repeat(200), repeat(500)) == ["broken"]
 

@@ -99,3 +99,14 @@ def test_a_fault_at_an_empty_poll_counts_only_until_the_poll_finds_work():
     assert coverage.tries(point_of("lose-response", call)) == 0
     coverage.lost[call] += 1
     assert untried_calls([coverage.as_json()]) is None
+
+
+def test_no_fault_learns_or_holds_the_calls_of_gongs_own_reads():
+    order, listing = b"POST /orders HTTP/1.1\r\n\r\n", b"GET /charges HTTP/1.1\r\n\r\n"
+    calls, _ = offered(order)
+    with calls.ignoring_new(), calls.offering(lambda _: True):
+        holds = [
+            Conversation(calls, (1, 2), None).note_request(each, 0, 0, may_hold=True)
+            for each in (order, listing)
+        ]
+    assert ([*map(bool, holds)], [*calls.seen.values()]) == ([True, False], [2])
