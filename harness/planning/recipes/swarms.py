@@ -30,9 +30,7 @@ class Elections(Recipe):
 
     def share(self, situation: Situation) -> OfTheRest:
         """Take the largest part, but less if the system may have no elections at all."""
-        if not situation.in_mix(_hits_disks):
-            return OfTheRest(3)
-        return OfTheRest(2 if _knows_leader(situation) else 1)
+        return OfTheRest(3 if _knows_leader(situation) or not situation.in_mix(_hits_disks) else 1)
 
     def draw(self, situation: Situation) -> Drawn:
         """Draw one kind, or aim the named kinds at the elections."""
