@@ -9,6 +9,7 @@ The victim is the only node that belongs both to the majority that writes and to
 from collections.abc import Mapping, Sequence
 from functools import partial
 from itertools import permutations
+from math import inf
 from random import Random
 from typing import Final, Literal
 
@@ -64,9 +65,9 @@ class StorageTrial(Drill):
         reading = stream(random.random(), "trial")  # a replay draws nothing for its steps
         self._work = Work(cluster, self.ledger, cluster.nodes[0])
         await super().perform_trial(cluster, random)
+        is_restarting = self._background is not None
         await self._finish_background()
-        victim = self._work.victim
-        if not cluster.running(victim):
+        if not is_restarting and not cluster.running(self._work.victim):
             await self._swap_sides(cluster)
             await self._start(cluster)
         is_serving = False
@@ -265,15 +266,18 @@ class StorageTrial(Drill):
 
     async def _start(self, cluster: ClusterControl) -> None:
         """Start the victim. If it needs the nodes that are cut off, `undo` gives it another chance."""
-        victim = self._work.victim
+        victim, limit_s = self._work.victim, inf
         if self._writers:
             cluster.allow_exit(victim)
+            limit_s = self.ledger.patience_s + max(cluster.stats.restarts_s, default=0)
         try:
-            await cluster.start(victim)
-        except StartError as error:
+            with trio.fail_after(limit_s):
+                await cluster.start(victim)
+        except (StartError, trio.TooSlowError) as error:
             if not (self._writers or self._is_failing):
                 raise
-            cluster.note("failed-to-start", victim, reason=str(error))
+            reason = str(error) or f"it was not healthy within {limit_s:.0f} s"
+            cluster.note("failed-to-start", victim, reason=reason)
             await cluster.kill(victim)
         else:
             cluster.allow_exit(victim, is_allowed=self._is_failing)
