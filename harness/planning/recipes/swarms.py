@@ -98,8 +98,8 @@ class Progress(Recipe):
         return bool(situation.in_mix(_hits_one_node))
 
     def share(self, situation: Situation) -> OfTheRest:
-        """Take one part."""
-        return OfTheRest(1)
+        """Come before the drills if a leader must update the others, because no drill tests progress."""
+        return OfTheRest(2.5 if _knows_leader(situation) else 1)
 
     def draw(self, situation: Situation) -> Drawn:
         """Draw one or two kinds that leave the majority alone."""
