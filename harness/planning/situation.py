@@ -54,9 +54,9 @@ class Situation:
         return self.draft.declared.maintenance
 
     def with_nodes(self, wanted: int) -> "Situation":
-        """Replace a drawn size with the closest declared one that has at least three nodes."""
+        """Replace a drawn size with the closest declared one. A cluster keeps at least three nodes."""
         draft, options = self.draft, self.options
-        sizes = [size for size in draft.system.cluster_sizes or () if size > 2]
+        sizes = [size for size in draft.system.cluster_sizes or () if size >= min(wanted, 3)]
         if not sizes or "replicas" in draft.given or "replicas" not in draft.chosen:
             return self
         size, clients = min(sizes, key=lambda size: abs(size - wanted)), options.clients

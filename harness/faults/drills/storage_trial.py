@@ -33,6 +33,9 @@ _ERRORS: Final[Mapping[str, DiskFault]] = {
     "disk-read-error": "read-error",
     "disk-full": "full",
 }
+_HOLD_SHARE: Final = 0.01
+"""Before a crash, the disk stalls for up to this share of the client's timeout. The server's other threads
+go on meanwhile, and may acknowledge what it has not stored."""
 _SETTLE_SHARE: Final = 0.1
 """A server gets this share of the client's timeout for the background work that requests have caused."""
 
@@ -200,6 +203,7 @@ class StorageTrial(Drill):
     ) -> None:
         """Crash the victim at the point at which it is held."""
         self._victim(cluster)
+        await trio.sleep(random.uniform(0, _HOLD_SHARE * self.ledger.timeout_s))
         if self._background:
             self._background.cancel()
         await crash(cluster, random, how=how, survivors=survivors)

@@ -64,7 +64,7 @@ class SoleWitnesses(Recipe):
 
     def draw(self, situation: Situation) -> Drawn:
         """Spend a run's allowance mostly on trials."""
-        situation = _with_few_nodes(situation)
+        situation = _with_few_nodes(situation, self.name)
         costs, nodes = situation.choices.memory.costs or Costs(), situation.options.replicas
         allowance_s = costs.allowance_s(nodes)
         writes = min(2 * self.drill.writes, allowance_s / 8 / (_LARGE * costs.operation_s))
@@ -112,7 +112,7 @@ class RareHousekeeping(SoleWitnesses):
 
     def draw(self, situation: Situation) -> Drawn:
         """Write more and wait longer in each further run."""
-        situation = _with_few_nodes(situation)
+        situation = _with_few_nodes(situation, self.name)
         memory, nodes = situation.choices.memory, situation.options.replicas
         costs = memory.costs or Costs()
         # The first run spends two parts on writes, one on waiting, and one on trials.
@@ -142,7 +142,7 @@ class BulkData(Recipe):
 
     def draw(self, situation: Situation) -> Drawn:
         """Spend a run's allowance on writes, and more in each further run."""
-        situation = _with_few_nodes(situation)
+        situation = _with_few_nodes(situation, self.name)
         memory, nodes = situation.choices.memory, situation.options.replicas
         costs = memory.costs or Costs()
         cpu_s = costs.allowance_s(nodes) * (1 + memory.tries(RECIPE)[self.name] % _SIZES)
@@ -158,9 +158,11 @@ class BulkData(Recipe):
         )
 
 
-def _with_few_nodes(situation: Situation) -> Situation:
-    """Replace a large size that the run has drawn. A trial tests one node, and the others only cost."""
-    return situation.with_nodes(3) if situation.options.replicas > 3 else situation
+def _with_few_nodes(situation: Situation, recipe: str) -> Situation:
+    """A trial tests one node, so take three nodes and one in turn, if the system has these sizes."""
+    is_odd = situation.choices.memory.tries(RECIPE)[recipe] % 2
+    may_be_alone = not situation.named and "network" not in situation.draft.given
+    return situation.with_nodes(1 if is_odd and may_be_alone else 3)
 
 
 def _named(situation: Situation) -> list[str]:
