@@ -174,6 +174,7 @@ class StorageTrial(Drill):
         async def perform() -> None:
             async with trio.open_nursery() as writing:
                 if has_writes:
+                    await self._work.write(BATCH // 4, random)  # the work finds them in memory
                     writing.start_soon(self._work.write, BATCH, random)
                 await self._perform(cluster, work, amount, random)
 
