@@ -233,7 +233,9 @@ def _lacks(
         lacks.setdefault(Need.BREAKPOINTS, "gong can stall threads at locks only on x86-64")
     if options.replicas < 3:
         lacks.setdefault(Need.MEMBERSHIP, "at least 3 nodes are needed; raise --nodes")
-    if Need.MAINTENANCE in needs and not ((declared := system.declared()) and declared.maintenance):
+    # A drill calls the maintenance if there is any, so the declarations must be valid.
+    declared = system.declared() if Need.MAINTENANCE in needs or Need.REQUESTS in needs else None
+    if Need.MAINTENANCE in needs and not (declared and declared.maintenance):
         lacks[Need.MAINTENANCE] = "the system needs an adapter that declares `varied_maintenance`"
     if Need.CLIENTS in needs and system.declared() is None:
         lacks[Need.CLIENTS] = "gong can stall only the clients of an adapter"

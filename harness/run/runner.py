@@ -24,10 +24,12 @@ from gong.harness.concurrency.waiting import move_on_when, until
 from gong.harness.errors import NeverHealthy, StartError, UserCodeError
 from gong.harness.faults import Target
 from gong.harness.faults.aimed import confined_needs
+from gong.harness.faults.coverage.housekeeping import Survey
 from gong.harness.faults.execution.progress import ProgressWait
 from gong.harness.faults.execution.schedule import Schedule
 from gong.harness.faults.plan import Plan
 from gong.harness.faults.selection import never_injected
+from gong.harness.faults.traits import Need
 from gong.harness.files.log_times import timing_logs
 from gong.harness.run.job import Allowance
 from gong.harness.run.observations import DRAINING, Observed, Progress
@@ -67,7 +69,7 @@ async def run_cluster(
     options = run.options
     for points in observed.fault_stats.points:
         points.remember(options.already_tried)
-    observed.fault_stats.survey.writes_max = options.drill_writes
+    observed.fault_stats.survey = _new_survey(run)
     directory.write_plan(_faults_of(run, directory))
     header = _header_of(run)
     waits_for_quiet = run.system.topology.waits_for_quiet(run.test.own_workload)
@@ -108,6 +110,14 @@ async def run_cluster(
             ):
                 await _open_and_run(run, context, watch, keep)
     return observed
+
+
+def _new_survey(run: PreparedRun) -> Survey:
+    """Tell the run's drills, if it has any, how much they may write and what they may call."""
+    has_drill = any(Need.REQUESTS in kind.needs for kind in run.kinds.values())
+    declared = run.system.declared() if has_drill else None
+    maintenance = declared.maintenance if declared else ()
+    return Survey(writes_max=run.options.drill_writes, maintenance=maintenance)
 
 
 def _header_of(run: PreparedRun) -> dict[str, Any]:

@@ -151,7 +151,7 @@ def _nodes(bands: Sequence[Band], size: int) -> tuple[str, ...]:
     """
     named = [node for band in bands if band.target != CLUSTER for node in band.target.split(", ")]
     cut = bands[0].value.get("cut")
-    if not isinstance(cut, list) or (named and len(named) != size):
+    if not isinstance(cut, list) or (named and len(bands[0].target.split(", ")) != size):
         return tuple(dict.fromkeys(named))
     links = {frozenset(link.groups()) for each in cut if (link := _LINK.fullmatch(str(each)))}
     links_lost = Counter(node for link in links for node in link if node != CLIENTS)

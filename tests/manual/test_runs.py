@@ -32,8 +32,8 @@ NOT_RUN = {
     ("measurements.md", "benchmarks.scoreboard"): "It is a benchmark with many long runs.",
     ("measurements.md", "benchmarks.real_bugs"): "It is a benchmark that takes hours.",
     ("measurements.md", "benchmarks.plain --crashes"): "It is a benchmark that takes minutes.",
-    ("measurements.md", "--baseline GONG"): "It needs an older gong and Porcupine.",
-    ("measurements.md", "releases GONG"): "It needs an older gong and AWDIT.",
+    ("measurements.md", "--kv DIR"): "It needs Porcupine.",
+    ("measurements.md", "--awdit"): "It needs AWDIT.",
     ("running/writing-tests.md", "FILE.py"): "It has placeholders.",
     ("running/writing-tests.md", " RUN"): "It has a placeholder.",
 }

@@ -46,6 +46,8 @@ class Survey:
     """The number of bulk writes so far, including those of the trials."""
     writes_max: int | None = None
     """The limit on the writes of the survey, if a search has chosen one."""
+    maintenance: Sequence[str] = ()
+    """The adapter's methods of maintenance. A subclass with another client inherits none."""
     victim: int = 0
 
     def causes(self) -> dict[str, list[Cause]]:

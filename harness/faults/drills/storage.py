@@ -75,7 +75,7 @@ class SoleWitness(StorageTrial):
         causes = self._causes()
         if cell := self._least_tried(causes, random):
             # Maintenance reaches a point with fewer requests than other work, and more surely.
-            weights = [3 if each.work in cluster.maintenance else 1 for each in causes[cell.point]]
+            weights = [3 if each.work in survey.maintenance else 1 for each in causes[cell.point]]
             [(work, amount)] = random.choices(causes[cell.point], weights)
             reads = survey.points[work][cell.point] / survey.amounts[work]
             amount = ceil(_PATIENCE * amount) + (BATCH if work in {WRITES, READS} else 0)
@@ -84,7 +84,7 @@ class SoleWitness(StorageTrial):
                 work=work,
                 amount=amount if work in {WRITES, READS, IDLE} else 1,
                 drops_cache=cell.fault == READ_ERROR,
-                has_writes=work in cluster.maintenance and random.random() < 0.5,
+                has_writes=work in survey.maintenance and random.random() < 0.5,
             )
             yield from self._strike(cell, random, reads, amount if work == IDLE else 0)
         else:
@@ -117,7 +117,7 @@ class SoleWitness(StorageTrial):
             if self._has_seen_enough(before, known):
                 break
         yield self._survey_step(READS, BATCH)
-        for name in (*self._cluster.maintenance,) * 2:  # the first call may have more to do
+        for name in (*survey.maintenance,) * 2:  # the first call may have more to do
             yield self._survey_step(name)
 
     def _has_seen_enough(self, before: set[str], known: set[str]) -> bool:

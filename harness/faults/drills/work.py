@@ -57,7 +57,7 @@ class Work:
             await self.read(round(amount), random)
         elif work == IDLE:
             await cluster.sleep(amount)
-        elif work in cluster.system.varied_maintenance:  # the adapter may have changed since
+        elif work in cluster.stats.survey.maintenance:  # the adapter may have changed since
             try:
                 await cluster.maintain(work, self.victim)
             except StartError as error:

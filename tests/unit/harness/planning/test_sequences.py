@@ -79,6 +79,14 @@ def test_a_storage_drill_keeps_the_options_that_the_test_has_given(drawn):
     assert options.keys + options.write_once_keys == 30
 
 
+def test_a_drill_refuses_maintenance_that_the_adapter_lacks():
+    class Mistaken(Server):
+        varied_maintenance = ("compact",)
+
+    with pytest.raises(InputError, match="varied_maintenance"):
+        prepare({"nemesis": "sole-witness"}, test=gong.Test(Mistaken))
+
+
 def test_each_further_run_for_housekeeping_writes_more_and_waits_longer(drawn):
     first = drawn(RareHousekeeping()).options
     later = drawn(RareHousekeeping(), already_tried=("focus: housekeeping",) * 3).options

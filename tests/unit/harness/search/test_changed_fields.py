@@ -45,6 +45,8 @@ VALUES = {
     "expect_losses": (True, False),
     "busy_limit_s": (5, 6),
     "fail_fast": (True, False),
+    "start_from": ("nothing", "migrations"),
+    "full_length": (True, False),
     "check_time_limit_s": (5, 6),
     "check_memory_limit_mb": (5000, 6000),
     "settings": ({"safe": "on"}, {}),
