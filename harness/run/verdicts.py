@@ -226,7 +226,9 @@ def _with_figures(result: RunResult, run: EndedRun) -> RunResult:
         tried=[name for points in stats.points for name in points.tried_names()],
         reached=sorted(stats.reached),
         choices=with_injected(
-            dict(run.options.choices), stats.faults, nodes_talk=do_nodes_talk(run.options, stats)
+            dict(run.options.choices),
+            [*stats.faults, *stats.crash_points.injected_errors()],
+            nodes_talk=do_nodes_talk(run.options, stats),
         ),
         kills=stats.kills,
         slowest_election_s=round(max(elections), 3) if elections else None,

@@ -54,6 +54,11 @@ class CrashCoverage(PointCoverage):
         self.tried[point] += 1
         self.met[fault, point] += 1
 
+    def injected_errors(self) -> list[str]:
+        """Return the kinds of `--faults all` that a drill's disk errors have stood in for."""
+        errors = (fault for fault, _ in self.met if fault.startswith("disk-"))
+        return sorted({fault if fault == "disk-full" else "disk-error" for fault in errors})
+
     def remember(self, already_tried: Iterable[str]) -> None:
         """Take the points and their faults from `RunOptions.already_tried`."""
         names = list(already_tried)

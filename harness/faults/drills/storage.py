@@ -41,6 +41,8 @@ _NEW_VICTIM_SHARE: Final = 0.25
 """Mostly the same node crashes again, which reveals a recovery that has appended to a damaged log."""
 _LASTING_SHARE: Final = 0.3
 """The share of the errors that also hit all retries. A server may overlook only a single error."""
+_REPEATING_SHARE: Final = 0.6
+"""The share of the errors after which the work is repeated. That reveals some damage, and repairs other."""
 _RECOVERY_SHARE: Final = 0.5
 """The share of the recoveries that a fault hits too, which costs another start."""
 
@@ -161,6 +163,7 @@ class SoleWitness(StorageTrial):
                 options = {"times": 2, "after": random.randrange(ceil(repeats))}
             elif operations_at(cell.point)[1].startswith("write ") and random.random() < 0.5:
                 options = {"times": 2, "is_short": True}
+            options["repeats"] = random.random() < _REPEATING_SHARE
             if random.random() < _LASTING_SHARE:
                 options["times"] = None
             step = self._step("fail", fault=cell.fault, **options)

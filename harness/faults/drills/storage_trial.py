@@ -219,12 +219,13 @@ class StorageTrial(Drill):
         times: int | None = 1,
         after: int = 0,
         is_short: bool = False,
+        repeats: bool = True,
     ) -> None:
         """Fail the operation at which the victim is held, let it carry on, and then kill it.
 
-        The server may take a second attempt for a success. Only the interrupted work is repeated, because
-        other work could write again what the error has lost. Without `times`, the disk keeps failing
-        until the first attempt has ended.
+        If the trial `repeats` the interrupted work, the server may take that attempt for a success. It
+        gets no other work then, which could write again what the error has lost. Otherwise, new writes meet
+        the state that the error has left. Without `times`, the disk fails until the first attempt has ended.
         """
         victim, coverage = self._victim(cluster), cluster.stats.crash_points
         point, error, disks = (
@@ -246,7 +247,8 @@ class StorageTrial(Drill):
         if sum([await disk.heal(error) for disk in disks]) and point:
             coverage.note_fault(fault, point)
         if cluster.running(victim):
-            await self._perform(cluster, *self._interrupted, random)
+            work, amount = self._interrupted if repeats else (WRITES, BATCH)
+            await self._perform(cluster, work, amount, random)
         await self._kill(cluster, victim)
         cluster.allow_exit(victim, is_allowed=False)
         self._is_failing = False

@@ -1,0 +1,34 @@
+"""A storage drill works through the table of faults and crash points."""
+
+from collections import Counter
+from random import Random
+
+from gong.harness.faults.coverage.crashes import POINT_FAULTS, CrashCoverage, faults_at
+from gong.harness.faults.coverage.housekeeping import least_tried
+
+OPERATIONS = ["write log", "fsync log", "create table", "write table", "fsync table", "remove log"]
+POINTS = [
+    *(f"after `{OPERATIONS[n - 1]}` and before `{each}`" for n, each in enumerate(OPERATIONS)),
+    "after `read table` and before `read table`",
+]
+
+
+def test_short_runs_of_a_search_together_try_every_cell():
+    tried = []
+    for seed in range(6):
+        coverage, turns = CrashCoverage(seen=Counter(POINTS * 2)), Counter()
+        coverage.remember(tried)
+        for _ in POINT_FAULTS:
+            cell = least_tried(coverage, turns, [*POINT_FAULTS], POINTS, Random(seed))
+            assert cell.accepts(cell.point)
+            coverage.note_fault(cell.fault, cell.point)
+        assert coverage.injected_errors() == ["disk-error", "disk-full"]
+        tried += coverage.tried_names()
+    coverage.remember(tried)
+    assert {*coverage.met_earlier} == {(f, point) for point in POINTS for f in faults_at(point)}
+
+
+def test_a_fault_without_an_effect_does_not_take_the_turns_of_the_others():
+    coverage, turns = CrashCoverage(seen=Counter(POINTS)), Counter()
+    cells = [least_tried(coverage, turns, [*POINT_FAULTS], POINTS, Random(0)) for _ in POINT_FAULTS]
+    assert {cell.fault for cell in cells} == {*POINT_FAULTS}
