@@ -61,6 +61,11 @@ DIFFERENCES: Final = (
         "`docker-init`",
         "`gong-keeper`, which is also the parent of health checks and other commands",
     ),
+    Difference(
+        "Signals 32 and 33, which glibc reserves",
+        "Have their default actions",
+        "They stay ignored if gong was started that way, as by `make`.",
+    ),
     Difference("The default host name", "The container's ID", "The node's name"),
     Difference("`/etc/hosts`", "Has no other containers", "Also has the other containers"),
     Difference("`ping`", "Works for every user", "Needs root, both for gong and in the container"),

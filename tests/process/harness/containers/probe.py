@@ -7,6 +7,7 @@ To record Docker's answers again, start an engine for this purpose, and pass its
 
 import json
 import os
+import re
 import subprocess
 import sys
 import tempfile
@@ -113,6 +114,13 @@ QUESTIONS = [
     Question("limited", "perl -e 'socket(S, 2, 2, 1) or die'", "`ping`"),
     Question("limited", "perl -e 'socket(S, 2, 1, 0); bind(S, pack q(Snx12), 2, 80) or die'"),
 ]
+
+
+def without_reserved_signals(output):
+    """Clear the signals 32 and 33, which `DIFFERENCES` lists, so that all others are still compared."""
+    return re.sub(
+        r"(?<=SigIgn:\t)\w+", lambda mask: f"{int(mask[0], 16) & ~(3 << 31):016x}", output
+    )
 
 
 def questions_for(source):

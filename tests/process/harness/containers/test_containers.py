@@ -311,7 +311,8 @@ def test_a_probe_finds_what_it_has_found_under_docker(project, source, time):
     of_docker = json.loads(probe.ANSWERS.read_text())[source]
     listed, unlisted = {each.subject for each in DIFFERENCES}, {}
     for question, (status, output) in zip(questions, outputs["observed"][0], strict=True):
-        is_equal = (None if status else output) == of_docker[str(question)]
+        answer = None if status else probe.without_reserved_signals(output)
+        is_equal = answer == of_docker[str(question)]
         if not is_equal and question.difference not in listed:
             unlisted[str(question)] = output
     assert not unlisted
