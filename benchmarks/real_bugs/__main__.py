@@ -13,7 +13,7 @@ from pathlib import Path
 from statistics import median
 from typing import Final
 
-from benchmarks.real_bugs.catalogue import BUGS, TESTS, Bug
+from benchmarks.real_bugs.catalogue import BUGS, ONLY_BY_NAME, TESTS, Bug
 from benchmarks.real_bugs.releases import NotInstalled, Release
 from benchmarks.real_bugs.searching import Failure, Record, search
 from benchmarks.tables import add_write_option, write_table
@@ -73,8 +73,6 @@ def _measure(
 
     if file.exists() and (is_done(old := Record.read(file)) or old.budget_s >= cpu_s):
         return 0.0
-    if is_fixed and not any(_finds(bug, _records(options, bug.buggy)) for bug in bugs):
-        return 0.0  # there is nothing to confirm
     print(f"{release}, search {number}", file=sys.stderr)
     record = Record(release.install(options.releases), cpu_s)
     search(
@@ -94,7 +92,8 @@ def _measure(
 def _options() -> argparse.Namespace:
     names = [*TESTS, *(bug.name for bug in BUGS)]
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
-    parser.add_argument("names", nargs="*", default=names, metavar="NAME", help=", ".join(names))
+    usual = [bug.name for bug in BUGS if bug.name not in ONLY_BY_NAME]
+    parser.add_argument("names", nargs="*", default=usual, metavar="NAME", help=", ".join(names))
     parser.add_argument("--cpu", type=float, default=600, help="CPU seconds for each search")
     parser.add_argument("--fixed-cpu", type=float, help="replaces --cpu for the fixed versions")
     parser.add_argument(
@@ -138,7 +137,7 @@ def main() -> int:
             except (NotInstalled, RuntimeError) as why:
                 print(f"{release} was not measured: {why}", file=sys.stderr)
                 broken.add(release)
-    rows = (row(b, _records(options, b.buggy), _records(options, b.fixed)) for b in BUGS)
+    rows = (row(b, _records(options, b.buggy), _records(options, b.fixed)) for b in chosen)
     print(table := "\n".join((HEADING, "|---" * 7 + "|", *rows)))
     if options.write:
         write_table(options.write, table)

@@ -109,6 +109,8 @@ def _without(*patterns: str) -> str:
     return rf"\A(?!(?s:.*)({'|'.join(patterns)}))"
 
 
+ONLY_BY_NAME: Final = ("etcd-20418", "nats-7556", "pysyncobj-169", "dqlite-323")
+"""No search has found these bugs, and each needs a release of its own. README.md says what they need."""
 BUGS: Final = (
     Bug(
         "postgres-write-skew",
