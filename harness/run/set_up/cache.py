@@ -8,7 +8,6 @@ An entry appears by a rename. One that is damaged counts as missing.
 """
 
 import hashlib
-import hmac
 import os
 import sys
 import tempfile
@@ -18,6 +17,9 @@ from contextlib import suppress
 from itertools import count
 from pathlib import Path
 from typing import BinaryIO, Final
+
+from cryptography.exceptions import InvalidTag
+from cryptography.hazmat.primitives.ciphers.aead import AESGCM
 
 from gong.harness.containers.images import cache as image_cache
 
@@ -30,21 +32,18 @@ BYTES_MAX: Final = 2 * 10**9
 AGE_MAX_NS: Final = 7 * 24 * 3600 * 10**9
 """New runs use an entry only on the day of its creation, but replays may come later."""
 _BLOCK_BYTES: Final = 4 << 20
-_NONCE_BYTES, _LENGTH_BYTES, _TAG_BYTES = 16, 4, 32
-
-
-class DamagedError(Exception):
-    """An entry is not what was stored."""
+_PREFIX_BYTES, _NUMBER_BYTES = 8, 4
+"""The nonce of a block is the random prefix of its file, followed by the block's number."""
 
 
 class Entry:
-    """A description and an archive. The file has a nonce and blocks, of which the last is empty."""
+    """A description and an archive. The file has a prefix and blocks, of which the last is empty."""
 
     def __init__(self, identity: bytes) -> None:
         # A slow hash makes it costly to guess a short password from the name of the file.
-        derived = hashlib.scrypt(identity, salt=b"gong set-up 1", n=2**14, r=8, p=1, dklen=80)
-        self._cipher_key, self._tag_key = derived[:32], derived[32:64]
-        self._path = directory() / derived[64:].hex()
+        derived = hashlib.scrypt(identity, salt=b"gong set-up 2", n=2**14, r=8, p=1, dklen=48)
+        self._cipher = AESGCM(derived[:32])
+        self._path = directory() / derived[32:].hex()
 
     def load(self, archive: int) -> bytes | None:
         """Replace the contents of `archive`, and return the description if the entry exists."""
@@ -55,7 +54,7 @@ class Entry:
                 blocks = self._read_blocks(file)
                 description = next(blocks)
                 target.writelines(blocks)
-        except (OSError, DamagedError):
+        except (OSError, InvalidTag):
             return None
         with suppress(OSError):  # the cache may be read-only
             os.utime(self._path)
@@ -67,35 +66,25 @@ class Entry:
         descriptor, name = tempfile.mkstemp(dir=directory())
         try:
             with os.fdopen(descriptor, "wb") as file:
-                file.write(nonce := os.urandom(_NONCE_BYTES))
+                file.write(prefix := os.urandom(_PREFIX_BYTES))
                 for number, block in enumerate(_blocks_of(description, archive)):
-                    place = nonce + number.to_bytes(_LENGTH_BYTES)
-                    sealed = self._with_key_stream(place, zstd.compress(block, level=1))
-                    file.write(len(sealed).to_bytes(_LENGTH_BYTES))
-                    file.write(sealed + self._tag(place, sealed))
+                    packed = zstd.compress(block, level=1)
+                    sealed = self._cipher.encrypt(_nonce(prefix, number), packed, None)
+                    file.write(len(sealed).to_bytes(_NUMBER_BYTES) + sealed)
             Path(name).replace(self._path)
         finally:
             Path(name).unlink(missing_ok=True)
         trim(BYTES_MAX)
 
     def _read_blocks(self, file: BinaryIO) -> Iterator[bytes]:
-        nonce, size = file.read(_NONCE_BYTES), os.fstat(file.fileno()).st_size
+        prefix = file.read(_PREFIX_BYTES).ljust(_PREFIX_BYTES)
+        size = os.fstat(file.fileno()).st_size
         for number in count():
-            place = nonce + number.to_bytes(_LENGTH_BYTES)
-            sealed = file.read(min(size, int.from_bytes(file.read(_LENGTH_BYTES))))
-            if not hmac.compare_digest(file.read(_TAG_BYTES), self._tag(place, sealed)):
-                raise DamagedError
-            if not (block := zstd.decompress(self._with_key_stream(place, sealed))):
+            sealed = file.read(min(size, int.from_bytes(file.read(_NUMBER_BYTES))))
+            packed = self._cipher.decrypt(_nonce(prefix, number), sealed, None)
+            if not (block := zstd.decompress(packed)):
                 return
             yield block
-
-    def _with_key_stream(self, place: bytes, data: bytes) -> bytes:
-        """Encrypt or decrypt. The standard library has no cipher, but keyed SHAKE is a stream."""
-        stream = hashlib.shake_256(self._cipher_key + place).digest(len(data))
-        return (int.from_bytes(data) ^ int.from_bytes(stream)).to_bytes(len(data))
-
-    def _tag(self, place: bytes, sealed: bytes) -> bytes:
-        return hmac.digest(self._tag_key, place + sealed, "sha256")
 
 
 def directory() -> Path:
@@ -120,6 +109,10 @@ def trim(bytes_max: int) -> None:
             free -= status.st_size
         else:
             path.unlink(missing_ok=True)
+
+
+def _nonce(prefix: bytes, number: int) -> bytes:
+    return prefix + number.to_bytes(_NUMBER_BYTES)
 
 
 def _emptied(descriptor: int) -> BinaryIO:
