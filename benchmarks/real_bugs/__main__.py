@@ -66,10 +66,10 @@ def _measure(
 ) -> float:
     """Perform one search for these bugs unless it is on record, and return its CPU time."""
     out = _folder(options, release) / str(number)
-    is_fixed, file = release == bugs[0].fixed, out.with_suffix(".json")
+    file = out.with_suffix(".json")
 
     def is_done(record: Record) -> bool:
-        return not is_fixed and all(_finds(bug, [record]) for bug in bugs)
+        return all(_finds(bug, [record]) for bug in bugs)
 
     if file.exists() and (is_done(old := Record.read(file)) or old.budget_s >= cpu_s):
         return 0.0
