@@ -10,7 +10,7 @@ kind can be exchanged so that the earlier response goes first. Values need not b
 Operations with unknown outcome are taken last and may be omitted.
 
 The counterexample is the shortest window found that has no linearization from either state, where
-operations that extend beyond the window are optional. `tests/property/test_engines_*.py` compares
+operations that extend beyond the window are optional. A property test compares
 the engine with brute force.
 """
 

@@ -9,7 +9,7 @@ the earlier response goes first. The algorithm therefore finds a linearization i
 with unknown outcome are taken last.
 
 With arbitrary amounts the problem contains subset sum (see `different_steps`).
-`tests/property/test_engines_*.py` compares the engine with brute force.
+A property test compares the engine with brute force.
 """
 
 from heapq import heappop, heappush

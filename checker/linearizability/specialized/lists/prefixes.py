@@ -8,7 +8,7 @@ Beyond the longest read, appends take effect in response order. There is therefo
 if the list is already longer than a read's result at its invocation, or if no append is available
 for a position.
 
-The cost is O(n log n) plus the total length of all reads. `tests/property/test_engines_*.py`
+The cost is O(n log n) plus the total length of all reads. A property test
 compares the engine with brute force.
 """
 

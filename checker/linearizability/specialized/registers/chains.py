@@ -19,7 +19,7 @@ because the operation after it, if any, is a plain write. Unobserved values need
 since each such write is a separate block.
 
 The cost is O(n log n). The method, including the chains of read-modify-write operations, is from
-Gibbons and Korach 1997, section 4.2 (see `blocks`). `tests/property/test_engines_*.py` compares the
+Gibbons and Korach 1997, section 4.2 (see `blocks`). A property test compares the
 engine with brute force.
 """
 

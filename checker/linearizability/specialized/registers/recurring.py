@@ -32,7 +32,7 @@ and leave at least as many WRITES pending with deadlines that are no earlier. So
 needs v is due and no WRITES is pending, there is no linearization. A WRITES with unknown outcome is
 the least urgent and may be omitted.
 
-The cost is O(n log n). `tests/property/test_engines_*.py` compares the engine with brute force.
+The cost is O(n log n). A property test compares the engine with brute force.
 """
 
 from bisect import bisect_left
