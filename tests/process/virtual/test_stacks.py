@@ -280,7 +280,9 @@ def test_the_other_dependencies_come_back_with_their_data_in_real_time(run):
         settle_s=1,
         start_timeout_s=180,
     )
-    run(stack, ["kill-all"], QUERIES, virtual_time=False, time_limit_s=4).assert_passed()
+    # The kill comes after five seconds, so that one slow commit does not leave the run too quiet.
+    times = {"fault_interval_s": 10, "time_limit_s": 8}
+    run(stack, ["kill-all"], QUERIES, virtual_time=False, **times).assert_passed()
 
 
 class Grants(Tables):
