@@ -18,8 +18,9 @@ from gong.harness.report.failure import end_of, locate_failure
 from gong.harness.report.logs import timed_lines
 from gong.harness.report.story import origin_of
 from gong.harness.report.surplus import suspect_for
+from gong.harness.timeline.declared import family_of
 from gong.harness.timeline.faults import Fault, faults_of
-from gong.harness.workloads.effects import LOST
+from gong.harness.workloads.effects import DUPLICATE, LOST
 from gong.history import History, Operation, Outcome
 from gong.history.analysis import NS_PER_S
 
@@ -31,6 +32,7 @@ _SOON: Final = NS_PER_S // 10
 _IN_HAND: Final = 5 * NS_PER_S
 """A service may still be working on a request for this long after the last call about it."""
 _TROUBLE: Final = re.compile(r"(?i)\S.*(error|exception|fatal|panic|timed? ?out|retry)")
+_SHRINK: Final = "`gong shrink` finds the faults that matter."
 _NUMBER: Final = re.compile(r"\d+")
 _RESULT_ROW: Final = re.compile(r"\((?:'[^']*'|[^()'])*\)")
 """One row in the result of a query."""
@@ -210,9 +212,10 @@ def request_story(run: Path, history: History, judged: Mapping[str, Any]) -> Req
     shown = {each.index for call in calls for each in causes.get(call, ())}
     if missing := [tag for index, tag in tags.items() if tag and index not in shown]:
         remarks.append(f"gong cannot tell which calls belong to {' or '.join(missing)}.")
-    may_be_repeated = len(subjects) == 1 and found.get("anomaly") != LOST
-    duplicate = _duplicate(calls, ids, cited) if may_be_repeated else ()
-    faults = _likeliest_first([*_faults_at(calls, everything, history)], calls, duplicate)
+    anomaly = found.get("anomaly")
+    duplicate = _duplicate(calls, ids, cited) if len(subjects) == 1 and anomaly != LOST else ()
+    possible = _before(duplicate, everything) if anomaly == DUPLICATE else everything
+    faults = _likeliest_first([*_faults_at(calls, possible, history, duplicate)], calls, duplicate)
     blamed = [fault for fault, _ in faults]
     if not faults:  # a fault elsewhere may have kept a call from being made
         end = max(each.end or each.start for each in calls) + _SOON
@@ -224,8 +227,7 @@ def request_story(run: Path, history: History, judged: Mapping[str, Any]) -> Req
         fault_rows[0] = replace(fault_rows[0], rank=_Rank.CAUSE)
     elif everything:
         nearby = ", so it shows those that were active meanwhile" if faults else ""
-        advice = "`gong shrink` finds the faults that matter."
-        remarks.append(f"gong saw no fault hit these calls{nearby}. {advice}")
+        remarks.append(f"gong saw no fault hit these calls{nearby}. {_SHRINK}")
     return RequestStory(
         title=_title(subjects, tags),
         rows=sorted((*rows, *fault_rows), key=lambda row: row.at_s),
@@ -273,6 +275,12 @@ def _duplicate(
             tries.setdefault((call.callee, call.kind), []).append(call)
     repeated = [(same[0], same[-1]) for same in tries.values() if len(same) > 1]
     return next((pair for pair in repeated if pair[0].caller != CLIENT), ())
+
+
+def _before(duplicate: Sequence[Exchange], faults: Sequence[Fault]) -> list[Fault]:
+    """Leave out the faults that began after the repeated call had ended."""
+    end = (duplicate[1].end if duplicate else None) or inf
+    return [fault for fault in faults if fault.start <= end]
 
 
 def _call_rows(
@@ -330,8 +338,7 @@ def _likeliest_first(
     """Order the faults that have hit a request.
 
     The request has survived a fault that further calls follow, and what its last call has stored is
-    most exposed to the next crash. Work is repeated because of what happens to one of its two
-    callers between the two calls.
+    most exposed to the next crash.
     """
     last = max(calls, key=lambda each: each.start)
     is_data_lost = any(fault.has_lost_data for fault, _ in faults)
@@ -343,29 +350,30 @@ def _likeliest_first(
             return False
         return fault.start < last.start
 
-    def explains_duplicate(fault: Fault) -> bool:
-        first, second = duplicate
-        is_between = fault.start <= second.start and first.start <= fault.end
-        return is_between and (_touches(fault, first) or _touches(fault, second))
-
     def order(hit: tuple[Fault, _Rank]) -> tuple[float, ...]:
         fault, rank = hit
         if not duplicate:
             is_harmless = is_data_lost and fault.has_lost_data is False
             return rank, is_harmless, was_survived(fault), abs(fault.start - last.start)
-        return not _holds(fault, duplicate[0]), not explains_duplicate(fault), rank, -fault.start
+        return not _holds(fault, duplicate[0]), not _explains(fault, duplicate), rank, -fault.start
 
     return sorted(faults, key=order)
 
 
 def _faults_at(
-    calls: Sequence[Exchange], faults: Sequence[Fault], history: History
+    calls: Sequence[Exchange],
+    faults: Sequence[Fault],
+    history: History,
+    duplicate: Sequence[Exchange],
 ) -> Iterator[tuple[Fault, _Rank]]:
     """Yield the faults that hit one of the calls, or a node that had the request in its hands."""
     stores = history.header.get("dependencies", ())
     for fault in faults:
         near = [each for each in calls if _touches(fault, each)]
         stops = fault.is_crash or fault.is_pause
+        if duplicate and family_of(fault.action) in ("crash", "pause"):
+            # A worker with a batch may have been stopped at the call of another request.
+            stops = stops or _explains(fault, duplicate)
         if fault.event and any(_holds(fault, each) for each in calls):
             yield fault, _Rank.AT_FAULT
         elif stops or "ids" not in fault.value:  # otherwise it concerns only another call
@@ -379,6 +387,13 @@ def _faults_at(
                 )
             if is_during or (stops and near and near[0].start <= fault.start <= last + _SOON):
                 yield fault, _Rank.FAULT
+
+
+def _explains(fault: Fault, duplicate: Sequence[Exchange]) -> bool:
+    """Work is repeated because of what happens to one of its two callers between the two calls."""
+    first, second = duplicate
+    is_between = fault.start <= second.start and first.start <= fault.end
+    return is_between and (_touches(fault, first) or _touches(fault, second))
 
 
 def _touches(fault: Fault, call: Exchange) -> bool:

@@ -31,6 +31,9 @@ def history_of(run, operations, kills=(), *, stop="kill", results=()):
         for f, at in (stop, time), ("restart", time + 1):
             events.append({"process": "nemesis", "type": "info", "f": f, "time": at * MS})
             events[-1]["value"] = {"node": node}
+        if stop.endswith("-caller"):
+            events[-2]["value"] |= {"starts": number, "nemesis": "calls", "ids": [], "event": "x"}
+            events[-1]["value"] |= {"ends": number}
         if lost:
             events[-2]["value"] |= {"starts": number}
             events[-1]["value"] |= {"ends": number, "files_with_lost_data": lost[0]}
@@ -350,6 +353,24 @@ def test_the_fault_between_two_effects_is_the_cause_of_a_duplicate(tmp_path):
     rows = [row for row in story.outline()[1] if row.target]
     assert [row.mark for row in rows] == ["", "", "first time", "again"]
     assert rows[1].reply.text == "(50) …"
+
+
+@pytest.mark.parametrize("stop", ["kill", "pause", "kill-caller", "pause-caller"])
+@pytest.mark.parametrize(("at_ms", "is_blamed"), [(250, True), (310, False)])
+def test_a_stop_in_a_batch_is_blamed_unless_it_follows_the_duplicate(
+    tmp_path, stop, at_ms, is_blamed
+):
+    """The faults at calls come while the worker handles another job of its batch."""
+    calls = [
+        call("worker db", 150, 151, "SELECT jobs", "(49) (50)"),
+        call("other bank", 200, 201, "CHARGE 50"),
+        call("worker bank", 300, 301, "CHARGE 50"),
+    ]
+    kills = [("worker", at_ms)]
+    story = told(
+        tmp_path, ORDERS, calls, [0, 4], kills=kills, stop=stop, anomaly="duplicate effect"
+    )
+    assert [fault.start // MS for fault in story.blamed] == [at_ms] * is_blamed
 
 
 @pytest.mark.parametrize(
