@@ -252,7 +252,8 @@ def _describe_stranded(
     These include the overwritten ones. They begin with a write that another node has missed, and none of
     them was ever seen at another node or in the final reads.
     """
-    if not any(
+    nodes = {o.node for each in registers for o in (*each.writes, *each.finds)}
+    if len(nodes) == 1 or not any(
         each.last_read and each.last_read.call_time > recovery.final_reads for each in registers
     ):
         return ""

@@ -246,3 +246,14 @@ def test_faults_after_an_anomaly_of_lists_are_not_blamed(tmp_path, level, keys, 
     is_counted = 'the final reads miss 1 acknowledged write to key "b"' in found.explanation
     assert is_counted == (bug != "reorders")
     assert is_certified(script.write(tmp_path), "--engine", engine)
+
+
+def test_a_single_node_with_a_stale_cache_is_not_described_as_cut_off(tmp_path):
+    script = Script(model="kv", nodes=1)
+    for value in 1, 2, 3:
+        script.call("put", value, key="a")
+    script.call("put", 4, key="b")
+    script.call("put", 5, key="b")
+    script.heal()
+    script.call("get", result=1, key="a")
+    assert "another node" not in script.explained(tmp_path).explanation
