@@ -59,6 +59,11 @@ class FindingKind(StrEnum):
     REMARK = "remark"
 
 
+def without_effect(fault: str) -> str:
+    """Return `Found.untested` for a fault that was injected, but affected nothing."""
+    return f"{fault}, which had no effect"
+
+
 class Found(Struct, frozen=True, kw_only=True):
     """A finding as a result stores it. Programs decide by its kind and subject, never by its text."""
 

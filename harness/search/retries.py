@@ -131,8 +131,8 @@ class Retry:
         """Say what the runs have shown, if none has failed."""
         runs, count = count_of(self.outcomes.total(), "run"), times(self.times_reached)
         if not self.scenario.steps:
-            return f"The load, which had no faults, was repeated {count}, and it did not fail."
-        return f"The steps were reached {count} in {runs}, and it did not fail."
+            return f"The load, which had no faults, was repeated {count}, and no run failed."
+        return f"The steps of the failure were reached {count} in {runs}, and no run failed."
 
     def replacements(self) -> list[str]:
         """Say at which new calls the faults were aimed."""

@@ -14,6 +14,7 @@ from gong.harness.overview.page import render_overview
 from gong.harness.overview.scan import scan
 from gong.harness.overview.server import _open_inside
 from gong.harness.planning.memory import Choices, Memory
+from gong.harness.run.result import without_effect
 from gong.harness.search.record import contents
 from gong.harness.search.record.contents import Cell, Record, RunEntry, SearchEntry, read_record
 from tests.support.programs import small_store
@@ -72,6 +73,14 @@ def test_a_later_search_has_new_seeds_and_begins_with_what_is_untried(runs, gong
     assert delays_s["step 0"] < delays_s["step 1"] < delays_s["step 5"]
     memory = Memory(runs.calls[5]["already_tried"], runs.experiences[5])
     assert {Choices(Random(seed), memory).pick("workload", "abcd") for seed in range(9)} == {"d"}
+
+
+def test_a_fault_without_an_effect_remains_untried(runs, gong):
+    gap = {"level": "warning", "kind": "gap in a fault", "untested": without_effect("lag")}
+    runs.fields = lambda _: {"faults": {"lag": 1, "kill": 1}, "findings": [gap]}
+    gong(*CONTINUED)
+    choices = read_record(NIGHTLY).tables["choices"]
+    assert (choices["fault: lag"].untried, choices["fault: kill"].untried) == (1, 0)
 
 
 def test_the_faults_of_an_undecided_run_remain_untried(runs, gong):
