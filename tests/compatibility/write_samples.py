@@ -3,7 +3,7 @@
     python -m tests.compatibility.write_samples VERSION ENVIRONMENT [SAMPLE]...
 
 ENVIRONMENT is a virtual environment in which that release is installed. Never rewrite a released sample.
-Those of 0.1.0 are from its first build, and `stored/unreleased` has the formats that no release has yet.
+Those of 0.1.0 are from its first build. Write a format that no release has yet with the VERSION `unreleased`.
 """
 
 import json
