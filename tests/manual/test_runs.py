@@ -35,7 +35,6 @@ NOT_RUN = {
     ("measurements.md", "--kv DIR"): "It needs Porcupine.",
     ("measurements.md", "--awdit"): "It needs AWDIT.",
     ("running/writing-tests.md", "FILE.py"): "It has placeholders.",
-    ("running/writing-tests.md", " RUN"): "It has a placeholder.",
 }
 
 

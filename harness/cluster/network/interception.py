@@ -26,7 +26,8 @@ _RECEIVE, _RESPOND = 0xC0502100, 0xC0182101
 _NOTIFICATION: Final = struct.Struct("QI20xi4xQI28x")
 """The ID, the thread and the three arguments in a `seccomp_notif`."""
 _RESPONSE: Final = struct.Struct("Q8xiI")
-_PIDFD_GETFD: Final = 438
+_PIDFD_OPEN, _PIDFD_GETFD = 434, 438
+"""Some builds of Python, such as conda's, lack `os.pidfd_open`."""
 _ADDRESS_BYTES_MAX: Final = 128
 
 _prefixes: Final[dict[Path, tuple[str, ...]]] = {}
@@ -50,7 +51,9 @@ class Attempt:
         """
         libc, status = ctypes.CDLL(None, use_errno=True), Path(f"/proc/{self.thread}/status")
         with ExitStack() as closing:
-            process = os.pidfd_open(int(re.findall(rb"\nTgid:\s*(\d+)", status.read_bytes())[0]))
+            pid = int(re.findall(rb"\nTgid:\s*(\d+)", status.read_bytes())[0])
+            if (process := libc.syscall(_PIDFD_OPEN, pid, 0)) < 0:
+                raise OSError(ctypes.get_errno(), "pidfd_open failed")
             closing.callback(os.close, process)
             if (copy := libc.syscall(_PIDFD_GETFD, process, self.descriptor, 0)) < 0:
                 raise OSError(ctypes.get_errno(), "pidfd_getfd failed")

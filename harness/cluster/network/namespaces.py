@@ -29,7 +29,7 @@ from gong.harness.cluster.network.listeners import listening_ports
 from gong.harness.cluster.network.relay import is_listening
 from gong.harness.cluster.network.switch import COUNTERS, NODES_MAX
 from gong.harness.cluster.network.threads import on_trio
-from gong.harness.concurrency.shared_cache import shared
+from gong.harness.concurrency.shared_cache import shared, unnamed_file
 
 _START_TIMEOUT_S: Final = 60.0
 """The time allowed for a Python process to start on a busy machine."""
@@ -219,14 +219,13 @@ class _Switch(NamedTuple):
 
 def _start_switch(parts: ExitStack, *, nodes: int, seed: int) -> _Switch:
     """Start the switch process, which creates the namespaces. Closing `parts` removes them."""
-    if not hasattr(os, "memfd_create"):
+    if sys.platform != "linux":
         raise CannotIsolate("network namespaces are available only on Linux")
     nsenter = shutil.which("nsenter")
     if nsenter is None:
         raise CannotIsolate("nsenter is missing: install the package util-linux")
     network = parts.enter_context(_reserved_network())
-    shared = os.memfd_create("hits")
-    parts.callback(os.close, shared)
+    shared = parts.enter_context(unnamed_file())
     os.truncate(shared, COUNTERS.size)
     counter = parts.enter_context(mmap(shared, COUNTERS.size))
     arguments = [str(each) for each in (shared, network, nodes, seed)]
