@@ -27,7 +27,8 @@ def jobs_test(worker, store, **options):
 
 
 celery = jobs_test("celery_worker", gong.Redis(), settle_s=150)
-rq = jobs_test("rq_worker", gong.Redis(), settle_s=150)
+# A worker that dies with RQ's maintenance lock delays the recovery of jobs by 899 s.
+rq = jobs_test("rq_worker", gong.Redis())
 huey = jobs_test(
     "huey_worker", gong.Postgres(), migrate=gong.Service(calling("huey_worker", "record_task"))
 )

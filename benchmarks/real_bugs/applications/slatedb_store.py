@@ -3,11 +3,13 @@
 import asyncio  # noqa: TID251 - the bindings need it
 import json
 
-from slatedb.uniffi import DbBuilder, ObjectStore, Settings
+from slatedb.uniffi import DbBuilder, DurabilityLevel, ObjectStore, ReadOptions, Settings
 
 import gong
 
 _SETTINGS = {"flush_interval": "10ms", "l0_sst_size_bytes": 16 << 10}
+_DURABLE = ReadOptions(durability_filter=DurabilityLevel.REMOTE, dirty=False, cache_blocks=True)
+"""By default, a read also sees writes that are not yet flushed, and that a crash may undo."""
 
 
 class Store:
@@ -20,7 +22,7 @@ class Store:
         self._db = asyncio.run(builder.build())
 
     def get(self, key):
-        return json.loads(asyncio.run(self._db.get(key.encode())) or "null")
+        return json.loads(asyncio.run(self._db.get_with_options(key.encode(), _DURABLE)) or "null")
 
     def put(self, key, value):
         asyncio.run(self._db.put(key.encode(), json.dumps(value).encode()))
