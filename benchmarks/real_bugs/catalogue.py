@@ -52,7 +52,7 @@ TESTS: Final = {
     "doltlite": [f"--system={_APPLICATIONS}/doltlite_store.py:Doltlite"],
     "kuzu": [f"--system={_APPLICATIONS}/kuzu_store.py:Kuzu"],
     "lance": [f"--system={_APPLICATIONS}/lance_store.py:Lance", _NO_POWER_CUTS],
-    "nedb": [f"--system={_APPLICATIONS}/nedb_store.py:Nedb", _NO_POWER_CUTS],
+    "nedb": [f"--system={_APPLICATIONS}/nedb_store.py:Nedb", f"{_NO_POWER_CUTS},-disk-error"],
     "slatedb": [f"--system={_APPLICATIONS}/slatedb_store.py:Slatedb", _NO_POWER_CUTS],
 }
 
@@ -101,7 +101,9 @@ _LOST_REVISION: Final = "compaction encountered error"
 """etcd logs this if it recovers with a revision below that of an unfinished compaction."""
 _LOST_BROKER: Final = "Connection to broker lost"
 _CLOSED: Final = "connection already closed"
-LOG_TEXTS: Final = (_LOST_REVISION, _LOST_BROKER, _CLOSED)
+_UNREAD_LOG: Final = "could not read from log segment"
+"""PostgreSQL then ends its recovery early, which is another bug."""
+LOG_TEXTS: Final = (_LOST_REVISION, _LOST_BROKER, _CLOSED, _UNREAD_LOG)
 """The description of a failure includes those of these texts that a server has logged."""
 
 
@@ -274,7 +276,7 @@ BUGS: Final = (
         "PostgreSQL repeats a failed fsync, and loses data.",
         Release("conda", "postgresql", "10.6"),
         Release("conda", "postgresql", "11.3"),
-        (_LOSS, "^faults: .*disk-(sync-)?error"),
+        (_LOSS, "^faults: .*disk-(sync-)?error", _without(_UNREAD_LOG)),
     ),
     Bug(
         "rocksdb-11782",
