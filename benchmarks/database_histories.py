@@ -6,6 +6,9 @@
 The histories are those of `benchmarks.models` and `benchmarks.transactions`, and `--scale` multiplies
 their sizes. Generating them takes longer than checking them, so `--keep` saves time. Each figure is the
 CPU time or the peak memory of one whole command. The benchmark fails if a verdict is wrong.
+
+Violations, and predicates in a history that is not strictly serializable, are checked in Python, which
+is slower. PROGRAM is a minimal driver for the library of AWDIT 0.2.1.
 """
 
 import argparse

@@ -1,6 +1,6 @@
 """Draw the results of `benchmarks.grid` as SVG.
 
-    python -m benchmarks.grid_figure RESULTS.json docs/figures/grid.svg
+    python -m benchmarks.grid_figure RESULTS.json grid.svg
 
 There is a row for each model and kind of values, and a column for each number of operations and
 processes. Each square has the colour of its worst cell.

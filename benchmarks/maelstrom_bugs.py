@@ -4,6 +4,10 @@
 
 Each NODE is an executable file, whose name becomes that of its row. The searches are kept in `--out`,
 so the same command continues an interrupted measurement.
+
+The nodes are not part of this repository. https://github.com/donglin-wang/broken-rafts has twelve, on
+which the faults were tuned. Two of its bugs concern only threads. gong does not report a third, which
+stalls the cluster only while a former leader can send but not receive.
 """
 
 import argparse

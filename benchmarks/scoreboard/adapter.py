@@ -2,7 +2,7 @@
 
 gong run --system benchmarks/scoreboard/adapter.py:early-ack --faults all --time-limit 60
 
-docs/measurements.md cites the reports on which the bugs are modelled.
+README.md cites the reports on which the bugs are modelled.
 """
 
 import json

@@ -1,31 +1,25 @@
-"""The benchmarks that need clusters put invented measurements into the right cells of the manual."""
+"""The benchmarks that need clusters put invented measurements into the right cells of a page."""
 
-import shutil
 import sys
-from pathlib import Path
 from types import SimpleNamespace
 
 import pytest
 
 from benchmarks import conflicts, peers, protocols
-from tests.support.paths import ROOT
-
-PAGE = ROOT / "docs/measurements.md"
 
 
 @pytest.fixture
 def write(monkeypatch, tmp_path):
-    """Run a benchmark twice on a copy of the page, and return the lines that are new."""
+    """Run a benchmark twice on a page, and return the rows that it has written."""
 
     def write(benchmark):
-        copy = Path(shutil.copy(PAGE, tmp_path))
-        monkeypatch.setattr(sys, "argv", ["benchmark", str(tmp_path), f"--write={copy}"])
+        (page := tmp_path / "page.md").write_text(f"| {benchmark.COLUMNS[0]} |\n")
+        monkeypatch.setattr(sys, "argv", ["benchmark", str(tmp_path), f"--write={page}"])
         benchmark.main()
-        first = copy.read_text()
+        first = page.read_text()
         benchmark.main()
-        assert copy.read_text() == first
-        old = PAGE.read_text().splitlines()
-        return [line for line in first.splitlines() if line not in old]
+        assert page.read_text() == first
+        return first.splitlines()[2:]
 
     return write
 
