@@ -18,7 +18,6 @@ from gong.harness.report.failure import end_of, locate_failure
 from gong.harness.report.logs import timed_lines
 from gong.harness.report.story import origin_of
 from gong.harness.report.surplus import suspect_for
-from gong.harness.timeline.declared import family_of
 from gong.harness.timeline.faults import Fault, faults_of
 from gong.harness.workloads.effects import DUPLICATE, LOST
 from gong.history import History, Operation, Outcome
@@ -371,7 +370,7 @@ def _faults_at(
     for fault in faults:
         near = [each for each in calls if _touches(fault, each)]
         stops = fault.is_crash or fault.is_pause
-        if duplicate and family_of(fault.action) in ("crash", "pause"):
+        if duplicate and fault.stops_caller:
             # A worker with a batch may have been stopped at the call of another request.
             stops = stops or _explains(fault, duplicate)
         if fault.event and any(_holds(fault, each) for each in calls):

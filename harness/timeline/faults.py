@@ -68,6 +68,11 @@ class Fault:
         return self.is_crash or family_of(self.action) == "crash"
 
     @property
+    def stops_caller(self) -> bool:
+        """Whether it has killed or paused a node at a call."""
+        return family_of(self.action) in ("crash", "pause")
+
+    @property
     def moment(self) -> str:
         """The crash points, the event or the call at which the fault struck, if it chose any."""
         return "; then ".join(self.crash_points) or self.event
