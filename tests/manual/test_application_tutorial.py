@@ -26,7 +26,12 @@ BRIEF = Step(
 @follows(
     PAGE,
     Step("--faults none", seconds=2),
-    Step("latest --search", replace={"120": "1"}, seconds=None, prints="and no run failed"),
+    Step(
+        "latest --search",
+        replace={"120": "1"},
+        seconds=None,
+        prints="The steps of the failure were reached",
+    ),
     Step("--search", seconds=None, tries=2, prints=r"stored +failures/"),
     Step("--replay", seconds=None, prints="the replay is identical"),
     "sed ",
