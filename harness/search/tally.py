@@ -400,8 +400,9 @@ class Tally:
         used = f"{_of_limit(elapsed_s, self.limit_s)} s"
         if self.cpu_limit_s < inf:
             used += f", {_of_limit(self.meter.total_s(), self.cpu_limit_s)} CPU s"
+        doing = "finishing required runs" if self.used_share(elapsed_s) > 1 else "searching"
         ends = range(len(parts), 0, -1)
-        return first_that_fits([f"searching, {used}: {', '.join(parts[:end])}" for end in ends])
+        return first_that_fits([f"{doing}, {used}: {', '.join(parts[:end])}" for end in ends])
 
 
 def _of_limit(used_s: float, limit_s: float) -> str:

@@ -361,6 +361,13 @@ def test_a_search_removes_only_the_abandoned_directories_of_others(runs, gong):
     assert kept() == [".search-is_alive", ".search-notes"]
 
 
+def test_the_progress_line_says_why_a_search_exceeds_its_time():
+    tally = Tally(first_seed=1, limit_s=60)
+    tally.add(RunResult(outcome="passed"))
+    assert tally.progress_line(59).startswith("searching, 59 of 60 s: 1 passed")
+    assert tally.progress_line(70).startswith("finishing required runs, 70 s: 1 passed")
+
+
 def test_the_progress_line_fits_80_columns_and_keeps_the_failures():
     tally = Tally(first_seed=1, limit_s=28800, cpu_limit_s=50000, keeps_going=True, virtual_s=1e6)
     tally.add(RunResult(outcome="failed", faults={"kill": 50000}, leader_changes=9000))
