@@ -59,11 +59,6 @@ class FindingKind(StrEnum):
     REMARK = "remark"
 
 
-def without_effect(fault: str) -> str:
-    """Return `Found.untested` for a fault that was injected, but affected nothing."""
-    return f"{fault}, which had no effect"
-
-
 class Found(Struct, frozen=True, kw_only=True):
     """A finding as a result stores it. Programs decide by its kind and subject, never by its text."""
 
@@ -277,6 +272,8 @@ class RunResult(Struct, frozen=True, kw_only=True):
     effects: dict[str, int] = msgspec.field(default_factory=dict, name="bites")
     affects: dict[str, str] = {}
     """How often each kind of fault took effect, and what that number counts."""
+    faults_without_effect: list[str] = []
+    """The kinds of fault that a run injected, but that affected nothing or failed every time."""
     crash_points: Any = None
     events: Any = None
     calls: Any = None

@@ -22,7 +22,7 @@ from gong.harness.report.cause import cause_of
 from gong.harness.report.sequence import request_story
 from gong.harness.run.checks import CHECKS
 from gong.harness.run.checks.assertions import satisfaction
-from gong.harness.run.checks.coverage import do_nodes_talk
+from gong.harness.run.checks.coverage import do_nodes_talk, faults_without_effect
 from gong.harness.run.checks.evidence import evidence_of, skipped_checks, states_of
 from gong.harness.run.checks.findings import EndedRun, Finding, Level
 from gong.harness.run.checks.history import check_run, model_used
@@ -218,6 +218,7 @@ def _with_figures(result: RunResult, run: EndedRun) -> RunResult:
         fault_times=stats.times,
         effects=stats.effects,
         affects={name: each.affects for name, each in stats.traits.items()},
+        faults_without_effect=faults_without_effect(run.options, stats),
         crash_points=stats.crash_points.as_json(),
         events=stats.events.as_json(),
         calls=stats.calls.as_json(),

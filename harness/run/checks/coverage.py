@@ -15,7 +15,7 @@ from gong.harness.faults.traits import Need, Placement, Traits, separates_nodes
 from gong.harness.formatting.plurals import count_of, times
 from gong.harness.planning.options import RunOptions
 from gong.harness.run.checks.findings import UNLESS_FAILED, EndedRun, Finding, Level, findings
-from gong.harness.run.result import FindingKind, without_effect
+from gong.harness.run.result import FindingKind
 from gong.harness.run.topology import REPLICAS, Topology
 from gong.harness.timeline.coverage import Coverage
 from gong.harness.timeline.timeline import Timeline
@@ -114,6 +114,11 @@ def why_faults_proved_nothing(options: RunOptions, stats: FaultStats) -> str | N
     return None
 
 
+def faults_without_effect(options: RunOptions, stats: FaultStats) -> list[str]:
+    """Return the kinds of fault that were injected, but do not count as tested."""
+    return [name for name in stats.faults if _why_no_effect(name, options, stats)]
+
+
 def effect_warnings(options: RunOptions, stats: FaultStats) -> list[Finding]:
     """Return a warning for each kind of fault that had no effect, or that failed at times."""
     gaps, warnings = [], []
@@ -121,7 +126,7 @@ def effect_warnings(options: RunOptions, stats: FaultStats) -> list[Finding]:
         if why := _why_no_effect(name, options, stats):
             if name not in options.named_faults:  # otherwise it is the reason for the verdict
                 # A fault that always fails has a bug, which the summary must show in full.
-                untested = "" if name in stats.errors else without_effect(name)
+                untested = "" if name in stats.errors else f"{name}, which had no effect"
                 text = f"{why}; this fault does not count as tested"
                 gaps.append(_gap_in(name, text, untested))
         elif errors := stats.errors.get(name):

@@ -4,7 +4,7 @@ from collections.abc import Iterator
 from typing import Final
 
 from gong.harness.planning.memory import FAULT, shown_choices
-from gong.harness.run.result import RunResult, without_effect
+from gong.harness.run.result import RunResult
 from gong.harness.search.record.contents import Subject
 
 ANY: Final = ""
@@ -20,8 +20,9 @@ def points_of(result: RunResult) -> Iterator[tuple[Subject, str, dict[str, int]]
         yield "calls", name, dict.fromkeys(call["untried"], 0) | call["tried"]
     for event in result.events["events"] if result.events else ():
         yield "events", event["event"], {ANY: event["tried"]}
-    untested = {each.untested for each in result.findings}
-    injected = {f"{FAULT}: {name}": without_effect(name) not in untested for name in result.faults}
+    injected = {
+        f"{FAULT}: {name}": name not in result.faults_without_effect for name in result.faults
+    }
     for choice, was_made in (shown_choices(result.choices) | injected).items():
         yield "choices", choice, {ANY: int(was_made)}
     for message in (*result.satisfied, *result.unsatisfied):

@@ -9,14 +9,17 @@ from random import Random
 import pytest
 
 from gong.harness.faults.coverage.crashes import CrashCoverage
+from gong.harness.faults.interface import FaultStats
 from gong.harness.files.scratch import used_alone
 from gong.harness.overview.page import render_overview
 from gong.harness.overview.scan import scan
 from gong.harness.overview.server import _open_inside
 from gong.harness.planning.memory import Choices, Memory
-from gong.harness.run.result import without_effect
+from gong.harness.run.result import RunResult
 from gong.harness.search.record import contents
 from gong.harness.search.record.contents import Cell, Record, RunEntry, SearchEntry, read_record
+from gong.harness.search.record.reached import ANY, points_of
+from tests.support.harness.ended_runs import STALE, judged
 from tests.support.programs import small_store
 
 SYSTEM = f"{small_store.__file__}:System"
@@ -76,11 +79,19 @@ def test_a_later_search_has_new_seeds_and_begins_with_what_is_untried(runs, gong
 
 
 def test_a_fault_without_an_effect_remains_untried(runs, gong):
-    gap = {"level": "warning", "kind": "gap in a fault", "untested": without_effect("lag")}
-    runs.fields = lambda _: {"faults": {"lag": 1, "kill": 1}, "findings": [gap]}
+    runs.fields = lambda _: {"faults": {"lag": 1, "kill": 1}, "faults_without_effect": ["lag"]}
     gong(*CONTINUED)
     choices = read_record(NIGHTLY).tables["choices"]
     assert (choices["fault: lag"].untried, choices["fault: kill"].untried) == (1, 0)
+
+
+@pytest.mark.parametrize("last_read", ["v2", STALE])
+@pytest.mark.parametrize("why", [{"effects": {"lag": 0}}, {"errors": {"lag": ["refused"]}}])
+def test_a_run_with_any_verdict_says_which_faults_had_no_effect(tmp_path, last_read, why):
+    stats = FaultStats({"lag": 1, "kill": 1}, **why)
+    result = RunResult.of(judged(tmp_path, last_read=last_read, fault_stats=stats))
+    tries = {point: cells[ANY] for _, point, cells in points_of(result)}
+    assert tries == {"fault: lag": 0, "fault: kill": 1}
 
 
 def test_the_faults_of_an_undecided_run_remain_untried(runs, gong):
