@@ -57,10 +57,12 @@ class Loops:
     def lost(self) -> object | None:
         """Return a container whose iterator would not continue correctly, if there is one."""
         for key in list(self._found):
-            iterator, container, to_come = self._found[key]
-            if getrefcount(iterator) <= _OURS:
+            # Do not pass a variable: from Python 3.14 on, such an argument may not be counted.
+            if getrefcount(self._found[key][0]) <= _OURS:
                 del self._found[key]  # the loop is over
-            elif self._to_come(iterator, container) != to_come:
+                continue
+            iterator, container, to_come = self._found[key]
+            if self._to_come(iterator, container) != to_come:
                 return container  # type: ignore[no-any-return]
         return None
 
@@ -74,5 +76,5 @@ class Loops:
             return None  # the program changed the container, which Python will report
 
 
-_OURS: Final = 3
-"""The references to an iterator that this module holds: the tuple, a variable and an argument."""
+_OURS: Final = 2
+"""The references to an iterator that this module holds: the tuple and an argument."""

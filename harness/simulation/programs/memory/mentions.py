@@ -5,6 +5,7 @@ other from it, and no warning is needed. Any use that the analysis cannot follow
 """
 
 import dis
+import re
 from collections.abc import Iterator
 from functools import cache
 from itertools import takewhile
@@ -72,7 +73,7 @@ def _resolve(function: FunctionType, path: tuple[str, ...]) -> tuple[str, object
 @cache
 def _uses(code: CodeType) -> tuple[tuple[tuple[str, ...], bool], ...]:
     """Return each global name in `code` with its attribute path, and whether it is read."""
-    instructions = list(dis.get_instructions(code))
+    instructions = list(_instructions(code))
     inner = [use for part in code.co_consts if isinstance(part, CodeType) for use in _uses(part)]
     *_, around, _ = ("", *code.co_qualname.split("."))
     is_method = around not in ("", "<locals>") and code.co_argcount > 0
@@ -80,6 +81,17 @@ def _uses(code: CodeType) -> tuple[tuple[tuple[str, ...], bool], ...]:
     if own in code.co_cellvars:
         own = None  # LOAD_FAST then loads the cell, for an inner function
     return *_of(instructions, own), *inner
+
+
+def _instructions(code: CodeType) -> Iterator[dis.Instruction]:
+    """Split the pairs that Python 3.13 and later combine, such as `STORE_FAST_LOAD_FAST`."""
+    for instruction in dis.get_instructions(code):
+        names = re.findall("(?:LOAD|STORE)_FAST", instruction.opname)
+        if len(names) > 1:
+            for name, variable in zip(names, instruction.argval, strict=True):
+                yield instruction._replace(opname=name, argval=variable)
+        else:
+            yield instruction
 
 
 def _of(
@@ -114,8 +126,6 @@ def _is_set_by_key(rest: list[dis.Instruction]) -> bool:
         match instruction.opname:
             case "STORE_SUBSCR":
                 return above == 1
-            case "LOAD_FAST_LOAD_FAST" | "LOAD_FAST_BORROW_LOAD_FAST_BORROW":
-                above += 2
             case "LOAD_ATTR" | "EXTENDED_ARG":
                 pass
             case "BUILD_TUPLE":
