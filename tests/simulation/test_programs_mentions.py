@@ -17,6 +17,7 @@ from gong.harness.simulation.programs.memory.mentions import mentions
         ("self.data[key] = value", False),
         ("self.data[key, value] = 1", False),
         ("self.data[0] = value", False),
+        ("self.data[-1] = value", False),
         ("self.data.append(value)", False),
     ],
 )

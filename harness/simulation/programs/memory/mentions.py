@@ -22,6 +22,8 @@ _FILLING: Final = frozenset(
     {"add", "append", "appendleft", "extend", "extendleft", "insert", "update"}
 )
 """Methods of containers that return nothing."""
+_SIMPLE_LOADS: Final = ("LOAD_FAST", "LOAD_DEREF", "LOAD_CONST", "LOAD_COMMON", "LOAD_SMALL")
+"""The prefixes of the instructions that load one variable or constant."""
 
 
 def mentions(program: object, called: dict[int, str]) -> dict[str, bool]:
@@ -73,6 +75,8 @@ def _resolve(function: FunctionType, path: tuple[str, ...]) -> tuple[str, object
 @cache
 def _uses(code: CodeType) -> tuple[tuple[tuple[str, ...], bool], ...]:
     """Return each global name in `code` with its attribute path, and whether it is read."""
+    if code.co_name == "__annotate__":  # it only evaluates annotations, but is named like a method
+        return ()
     instructions = list(_instructions(code))
     inner = [use for part in code.co_consts if isinstance(part, CodeType) for use in _uses(part)]
     *_, around, _ = ("", *code.co_qualname.split("."))
@@ -130,7 +134,7 @@ def _is_set_by_key(rest: list[dis.Instruction]) -> bool:
                 pass
             case "BUILD_TUPLE":
                 above -= instruction.argval - 1
-            case name if name.startswith(("LOAD_FAST", "LOAD_CONST", "LOAD_SMALL", "LOAD_DEREF")):
+            case name if name.startswith(_SIMPLE_LOADS):
                 above += 1
             case _:
                 return False
