@@ -1,0 +1,74 @@
+"""Searches whose runs are only planned. No server starts, and each run passes."""
+
+from typing import NamedTuple
+
+import gong
+from gong.harness.planning.costs import Costs
+from gong.harness.planning.memory import recipe_of, with_injected
+from gong.harness.run.job import Job
+from gong.harness.run.preparation import PreparedRun, prepare_job
+from gong.harness.run.result import RunResult
+from gong.harness.search.tally import Tally
+
+USUAL = Costs()
+
+
+class Planned(NamedTuple):
+    runs: list[PreparedRun]
+    tally: Tally
+
+
+def usual_cpu_s(run, operation_s=USUAL.operation_s):
+    """Return what the run would cost with a small server. A drill ends after its trials."""
+    options = run.options
+    seconds = _length_s(options)
+    idle_s = options.replicas * (USUAL.start_s + seconds * USUAL.node_second_s)
+    return idle_s + _operations(options) * operation_s
+
+
+def _length_s(options):
+    return min(options.time_limit_s, 10 * (options.trials or options.time_limit_s))
+
+
+def _operations(options):
+    return round((options.rate or 100) * _length_s(options))
+
+
+def planned_search(
+    test, count, *, first_seed=0, jobs=1, cpu_s=usual_cpu_s, faults_max=None, **given
+):
+    """Plan `count` runs, of which `jobs` overlap. Each gets through the first faults of its plan."""
+    test = test if isinstance(test, gong.Test) else gong.Test(test)
+    tally, runs, results = Tally(first_seed=first_seed, limit_s=1), [], []
+    for seed in range(first_seed, first_seed + count):
+        options = {"vary": True, "virtual_time": True, "already_tried": tuple(tally.tried)}
+        job = Job(options=options | given | {"seed": seed}, experience=tally.start_new_run())
+        runs.append(run := prepare_job(job, test))
+        results.append(_result_of(run, cpu_s(run), faults_max))
+        if len(results) == jobs:
+            tally.add_cost(results[0])
+            tally.add(results.pop(0))
+    return Planned(runs, tally)
+
+
+def _result_of(run, cpu_s, faults_max):
+    options = run.options
+    faults = dict.fromkeys(kinds_in_time(run)[:faults_max], 1)
+    return RunResult(
+        outcome="passed",
+        faults=faults,
+        choices=with_injected(dict(options.choices), faults),
+        operations=_operations(options),
+        seconds=_length_s(options),
+        cluster_size=options.replicas,
+        cpu_s=cpu_s,
+    )
+
+
+def kinds_in_time(run):
+    """Return the kind of each fault that is due within the time limit. A plan has some in reserve."""
+    return [fault.kind for fault in run.plan if fault.start_s <= run.options.time_limit_s]
+
+
+def recipe(run):
+    return recipe_of(dict(run.options.choices))
