@@ -56,6 +56,7 @@ if TYPE_CHECKING:
     )
     from gong.checker.models.by_name import find_model as find_model
     from gong.checker.models.catalogue import MODELS as MODELS
+    from gong.checker.models.classes.model import model_of as model_of
     from gong.checker.verdict import (
         Counterexample as Counterexample,
         Findings as Findings,
@@ -76,6 +77,7 @@ else:
             "assertion": "ConsistencyError assert_consistent assert_linearizable",
             "budget": "Budget peak_resident_mb",
             "models.by_name": "find_model",
+            "models.classes.model": "model_of",
             "models.catalogue": "MODELS",
             "check": "CONSISTENCIES ENGINES INITIAL check",
             "errors": "CheckerError ModelError ModelWarning OperationError UndecidedError "

@@ -11,6 +11,7 @@ from gong.checker.model import Model, as_written
 from gong.checker.models.built_in import BUILT_IN, is_built_in, load
 from gong.checker.support.spelling import closest
 from gong.checker.support.user_code import described, module_from_file, place_in_user_code
+from gong.methods import public_methods
 
 BUILT_IN_NAMES: Final = tuple(BUILT_IN)
 
@@ -81,6 +82,8 @@ def _member(module: ModuleType, place: str, attribute: str) -> Any:  # noqa: ANN
         for n, m in members
         if isinstance(m, type) and issubclass(m, Model) and m.__module__ == module.__name__
     }
+    if not (classes or instances):
+        classes = {n: m for n, m in members if _is_ordinary_class(m, module)}
     defined = {**classes, **instances}
     meant = [m for n, m in defined.items() if _plain(n) == _plain(attribute)]
     if not attribute:
@@ -98,14 +101,22 @@ def _member(module: ModuleType, place: str, attribute: str) -> Any:  # noqa: ANN
     raise ModelError(f"{problem}; the models that it defines are: {', '.join(defined) or 'none'}")
 
 
+def _is_ordinary_class(member: object, module: ModuleType) -> bool:
+    if not isinstance(member, type) or member.__module__ != module.__name__:
+        return False
+    return bool(public_methods(member))
+
+
 def _instance(found: Any) -> Model:  # noqa: ANN401 - whatever the user named
     if isinstance(found, type) and issubclass(found, Model):
         if found.__abstractmethods__:
             missing = ", ".join(sorted(found.__abstractmethods__))
             raise ModelError(f"{found.__name__} lacks the method {missing}")
         found = found()
+    elif isinstance(found, type):
+        found = load("models.classes.model:model_of")(found)
     if not isinstance(found, Model):
-        raise ModelError(f"expected a gong.Model, found {found!r}")
+        raise ModelError(f"expected a gong.Model, found {found!r}; name a class or a model")
     if not hasattr(found, "name"):
         raise ModelError(f'{type(found).__name__} lacks a name, such as name = "bank"')
     return found

@@ -36,6 +36,7 @@ if TYPE_CHECKING:
         assert_linearizable as assert_linearizable,
         check as check,
         find_model as find_model,
+        model_of as model_of,
     )
     from gong.clients import (
         Client as Client,
@@ -96,6 +97,7 @@ if TYPE_CHECKING:
         load as load,
         record as record,
     )
+    from gong.methods import read_only as read_only
     from gong.node.embedded import LogEntry as LogEntry, open_log as open_log
 else:
     __getattr__, __dir__, __all__ = names_of(
@@ -103,7 +105,8 @@ else:
         {
             "checker": "ILLEGAL UNKNOWN Action Budget CheckerError ConsistencyError Invalid "
             "Linearizable Model NotLinearizable State StreamingChecker Undecided Valid Verdict "
-            "VerdictKind assert_consistent assert_linearizable check find_model",
+            "VerdictKind assert_consistent assert_linearizable check find_model model_of",
+            "methods": "read_only",
             "clients": "Client ClientError Indeterminate Rejected open_client",
             "harness.simulation.programs": "Simulation simulate",
             "harness.adapters": "ContainerImage Node System",

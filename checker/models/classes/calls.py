@@ -1,0 +1,95 @@
+"""How the `value` of an operation becomes the arguments of a method."""
+
+import copy
+import dis
+import inspect
+from collections.abc import Callable
+from inspect import Parameter
+from itertools import pairwise
+from types import FunctionType
+from typing import Any, Final
+
+from gong.checker.values import Value, show
+
+_IMMUTABLE: Final = frozenset({type(None), bool, int, float, str, bytes})
+
+_ANY_ARGUMENTS: Final = inspect.Signature([Parameter("arguments", Parameter.VAR_POSITIONAL)])
+
+Arguments = tuple[list[Value], dict[str, Value]]
+
+
+class Parameters:
+    """The parameters of a bound method or of a class."""
+
+    def __init__(self, name: str, function: Callable[..., Any]) -> None:
+        try:
+            signature = inspect.signature(function)
+        except ValueError:  # many methods of built-in types have no signature
+            signature = _ANY_ARGUMENTS
+        all_of = list(signature.parameters.values())
+        self._name, self._signature = name, signature
+        self._listed = [one for one in all_of if one.kind is not Parameter.VAR_KEYWORD]
+        self._has_rest = any(one.kind is Parameter.VAR_POSITIONAL for one in all_of)
+        self._is_single = len(all_of) == len(self._listed) == 1 and not self._has_rest
+        self._needs_one = any(
+            one.default is one.empty and one.kind is not Parameter.VAR_POSITIONAL
+            for one in self._listed
+        )
+        self._by_name = [one.name for one in all_of if one.kind is Parameter.KEYWORD_ONLY]
+        self._has_named_rest = len(self._listed) < len(all_of)
+        self.are_none: Final = not all_of
+
+    def arguments(self, value: Value) -> Arguments:
+        """Return the arguments. They are copies, because the method may keep or change them."""
+        if value is None and not self._needs_one:
+            return [], {}
+        value = _copied(value)
+        if self._is_single:
+            given = [value]
+        elif isinstance(value, dict) and self._are_names(value):
+            return [], value
+        else:
+            given = list(value) if isinstance(value, list | tuple) else [value]
+        by_position = len(self._listed) - len(self._by_name)
+        if self._has_rest or not by_position < len(given) <= len(self._listed):
+            return given, {}
+        return given[:by_position], dict(zip(self._by_name, given[by_position:], strict=False))
+
+    def _are_names(self, value: dict[Value, Value]) -> bool:
+        if self._has_named_rest:
+            return all(isinstance(name, str) for name in value)
+        return not self._has_rest and value.keys() <= self._signature.parameters.keys()
+
+    def problem(self, value: Value) -> str | None:
+        """Return why the value does not fit the parameters, or None if it does."""
+        by_position, by_name = self.arguments(value)
+        try:
+            self._signature.bind(*by_position, **by_name)
+        except TypeError:
+            names = ", ".join(self._signature.parameters)
+            expected = "null" if self.are_none else f"the list [{names}]"
+            return (
+                f"the value {show(value)} does not fit the parameters of {self._name}({names}); "
+                f"expected {expected}"
+            )
+        return None
+
+
+def _copied(value: Value) -> Value:
+    if type(value) in _IMMUTABLE:
+        return value
+    return [_copied(item) for item in value] if type(value) is list else copy.deepcopy(value)
+
+
+def returns_nothing(function: object) -> bool:
+    """Return whether the function is written in Python, and None is all that it can return."""
+    function = inspect.unwrap(function) if isinstance(function, FunctionType) else None
+    if not isinstance(function, FunctionType) or inspect.isgeneratorfunction(function):
+        return False
+    for before, one in pairwise(dis.get_instructions(function)):
+        if one.opname == "RETURN_CONST" and one.argval is not None:
+            return False
+        is_none = before.opname == "LOAD_CONST" and before.argval is None
+        if one.opname == "RETURN_VALUE" and (one.is_jump_target or not is_none):
+            return False
+    return True

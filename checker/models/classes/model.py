@@ -1,0 +1,255 @@
+"""`ClassModel`: the model that copies an object of an ordinary class, and calls its methods."""
+
+import builtins
+import inspect
+from collections.abc import Iterator
+from typing import Any, Final, NoReturn
+
+from msgspec import Struct
+
+from gong.checker.errors import ModelError, StepError
+from gong.checker.model import ILLEGAL, UNKNOWN, Action, Model, State, as_written
+from gong.checker.models.classes.calls import Parameters, returns_nothing
+from gong.checker.models.classes.results import UnrecordableError, as_recorded, fields_in, readable
+from gong.checker.models.classes.snapshots import Snapshot, UncopyableError, restored, snapshot
+from gong.checker.support.user_code import described, place_in_user_code, place_of_definition
+from gong.checker.values import Value, show, token
+from gong.history import Operation
+from gong.methods import is_read_only, public_methods
+
+_BUGS: Final = (
+    AttributeError, ImportError, MemoryError, NameError, NotImplementedError, RecursionError,
+    TypeError,
+)  # fmt: skip
+"""These exceptions are mistakes in a method. With any other, the method refuses the call."""
+
+_SCALARS: Final = frozenset({type(None), bool, int, str})
+
+
+class Raised(Struct, frozen=True):
+    """The result of a method that has refused a call with an exception."""
+
+    name: str
+    """The name of the exception's class."""
+
+
+def model_of(kind: type, /, *arguments: object, **named: object) -> Model:
+    """Return the model whose operations are the public methods of an ordinary class.
+
+    An operation's `f` names the method. Its `value` is the argument, or the list of the arguments if
+    the method has several parameters. The method changes the object and returns the response. Each
+    key of a history has an object of its own, which starts as `kind(*arguments, **named)`.
+
+    Raises:
+        ModelError: the class has no public method, or its object cannot be created or copied.
+    """
+    if not isinstance(kind, type):
+        raise ModelError(f"expected a class, found {kind!r:.80}")
+    if issubclass(kind, Model):
+        return kind(*arguments, **named)
+    return ClassModel(kind, arguments, named)
+
+
+class ClassModel(Model):
+    """A state is a `Snapshot`. Each step restores an object, calls one method, and takes a new snapshot."""
+
+    def __init__(self, kind: type, arguments: tuple[object, ...], named: dict[str, object]) -> None:
+        self.kind: Final = kind
+        self.arguments: Final = arguments, named
+        names = public_methods(kind)
+        vars(self).update(name=kind.__name__, operations=names)
+        if not names:
+            raise ModelError(f"the class {self.name} has no public method, so it has no operations")
+        self.initial = self._started(*restored(self._snapshot(self.arguments, "__init__")))
+        sample = restored(self.initial)
+        self._parameters = {f: Parameters(f, getattr(sample, f)) for f in names}
+        self._observers = frozenset(f for f in names if is_read_only(kind, f))
+        self._silent = frozenset(f for f in names if returns_nothing(getattr(kind, f)))
+
+    def __reduce__(self) -> tuple[object, ...]:
+        return ClassModel, (self.kind, *self.arguments)
+
+    def __repr__(self) -> str:
+        return f"gong.model_of({self.name})"
+
+    def _started(self, arguments: Any, named: dict[str, Any]) -> Snapshot:  # noqa: ANN401
+        try:
+            value = self.kind(*arguments, **named)
+        except Exception as why:
+            place = place_in_user_code(why)
+            advice = (
+                "" if place else ". Give its parameters defaults, or pass them to gong.model_of"
+            )
+            raise ModelError(
+                f"cannot create a {self.name}: {described(why)} "
+                f"({place or self.place('__init__')}){advice}"
+            ) from why
+        return self._snapshot(value, "__init__")
+
+    def parse_initial(self, value: Value) -> State:
+        """Pass the value to the constructor, as the value of an operation is passed to a method."""
+        parameters = Parameters(self.name, self.kind)
+        if (problem := parameters.problem(value)) is not None:
+            raise ModelError(f"the initial value is passed to the constructor, but {problem}")
+        return self._started(*parameters.arguments(value))
+
+    def place(self, f: str) -> str:
+        """Return the file and line of a method, or else the name of the class."""
+        method = inspect.unwrap(getattr(self.kind, f, self.kind))
+        place = place_of_definition(method)
+        return self.kind.__qualname__ if place is None or place.startswith("<") else place
+
+    def action(self, operation: Operation) -> Action:
+        """Leave out what recorders merely repeat: a result as the argument, or an argument as the result."""
+        action = super().action(operation)
+        f, value, output = action.f, action.value, action.output
+        if f in self._silent and output is not UNKNOWN and _acknowledges(output, value):
+            output = None
+        has_none = value is not None and f in self._parameters and self._parameters[f].are_none
+        if has_none and (value in ([], {}) or token(value) == token(operation.output)):
+            value = None
+        return Action(f, value, output, action.key)
+
+    def problem(self, action: Action) -> str | None:
+        """Check the arguments, and that the method can have a result if one was recorded."""
+        f, output = action.f, action.output
+        problem = self._parameters[f].problem(action.value)
+        if inspect.iscoroutinefunction(getattr(self.kind, f)):
+            problem = f"{self.name}.{f} is async, but a model's methods must be ordinary methods"
+        elif f in self._silent and output not in (None, UNKNOWN) and not self._is_error(f, output):
+            problem = (
+                f"{f} returned {show(output)}, but {self.name}.{f} never returns a value. Let the "
+                "method return the response"
+            )
+        return problem and f"{problem} ({self.place(f)})"
+
+    def _is_error(self, f: str, output: Value) -> bool:
+        """Whether a result is the name of an exception that the method's module can refer to."""
+        names = vars(builtins) | inspect.unwrap(getattr(self.kind, f)).__globals__
+        found = names.get(output) if isinstance(output, str) else None
+        return isinstance(found, type) and issubclass(found, Exception)
+
+    def is_observer(self, action: Action) -> bool:
+        """Whether the method is marked with `read_only`."""
+        return action.f in self._observers
+
+    def step(self, state: State, action: Action) -> State:
+        """Call the method on a copy, and compare its result with the recorded one."""
+        return self.compared(state, action)[0]
+
+    def compared(self, state: Snapshot, action: Action) -> tuple[State, Value]:
+        """Return the result of `step`, and what the method returned, in the form of the recorded result."""
+        value, output = restored(state), action.output
+        result = self.call(value, action)
+        if action.f in self._observers:
+            if self._snapshot(value, action.f) != state:
+                self._check_unchanged(state, action)
+            return state if is_match(result, output) else ILLEGAL, result
+        return self._snapshot(value, action.f) if is_match(result, output) else ILLEGAL, result
+
+    def call(self, value: object, action: Action) -> Value:
+        """Call the method on this very object. Return a copy of its result, or `Raised`.
+
+        Raises:
+            StepError: the method has a bug.
+        """
+        arguments, named = self._parameters[action.f].arguments(action.value)
+        try:
+            result = getattr(value, action.f)(*arguments, **named)
+            if isinstance(result, Iterator):
+                result = list(result)
+        except _BUGS as why:
+            call = action.f if action.value is None else f"{action.f} {show(action.value)}"
+            raise StepError(
+                f"the model {self.name} failed on {call}: {described(why)} "
+                f"({place_in_user_code(why) or self.place(action.f)})"
+            ) from why
+        except Exception as why:
+            return Raised(type(why).__name__)
+        if action.output is UNKNOWN:
+            return None
+        try:
+            return as_recorded(result, action.output)
+        except (UnrecordableError, RecursionError) as why:
+            what = "a cycle" if isinstance(why, RecursionError) else f"an object of the type {why}"
+            raise ModelError(
+                f"the result of {self.name}.{action.f} has {what}, which a history cannot hold. "
+                f"Return the data that the client receives ({self.place(action.f)})"
+            ) from None
+
+    def _snapshot(self, value: object, f: str) -> Snapshot:
+        try:
+            return snapshot(value)
+        except UncopyableError as why:
+            names = (name for name, part in _attributes(value).items() if not _can_copy(part))
+            where = next((f"self.{name}" for name in names), "it")
+            raise ModelError(
+                f"the state of the model {self.name} cannot be copied after {f}, because {where} "
+                f"holds {why} ({self.place(f)}). gong calls one method at a time on copies of the "
+                "object, so a model needs only data, and no locks, files or connections"
+            ) from None
+
+    def _check_unchanged(self, state: Snapshot, action: Action) -> None:
+        """Compare one object with itself, because a restored object may have another snapshot."""
+        value = restored(state)
+        before = snapshot(value)
+        self.call(value, action)
+        if snapshot(value) != before:
+            self._reject_write(restored(before), value, action)
+
+    def _reject_write(self, before: object, after: object, action: Action) -> NoReturn:
+        old, new = _attributes(before), _attributes(after)
+        changed = (n for n in new if n not in old or snapshot(old[n]) != snapshot(new[n]))
+        name = next(changed, None)
+        advice = "Remove the mark, or the change"
+        if hasattr(new.get(name or ""), "default_factory"):
+            advice = "Reading a missing key of a defaultdict adds that key, so use `get`"
+        raise ModelError(
+            f"{self.name}.{action.f} is marked with @gong.read_only, but it changed "
+            f"{'the object' if name is None else f'self.{name}'} ({self.place(action.f)}). {advice}"
+        )
+
+    def describe_state(self, state: State) -> str:
+        """Show the attributes, as in `Seats(taken={"1A": "Ann"})`."""
+        if not isinstance(state, Snapshot):
+            return show(state)
+        value = restored(state)
+        shown = readable(value)
+        if fields_in(value) is None or not isinstance(shown, dict) or isinstance(value, dict):
+            return show(shown)
+        return f"{self.name}({', '.join(f'{name}={show(item)}' for name, item in shown.items())})"
+
+
+def class_model(model: Model) -> ClassModel | None:
+    """Return the model of an ordinary class that `model` is or runs from another state, or None."""
+    written = as_written(model)
+    return written if isinstance(written, ClassModel) else None
+
+
+def is_match(result: Value, output: Value) -> bool:
+    """Whether the result of `ClassModel.call` is the recorded one. An exception is recorded by name."""
+    if output is UNKNOWN:
+        return True
+    if type(result) in _SCALARS and type(output) is type(result):
+        return bool(result == output)
+    if type(result) is Raised:
+        return bool(result.name == output)
+    if type(result) is list and type(output) is list and len(result) != len(output):
+        return False
+    return token(result) == token(output)
+
+
+def _acknowledges(output: Value, value: Value) -> bool:
+    return output is True or output in ("ok", "OK") or token(output) == token(value)
+
+
+def _attributes(value: object) -> dict[str, Any]:
+    return fields_in(value) or {}
+
+
+def _can_copy(value: object) -> bool:
+    try:
+        snapshot(value)
+    except UncopyableError:
+        return False
+    return True

@@ -1,0 +1,170 @@
+"""Give the result of a method the form in which a history stores it.
+
+That form depends on the recorder and the file: JSON has no tuples, sets or integer keys, but a CBOR file
+and a recording in memory keep some of them. The recorded result shows which form was used.
+"""
+
+import dataclasses
+from collections import Counter
+from collections.abc import Iterable, Mapping, Sequence, Set as AbstractSet
+from contextlib import suppress
+from datetime import date
+from decimal import Decimal
+from enum import Enum
+from itertools import chain, repeat
+from numbers import Number
+from typing import Final
+from uuid import UUID
+
+from msgspec import Struct, structs
+
+from gong.checker.values import Value, token
+from gong.history.rich_values import Instance, canonical_text
+
+_PLAIN: Final = frozenset({type(None), bool, int, float, str, bytes})
+
+_COLLECTIONS: Final = (list, tuple, set, frozenset)
+
+_SHOWN_DEPTH_MAX: Final = 4
+"""Deeper parts of a state are not shown. That also ends a cycle of references."""
+
+
+class UnrecordableError(Exception):
+    """No history can hold this result. The message is the name of its type."""
+
+
+def as_recorded(result: Value, like: Value) -> Value:
+    """Return a copy of the result, whose token equals that of `like` if `like` is a record of it.
+
+    Raises:
+        UnrecordableError: the result is or contains an object without public data.
+    """
+    if type(result) in _PLAIN:
+        return result
+    if isinstance(result, Enum):
+        return _member(result, like)
+    if isinstance(result, str | bytes | bytearray | Number | date | UUID):
+        return _scalar(result, like)
+    if isinstance(result, Mapping):
+        return _mapping(result, like)
+    if isinstance(result, AbstractSet):
+        return _set(result, like)
+    if isinstance(result, tuple) and isinstance(like, dict) and hasattr(result, "_asdict"):
+        return _mapping(result._asdict(), like)
+    if isinstance(result, Iterable) and not dataclasses.is_dataclass(result):
+        return _list(list(result), like)
+    return _record(result, like)
+
+
+def _list(items: list[Value], like: Value) -> list[Value]:
+    if _PLAIN.issuperset(map(type, items)):
+        return items
+    likes = list(like) if isinstance(like, _COLLECTIONS) else []
+    return list(map(as_recorded, items, chain(likes, repeat(likes[-1] if likes else None))))
+
+
+def _member(result: Enum, like: Value) -> Value:
+    if isinstance(like, Enum):
+        return result
+    if isinstance(like, Instance):
+        return Instance(f"{type(result).__name__}.{result.name}", {})
+    is_name = isinstance(like, str) and like in type(result).__members__
+    is_value = any(one.value == like for one in type(result))
+    return result.name if is_name and not is_value else as_recorded(result.value, like)
+
+
+def _scalar(result: Value, like: Value) -> Value:
+    if isinstance(result, bytearray):
+        return bytes(result)
+    if isinstance(result, Decimal) and isinstance(like, str | float):
+        with suppress(ArithmeticError):  # the string is not a number
+            return like if Decimal(str(like)) == result else result
+    if isinstance(like, str) and not isinstance(result, str | bytes | int | float):
+        return result.isoformat() if isinstance(result, date) else str(result)
+    return result
+
+
+def _mapping(result: Mapping[Value, Value], like: Value) -> dict[Value, Value]:
+    likes = like if isinstance(like, dict) else {}
+    has_strings = bool(likes) and all(isinstance(name, str) for name in likes)
+    other = next(iter(likes.values()), None)
+    names = [json_key(name) for name in result] if has_strings else list(result)
+    if len(set(names)) < len(names):  # such as 1 and "1"
+        names = list(result)
+    return {
+        name: as_recorded(item, likes.get(name, other))
+        for name, item in zip(names, result.values(), strict=True)
+    }
+
+
+def json_key(name: Value) -> Value:
+    """Return the string that JSON has for this key of an object, or the key itself if there is none."""
+    if isinstance(name, Enum):
+        return json_key(name.value)
+    return canonical_text(name) if isinstance(name, int | float | None) else name
+
+
+def _set(result: AbstractSet[Value], like: Value) -> Value:
+    """A set matches its elements in any order."""
+    likes = list(like) if isinstance(like, _COLLECTIONS) else []
+    items = [as_recorded(item, likes[0] if likes else None) for item in result]
+    is_same = len(items) == len(likes) and Counter(map(token, items)) == Counter(map(token, likes))
+    if is_same and isinstance(like, _COLLECTIONS):
+        return like
+    return sorted(items) if {*map(type, items)} in ({int}, {str}) else sorted(items, key=repr)
+
+
+def _record(result: Value, like: Value) -> Value:
+    if type(like) is type(result) and result == like:
+        return like
+    name, fields = type(result).__name__, fields_in(result)
+    if fields is None:
+        raise UnrecordableError(name)
+    if isinstance(result, Instance):
+        name = result.class_name_
+    if isinstance(like, list | tuple):
+        return as_recorded(list(fields.values()), like)
+    if isinstance(like, dict):
+        return _mapping(fields, like)
+    found = Instance(name, _mapping(fields, likes := fields_in(like)))
+    is_same = type(like) is type(result) and token(found.parts_) == token(likes)
+    return like if is_same else found
+
+
+def fields_in(value: Value) -> dict[str, Value] | None:
+    """Return the attributes of an object, or None if it is not one that has any."""
+    if isinstance(value, Instance):
+        return value.parts_
+    if isinstance(value, Struct):
+        return structs.asdict(value)
+    if callable(value):
+        return None
+    if dataclasses.is_dataclass(value):
+        return {field.name: getattr(value, field.name) for field in dataclasses.fields(value)}
+    state = object.__getstate__(value) if type(value).__module__ != "builtins" else None
+    parts = state if isinstance(state, tuple) else (state,)
+    return {name: item for part in parts if part for name, item in part.items()} or None
+
+
+def readable(value: Value, depth: int = 0) -> Value:
+    """Return an object's data as lists, dictionaries and scalars, for a message."""
+    if type(value) in _PLAIN:
+        return value
+    if isinstance(value, Enum):
+        return value.name
+    if depth > _SHOWN_DEPTH_MAX:
+        return "…"
+    if isinstance(value, Mapping):
+        return {_name(name): readable(item, depth + 1) for name, item in value.items()}
+    if isinstance(value, AbstractSet):
+        return sorted((readable(item, depth + 1) for item in value), key=repr)
+    if isinstance(value, Sequence) and not isinstance(value, str | bytes):
+        return [readable(item, depth + 1) for item in value]
+    if isinstance(value, str | bytes | Number | date | UUID):
+        return value
+    fields = fields_in(value)
+    return f"<{type(value).__name__}>" if fields is None else readable(fields, depth)
+
+
+def _name(name: Value) -> Value:
+    return name if type(name) in _PLAIN else canonical_text(readable(name))

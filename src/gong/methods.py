@@ -1,0 +1,42 @@
+"""The methods of an ordinary class that are its operations, and the mark of those that change nothing."""
+
+from collections.abc import Callable
+from types import FunctionType
+from typing import Final, TypeVar
+
+_F = TypeVar("_F", bound=Callable[..., object])
+
+_MARK: Final = "__gong_read_only__"
+
+
+def read_only(method: _F) -> _F:
+    """Mark a method that never changes its object. The method itself is returned.
+
+    The checker need not try such a call in every position, and reports a marked method that does
+    change the object.
+    """
+    if isinstance(method, property | type) or not callable(method):
+        raise TypeError(f"@gong.read_only must be placed directly above a method, not {method!r}")
+    setattr(method, _MARK, True)
+    return method
+
+
+def is_read_only(kind: type, name: str) -> bool:
+    """Return whether the method has the mark. A method that overrides another does not inherit it."""
+    return getattr(getattr(kind, name), _MARK, False) is True
+
+
+def public_methods(kind: type) -> tuple[str, ...]:
+    """Return the names of the methods that do not begin with `_`, in the order of their definitions."""
+    members = {name: m for base in reversed(kind.__mro__) for name, m in vars(base).items()}
+    return tuple(
+        name for name, member in members.items() if not name.startswith("_") and _is_method(member)
+    )
+
+
+def _is_method(member: object) -> bool:
+    """A class or another callable without `__get__` is data, because it does not receive `self`."""
+    if isinstance(member, FunctionType):
+        return True
+    is_bound = hasattr(type(member), "__get__") and not isinstance(member, classmethod)
+    return callable(member) and is_bound
