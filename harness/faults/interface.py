@@ -20,6 +20,7 @@ from gong.harness.faults.coverage.crashes import CrashCoverage
 from gong.harness.faults.coverage.events import EventCoverage
 from gong.harness.faults.coverage.housekeeping import Survey
 from gong.harness.faults.coverage.points import PointCoverage
+from gong.harness.faults.obstacle import Obstacle
 from gong.harness.faults.plan import CallFault, Crash, FaultTimes, Moment, PlannedFault, Step
 from gong.harness.faults.traits import Traits
 from gong.harness.formatting.secret_values import Secrets
@@ -96,14 +97,20 @@ class FaultStats:
         self.effects[fault] = self.effects.get(fault, 0) + times
 
     def note_missed(
-        self, fault: str, crashes: Sequence[Moment | Crash | CallFault], advice: str = ""
+        self,
+        fault: str,
+        crashes: Sequence[Moment | Crash | CallFault],
+        advice: str = "",
+        *,
+        is_late: bool = False,
     ) -> None:
-        """Warn that a replay has not reached these points."""
+        """Warn that a replay has not reached these points, with `is_late` because its time was up."""
         if crashes:
-            warning = f"the replay did not reach {crashes[0].place}{advice}"
-            self.missed[crashes[0].place] = warning
+            place = crashes[0].place
+            text = f"the replay did not reach {place}{' in time' if is_late else ''}{advice}"
+            self.missed[place] = warning = Obstacle(text, needs_time=is_late, place=place)
             # If a whole wait was in vain, more time for the later steps would not help.
-            if not advice or fault not in self.not_injected:
+            if not (advice or is_late) or fault not in self.not_injected:
                 self.not_injected[fault] = warning
 
 

@@ -10,6 +10,7 @@ from gong.harness.faults.fault import Fault, Kind, Need, Role, Strategy, instanc
 from gong.harness.faults.interface import FaultStats
 from gong.harness.faults.kinds import KINDS, action_of
 from gong.harness.faults.moments.sources import SOURCES
+from gong.harness.faults.obstacle import Obstacle
 from gong.harness.faults.plan import Plan, PlannedFault
 from gong.harness.faults.traits import Family, Lacks, Placement, why_not
 from gong.harness.faults.when import When, checked_pattern, is_standing
@@ -18,7 +19,7 @@ from gong.harness.streams import stream
 ALL: Final = "all"
 SWARM: Final = "swarm"
 _NOT_DRAWN: Final = "the swarm did not draw it; use another --seed, or name the fault"
-_NO_TIME: Final = "no time was left in the run; raise --time-limit, or name the faults that matter"
+_NO_TIME: Final = Obstacle("no time was left in the run for all kinds of fault", needs_time=True)
 _NO_SUCCESS: Final = "no operation succeeded, and faults start only after the first success"
 
 

@@ -26,7 +26,7 @@ from gong.harness.report.coverage_table import COVERAGE_COLUMNS, columns_for, co
 from gong.harness.report.remarks import remarks_of
 from gong.harness.run.observations import Progress
 from gong.harness.run.result import FindingKind, Latency, RunResult, Searched
-from gong.harness.run.untested import is_summed_up, untested_line
+from gong.harness.run.untested import untested_line
 from gong.harness.timeline.client_errors import ErrorGroup
 from gong.harness.timeline.coverage import Coverage
 from gong.harness.timeline.fault_context import with_fewer_faults, without_faults
@@ -244,7 +244,7 @@ def _remarks(result: RunResult, detail: _Detail) -> list[str]:
     if detail.is_verbose:
         return [f"  {remark}" for remark in remarks]
     if result.outcome == "passed":
-        warnings = (each for each in result.warnings if not is_summed_up(each, result))
+        warnings = (each.message for each in result.findings_of("warning") if not each.untested)
         return [f"  warning: {visible_lines(each)}" for each in dict.fromkeys(warnings)]
     limits = {visible_lines(f.text) for f in result.findings if f.kind == FindingKind.COVERAGE}
     if _shows_fault(result):  # the story has the logged errors that concern the request

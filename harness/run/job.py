@@ -26,6 +26,13 @@ class Allowance:
     check_s: float | None = None
     mark: Path | None = None
     """A file that exists while a thread may be hanging. At its end, a search waits for such a run."""
+    is_length_drawn: bool = False
+    """Whether a search draws the length of its runs. `--time-limit` would rule out several recipes."""
+
+    @property
+    def more_time(self) -> str:
+        """The advice for a test that has lacked time."""
+        return "run a longer search" if self.is_length_drawn else "raise --time-limit"
 
     def set_mark(self, *, is_suspect: bool) -> None:
         """Create or remove that file."""

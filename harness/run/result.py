@@ -1,15 +1,17 @@
 """The result of a run: what `result.json` stores and `gong run --json` prints."""
 
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from enum import StrEnum
 from typing import Any, Final, Literal, Protocol, Self, TypeAlias
 
 import msgspec
 from msgspec import UNSET, Struct, UnsetType
+from msgspec.structs import replace
 
 from gong.harness.exit_codes import ExitCode
 from gong.harness.faults.interface import Kill
 from gong.harness.faults.plan import FaultTimes
+from gong.harness.formatting.plurals import count_of
 from gong.harness.timeline.client_errors import ErrorGroup
 from gong.harness.timeline.coverage import Coverage
 
@@ -77,11 +79,39 @@ class Found(Struct, frozen=True, kw_only=True):
     """If the finding only limits a pass, a few words on what was not tested."""
     time: int | UnsetType = UNSET
     """When an assertion was broken, on the clock of the history."""
+    runs: int | UnsetType = UNSET
+    """In a search, how many runs have had this finding."""
+    example: str | UnsetType = UNSET
+    """The directory of one of those runs, if the search has kept one."""
+    left_undecided: bool | UnsetType = UNSET
+    """Whether the finding is the reason why those runs were undecided."""
+
+    @classmethod
+    def warning(cls, text: str) -> Self:
+        """Return a warning of no particular kind."""
+        return cls(level="warning", kind=FindingKind.REMARK.value, text=text)
+
+    @classmethod
+    def note(cls, text: str) -> Self:
+        """Return a note of no particular kind."""
+        return cls(level="note", kind=FindingKind.REMARK.value, text=text)
+
+    @property
+    def message(self) -> str:
+        """The text as it is printed."""
+        if not self.runs:
+            return self.text
+        runs = count_of(self.runs, "run")
+        if self.example:
+            runs += f" ({self.example})" if self.runs == 1 else f", such as {self.example}"
+        return f"{'no verdict for' if self.left_undecided else 'in'} {runs}: {self.text}"
 
     def __hash__(self) -> int:
         return hash((self.kind, self.subject, self.text))
 
 
+_PRINTED: Final = {"failure": "failures", "warning": "warnings", "note": "notes"}
+"""The field of a result that has the messages of the findings of each level."""
 _MISSED_WRITE: Final = frozenset({"stale read", "lost write", "lost update"})
 """The anomalies in which an operation misses a write. The nearby operations decide which it is."""
 
@@ -362,7 +392,26 @@ class RunResult(Struct, frozen=True, kw_only=True):
         outcome = stored.get("outcome") or _outcome_in_first_version(stored)
         if "findings" not in stored and outcome == "failed":
             stored = {**stored, "findings": [_failure_in_early_versions(stored)]}
-        return msgspec.convert({**stored, "outcome": outcome, "details": details}, cls)
+        result = msgspec.convert({**stored, "outcome": outcome, "details": details}, cls)
+        return replace(result, findings=[*result.findings, *_remarks_without_findings(result)])
+
+    def with_findings(self, findings: Iterable[Found]) -> Self:
+        """Replace the findings. This is the only way to change `failures`, `warnings` and `notes`."""
+        found = sorted(findings, key=lambda each: (each.level == "note", each.level == "warning"))
+        printed = {
+            field: [each.message for each in found if each.level == level]
+            for level, field in _PRINTED.items()
+        }
+        printed["warnings"] = [text for text in printed["warnings"] if text != self.reason]
+        return replace(self, findings=found, **printed)
+
+    def warning_first(self, *texts: str) -> Self:
+        """Add warnings before the others."""
+        return self.with_findings([*map(Found.warning, texts), *self.findings])
+
+    def findings_of(self, level: str) -> list[Found]:
+        """Return the findings of one level, such as "warning"."""
+        return [each for each in self.findings if each.level == level]
 
     def as_json(self) -> dict[str, Any]:
         """Return the JSON form."""
@@ -388,6 +437,17 @@ class RunResult(Struct, frozen=True, kw_only=True):
     def subject(self) -> str:
         """What tells failures with one `anomaly` apart, such as the message of an assertion."""
         return self.findings[0].subject if self.findings and self.outcome == "failed" else ""
+
+
+def _remarks_without_findings(result: RunResult) -> list[Found]:
+    """Return the warnings and notes that earlier versions stored only as text."""
+    known = {each.message for each in result.findings}
+    # A search of 0.6.0 stored the gaps of its runs as findings, and again with a prefix as warnings.
+    gaps = tuple(each.text for each in result.findings if each.untested)
+    return [
+        *(Found.warning(t) for t in result.warnings if t not in known and not t.endswith(gaps)),
+        *(Found.note(text) for text in result.notes if text not in known),
+    ]
 
 
 def _failure_in_early_versions(stored: Mapping[str, Any]) -> dict[str, str]:

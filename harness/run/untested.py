@@ -20,11 +20,6 @@ def untested_line(result: RunResult) -> str:
     return "; ".join(parts)
 
 
-def is_summed_up(warning: str, result: RunResult) -> bool:
-    """Return whether the line stands for this warning. A search adds a prefix to those of its runs."""
-    return any(each.untested and warning.endswith(each.text) for each in result.findings)
-
-
 def _parts(result: RunResult) -> Iterator[str]:
     untried = untried_values(result.choices) if result.search else {}
     yield _faults(result, [*result.faults_skipped, *untried.pop(FAULT, ())])

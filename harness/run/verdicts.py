@@ -15,6 +15,7 @@ from msgspec.structs import replace
 from gong.checker import Invalid, NotLinearizable, Verdict
 from gong.harness.cluster.assertions import output_file, read_assertions
 from gong.harness.cluster.client_assertions import reporting_assertions
+from gong.harness.faults.obstacle import advised
 from gong.harness.formatting.verdict_json import explanation_json, findings_json
 from gong.harness.planning.memory import with_injected
 from gong.harness.report import linearization
@@ -79,7 +80,10 @@ def judge(
         tested=run.system.describe(options),
         program=observed.program or None,
         images=dict(options.image_ids),
-        faults_skipped={**observed.faults_skipped, **run.faults_skipped},
+        faults_skipped={
+            kind: advised(why, ended.more_time)
+            for kind, why in {**observed.faults_skipped, **run.faults_skipped}.items()
+        },
         fail_fast=_fail_fast(ended) if options.fail_fast else None,
         virtual_time=observed.virtual_time,
         errors=errors,
@@ -122,6 +126,7 @@ def _ended_run(
             timeline, time_limit_s=options.time_limit_s, max_unavailable_s=options.max_unavailable_s
         ),
         assertions=read_assertions(directory.path),
+        more_time=run.allowance.more_time,
     )
 
 
@@ -158,24 +163,16 @@ def _conclusion(verdict: Verdict, found: list[Finding], observed: Observed) -> R
     worst = found[0] if found else Finding(Level.NOTE, "")
     outcome = worst.level.outcome
     reason = None if outcome == "passed" else worst.reason or worst.text or None
-
-    def shown(level: Level) -> list[str]:
-        return [each.text for each in found if each.level is level and outcome in each.outcomes]
-
     details = {"anomalies": []} if worst.level is Level.MEANINGLESS else findings_json(verdict)
     return RunResult(
         outcome=outcome,
         verdict="undecided" if outcome == "undecided" else verdict.kind.value,
         reason=reason,
-        findings=[each.stored(observed.last_words) for each in found if outcome in each.outcomes],
-        failures=shown(Level.FAILURE),
-        warnings=[text for text in shown(Level.WARNING) if text != reason],
-        notes=shown(Level.NOTE),
         counterexample=_violation(verdict) if worst.level is Level.VIOLATION else None,
         summary=details.pop("summary", []),
         violated=details.pop("violated", None),
         details=details,
-    )
+    ).with_findings(each.stored(observed.last_words) for each in found if outcome in each.outcomes)
 
 
 def _violation(verdict: Verdict) -> Violation:

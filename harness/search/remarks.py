@@ -2,83 +2,75 @@
 
 import re
 from collections import Counter
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
-from typing import Final
+from typing import Final, TypeAlias
+
+from msgspec import UNSET
+from msgspec.structs import replace
 
 from gong.harness.formatting.plurals import count_of
-from gong.harness.run.result import FindingKind, RunResult
+from gong.harness.run.result import FindingKind, Found, RunResult
 
 _OF_COVERAGE: Final = (FindingKind.FAULT_GAP, FindingKind.TOO_QUIET)
 """These only say what a run has not tested, so its directory would show nothing more."""
 
 
+_Key: TypeAlias = tuple[str, str, str]
+
+
 @dataclass(slots=True)
 class _Example:
-    text: str
+    found: Found
     run: RunResult | None
 
 
 @dataclass(slots=True)
 class Remarks:
-    """Messages of many runs. Those whose first lines differ only in their numbers count as one."""
+    """Findings of many runs. Those that differ only in the numbers of their messages count as one."""
 
-    preposition: str
-    """The words before the number of runs."""
     shown_max: int | None = 5
-    _counts: Counter[tuple[str, str]] = field(default_factory=Counter)
-    _examples: dict[tuple[str, str], _Example] = field(default_factory=dict)
+    _counts: Counter[_Key] = field(default_factory=Counter)
+    _examples: dict[_Key, _Example] = field(default_factory=dict)
 
-    def add(self, result: RunResult, messages: Iterable[str]) -> None:
-        """Count the messages of a run, which may become the example of some."""
-        findings = {each.text: each for each in result.findings}
+    def add(self, result: RunResult, findings: Iterable[Found]) -> None:
+        """Count findings of a run, which may become the example of some."""
         candidates = {}
-        for text in messages:
-            found = findings.get(text)
-            # The first lines of two logged errors are alike, even if their exceptions differ.
-            subject = found.subject if found and found.kind == FindingKind.LOGGED_ERROR else ""
-            is_worth_keeping = result.run and not (found and found.kind in _OF_COVERAGE)
-            candidates[_shape(text), subject] = _Example(text, result if is_worth_keeping else None)
+        for found in findings:
+            is_worth_keeping = result.run and found.kind not in _OF_COVERAGE
+            candidates[_key(found)] = _Example(found, result if is_worth_keeping else None)
         self._counts.update(candidates.keys())
-        for kind, example in candidates.items():
-            if kind not in self._examples or self._examples[kind].run is None:
-                self._examples[kind] = example
-        for kind in self._examples.keys() - self._shown():
-            self._examples[kind].run = None  # this bounds the space on the disk
+        for key, example in candidates.items():
+            if key not in self._examples or self._examples[key].run is None:
+                self._examples[key] = example
+        for key in self._examples.keys() - self._shown():
+            self._examples[key].run = None  # this bounds the space on the disk
 
-    def forget(self, messages: Iterable[str]) -> None:
-        """Remove the messages that another run has disproved."""
-        for kind in ((_shape(each), "") for each in messages):
-            del self._counts[kind]
-            self._examples.pop(kind, None)
+    def forget(self, is_disproved: Callable[[Found], bool]) -> None:
+        """Remove the findings that another run has disproved."""
+        for key in [key for key, each in self._examples.items() if is_disproved(each.found)]:
+            del self._counts[key], self._examples[key]
 
-    def _shown(self) -> list[tuple[str, str]]:
-        return [kind for kind, _ in self._counts.most_common(self.shown_max)]
-
-    @property
-    def texts(self) -> list[str]:
-        """One message of each kind."""
-        return [each.text for each in self._examples.values()]
+    def _shown(self) -> list[_Key]:
+        return [key for key, _ in self._counts.most_common(self.shown_max)]
 
     @property
     def runs(self) -> list[RunResult]:
-        """The runs to which `lines` refers."""
+        """The runs to which `summed_up` refers."""
         return [each.run for each in self._examples.values() if each.run]
 
-    def lines(self, places: Mapping[str | None, str]) -> Iterator[str]:
-        """Yield the most common messages. `places` has the new directory of each of the `runs`."""
-        for kind in self._shown():
-            number, example = self._counts[kind], self._examples[kind]
-            runs = count_of(number, "run")
-            if example.run and (place := places.get(example.run.run)):
-                runs += f" ({place})" if number == 1 else f", such as {place}"
-            yield f"{self.preposition} {runs}: {example.text}"
-        if rare := [
-            self._examples[kind].text for kind in self._counts if kind not in self._shown()
-        ]:
+    def summed_up(self, places: Mapping[str | None, str]) -> Iterator[Found]:
+        """Yield the most common findings. `places` has the new directory of each of the `runs`."""
+        for key in (shown := self._shown()):
+            example = self._examples[key]
+            place = example.run and places.get(example.run.run)
+            yield replace(
+                example.found, level="warning", runs=self._counts[key], example=place or UNSET
+            )
+        if rare := [self._examples[key].found for key in self._counts if key not in shown]:
             more = count_of(len(rare), "rarer message")
-            yield f"the runs had {more} of this sort, such as: {rare[0]}"
+            yield Found.warning(f"the runs had {more} of this sort, such as: {rare[0].text}")
 
 
-def _shape(message: str) -> str:
-    return re.sub(r"[\d.,]*\d", "0", message.partition("\n")[0])
+def _key(found: Found) -> _Key:
+    return found.kind, found.subject, re.sub(r"[\d.,]*\d", "0", found.text.partition("\n")[0])

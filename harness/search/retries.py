@@ -7,7 +7,7 @@ from typing import Final
 
 from gong.harness.formatting.plurals import count_of, times
 from gong.harness.run.job import Job
-from gong.harness.run.result import RunResult
+from gong.harness.run.result import FindingKind, Found, RunResult
 from gong.harness.search.replaced_calls import ReplacedCalls
 from gong.harness.search.scenario import Attempt, Scenario, reached_by
 
@@ -141,10 +141,11 @@ class Retry:
             for old, new in self.replaced.successors(self.scenario).items()
         ]
 
-    def is_about_replaced_call(self, warning: str) -> bool:
+    def is_about_replaced_call(self, found: Found) -> bool:
         """Return whether a run has missed a call only because gong did not yet know its successor."""
-        replaced = self.replaced.successors(self.scenario)
-        return any(f"did not reach {old}" in warning for old in replaced)
+        is_miss = found.kind in {FindingKind.NOT_REACHED, FindingKind.TOO_QUIET}
+        is_replaced = found.subject in self.replaced.successors(self.scenario)
+        return found.level == "warning" and is_miss and is_replaced
 
     def comparison(self, failure: RunResult) -> str:
         """Say how a run of the scenario has failed."""

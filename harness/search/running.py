@@ -1,7 +1,6 @@
 """Perform the runs of a search, several at a time, and keep only those that its result names."""
 
 import dataclasses
-import re
 import shlex
 import shutil
 from collections.abc import Awaitable, Callable, Iterator
@@ -22,7 +21,7 @@ from gong.harness.files.scratch import scratch_directory
 from gong.harness.formatting.plurals import count_of
 from gong.harness.report import write_run_report
 from gong.harness.run.job import Job
-from gong.harness.run.result import DistinctFailure, FindingKind, RunResult
+from gong.harness.run.result import DistinctFailure, FindingKind, Found, RunResult
 from gong.harness.run.stored.directory import RunDirectory
 from gong.harness.search.planning import Trial
 from gong.harness.search.record.recorder import Recorder, recording
@@ -41,8 +40,6 @@ _STORED_RUNS_MAX: Final = 30
 """Stored failures get this share of the time, but at least one run each, and at most so many."""
 _MARK: Final = ".awaited-"
 """The beginning of the name of each `Allowance.mark`."""
-_LONGER_RUNS: Final = re.compile(rb"(?<=[Rr])aise --time-limit(?: or lower --fault-interval)?")
-"""Advice for a single run. In a search, these options rule out several kinds of run."""
 
 
 @dataclass(slots=True, kw_only=True)
@@ -103,11 +100,7 @@ class Search:
             for example in tally.examples() if deciding is None else ():
                 places[example.run] = str(_move(example, folder, out, is_latest=False).run)
                 write_run_report(Path(places[example.run]))
-        result = self._concluded(tally.result(deciding, places))
-        if not self.trial.has_time_limit:
-            text = _LONGER_RUNS.sub(b"un a longer search", msgspec.json.encode(result.as_json()))
-            result = RunResult.of(msgspec.json.decode(text))
-        return result
+        return self._concluded(tally.result(deciding, places))
 
     async def _try_seeds(self, out: Path, show: Callable[[], Awaitable[None]]) -> None:
         tally = self.tally
@@ -186,7 +179,8 @@ class Search:
     async def _perform(self, job: Job, out: Path) -> RunResult:
         self.tally.unfinished += 1
         mark = out.absolute() / f"{_MARK}{next(self._numbers)}"  # noqa: ASYNC240 - it is only a name
-        job = dataclasses.replace(job, allowance=self.tally.allowance(mark))
+        allowance = self.tally.allowance(mark, is_length_drawn=not self.trial.has_time_limit)
+        job = dataclasses.replace(job, allowance=allowance)
         result = await self.perform(job, out)
         mark.unlink(missing_ok=True)
         self.tally.unfinished -= 1
@@ -242,30 +236,34 @@ class Search:
     def _concluded(self, result: RunResult) -> RunResult:
         """Store the failures, and add what the search has shown about the earlier ones."""
         assert result.search is not None
-        notes, warnings = [*result.notes], [*self.trial.warnings, *result.warnings]
+        found = result.findings
         for retry in (*self.trial.retries, *filter(None, [self.checked])):
-            warnings = [each for each in warnings if not retry.is_about_replaced_call(each)]
+            found = [each for each in found if not retry.is_about_replaced_call(each)]
+        first, last, notes = [*self.trial.warnings], list[str](), list[str]()
         if self.checked:
             notes += self.checked.replacements()
         elif result.outcome == "passed" and (few := self.tally.why_too_few_runs()):
-            warnings.insert(0, few)
+            first.insert(0, few)
         if self._why_real_time:
-            warnings.append(f"the search changed to real time, because {self._why_real_time}")
+            last.append(f"the search changed to real time, because {self._why_real_time}")
         searched = replace(
             result.search,
-            failures=[self._stored(each, warnings) for each in self.tally.failures],
+            failures=[self._stored(each, last) for each in self.tally.failures],
             reached=self.checked.times_reached if self.checked else None,
         )
-        result = replace(result, search=searched, notes=notes, warnings=warnings)
-        if result.outcome == "failed":
-            return result
-        for retry in self.trial.retries:
+        for retry in self.trial.retries if result.outcome != "failed" else ():
             if retry.times_reached:
                 notes.append(
                     " ".join((f"{retry.source}:", *retry.replacements(), retry.evidence()))
                 )
             elif retry.outcomes:
-                warnings.append(f"{retry.source} was not tested: {retry.why_untested()}")
+                last.append(f"{retry.source} was not tested: {retry.why_untested()}")
+        found = [*found, *map(Found.warning, last), *map(Found.note, notes)]
+        result = replace(result, search=searched).with_findings(found).warning_first(*first)
+        return result if result.outcome == "failed" else self._with_answer(result)
+
+    def _with_answer(self, result: RunResult) -> RunResult:
+        """Say what a search that has not failed shows about the fixes of earlier failures."""
         tested = sum(bool(retry.times_reached) for retry in self.trial.retries)
         if tested and self.checked is None and result.outcome == "passed":
             answer = f"gong tried {count_of(tested, 'stored failure')} again, and no run failed."
@@ -273,7 +271,8 @@ class Search:
         if self.checked is None or self.tally.problem or not result.ok:
             return result
         if not self.checked.scenario.anomaly:
-            warnings.insert(0, f"{self.checked.source} did not fail either, so this shows no fix")
+            source = self.checked.source
+            result = result.warning_first(f"{source} did not fail either, so this shows no fix")
         if self.checked.is_verified:
             answer = "\n".join((self.checked.evidence(), *self.checked.replacements()))
             return replace(result, answer=answer) if result.outcome == "passed" else result
@@ -282,11 +281,10 @@ class Search:
             outcome="undecided",
             verdict="undecided",
             reason=self.checked.why_untested(),
-            warnings=[*filter(None, [result.reason]), *warnings],
             answer="This shows no fix. Search for longer, or search again without --replay.",
-        )
+        ).warning_first(*filter(None, [result.reason]))
 
-    def _stored(self, failure: Failure, warnings: list[str]) -> DistinctFailure:
+    def _stored(self, failure: Failure, problems: list[str]) -> DistinctFailure:
         result, retry, file = failure.result, failure.retry, None
         if retry and retry is not self.checked:
             file = retry.source
@@ -295,7 +293,7 @@ class Search:
                 scenario = scenario_of(Path(str(result.run)), {})
                 file = store_failure(self.failures, scenario, self.trial.origin)
             except OSError as error:
-                warnings.append(f"cannot store the failure in {self.failures}: {error.strerror}")
+                problems.append(f"cannot store the failure in {self.failures}: {error.strerror}")
         return DistinctFailure(
             anomaly=str(result.anomaly),
             subject=result.subject,

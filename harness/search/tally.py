@@ -45,6 +45,7 @@ _EMPTY_RUNS_MAX: Final = 4
 """A search gives up after this many runs if all of them were empty. A run is empty if it is undecided,
 and one kind of operation never succeeded in it, or a service never worked."""
 _SIGNS_OF_EMPTY: Final = (FindingKind.NO_SUCCESS, FindingKind.NEVER_WORKED)
+_REMARKS: Final = ("warning", "note")
 _RUNS_MIN: Final = 10
 """A pass with fewer runs gets a warning. A search has about so many kinds of run."""
 _SKIPS_MIN: Final = 4
@@ -117,17 +118,14 @@ class Tally:
     _fully_tested: set[str] = field(default_factory=set)
     """The kinds of fault that some run has injected without leaving anything untested."""
     _calls: list[Any] = field(default_factory=list)
-    _gaps: set[Found] = field(default_factory=set)
     _never_used: set[str] | None = None
     """The roles that every run which passed has called unused."""
-    _disputable: set[Found] = field(default_factory=set)
-    """The warnings about unused roles and skipped checks, which another run may disprove."""
     _skipped: dict[str, str] = field(default_factory=dict)
     _assertions: dict[str, bool] = field(default_factory=dict)
     """For each assertion that must sometimes hold, whether it did in any run."""
-    _undecided: Remarks = field(default_factory=lambda: Remarks("no verdict for"))
-    _warnings: Remarks = field(default_factory=lambda: Remarks("in"))
-    _untested: Remarks = field(default_factory=lambda: Remarks("in", shown_max=None))
+    _undecided: Remarks = field(default_factory=Remarks)
+    _warnings: Remarks = field(default_factory=Remarks)
+    _untested: Remarks = field(default_factory=lambda: Remarks(shown_max=None))
     """The warnings that a summary has in one line. They must not displace the others."""
 
     @property
@@ -176,7 +174,7 @@ class Tally:
             cpu_s_of_recipes={name: fmean(each) for name, each in self._cpu_s_of_recipes.items()},
         )
 
-    def allowance(self, mark: Path) -> Allowance:
+    def allowance(self, mark: Path, *, is_length_drawn: bool) -> Allowance:
         """Return the limits of the next run, so that no single run uses up the search."""
         share_s = _CHECK_SHARE * min(self.limit_s, self.cpu_limit_s)
         busy_s = max(_BUSY_MIN_S, _BUSY_FACTOR * self._costliest_s)
@@ -184,6 +182,7 @@ class Tally:
             busy_s=busy_s if self._costliest_s else Allowance().busy_s,
             check_s=min(max(_CHECK_S[0], share_s), _CHECK_S[1]),
             mark=mark,
+            is_length_drawn=is_length_drawn,
         )
 
     def _cpu_parts(self) -> dict[str, float]:
@@ -239,7 +238,7 @@ class Tally:
     def _add_undecided(self, result: RunResult) -> None:
         if not result.ok or any(each.kind in _SIGNS_OF_EMPTY for each in result.findings):
             self._empty_runs += 1
-        self._undecided.add(result, [str(result.reason)])
+        self._undecided.add(result, [_why_undecided(result)])
         if _suspicion(result) > (_suspicion(self._suspect) if self._suspect else 0):
             self._suspect = result
 
@@ -257,30 +256,34 @@ class Tally:
 
     def _add_warnings(self, result: RunResult) -> None:
         """Keep a warning about an untested fault, role or check only until another run tests it."""
-        gaps = {each for each in result.findings if each.kind == FindingKind.FAULT_GAP}
-        self._fully_tested |= result.faults.keys() - {each.subject for each in gaps}
-        self._gaps |= gaps
-        self._calls += filter(None, [result.calls])
-        of_calls = [each.text for each in result.findings if each.kind == FindingKind.UNTRIED_CALLS]
-        untested = [each.text for each in gaps if each.untested]
-        self._untested.add(result, [each for each in result.warnings if each in untested])
-        self._warnings.add(result, [e for e in result.warnings if e not in (*of_calls, *untested)])
-        for remarks in self._warnings, self._untested:
-            remarks.forget(gap.text for gap in self._gaps if gap.subject in self._fully_tested)
+        warnings = result.findings_of("warning")
 
-        unused = [each for each in result.findings if each.kind == FindingKind.UNUSED_ROLE]
-        roles = {each.subject for each in unused}
+        def subjects(kind: FindingKind) -> list[str]:
+            return [each.subject for each in result.findings if each.kind == kind]
+
+        self._fully_tested |= result.faults.keys() - subjects(FindingKind.FAULT_GAP)
+        self._calls += filter(None, [result.calls])
+        roles = {*subjects(FindingKind.UNUSED_ROLE)}
         self._never_used = roles if self._never_used is None else self._never_used & roles
-        skipped = [each for each in result.findings if each.kind == FindingKind.SKIPPED_CHECK]
-        self._skips.update(each.subject for each in skipped)
+        self._skips.update(subjects(FindingKind.SKIPPED_CHECK))
         self._checks = result.checks | self._checks
         self._checks |= {name: state for name, state in result.checks.items() if state != "skipped"}
-        self._disputable.update(unused, skipped)
-        self._warnings.forget(
-            each.text
-            for each in self._disputable
-            if each.subject not in self._never_used and self._checks.get(each.subject) != "skipped"
-        )
+        warnings = [each for each in warnings if each.kind != FindingKind.UNTRIED_CALLS]
+        self._untested.add(result, [each for each in warnings if each.untested])
+        self._warnings.add(result, [each for each in warnings if not each.untested])
+        for remarks in self._warnings, self._untested:
+            remarks.forget(self._is_disproved)
+
+    def _is_disproved(self, warning: Found) -> bool:
+        match warning.kind:
+            case FindingKind.FAULT_GAP:
+                return warning.subject in self._fully_tested
+            case FindingKind.UNUSED_ROLE:
+                return warning.subject not in (self._never_used or ())
+            case FindingKind.SKIPPED_CHECK:
+                return self._checks.get(warning.subject) != "skipped"
+            case _:
+                return False
 
     def _why_unchecked(self) -> str | None:
         """Say that some check has evidently no chance to run."""
@@ -295,12 +298,15 @@ class Tally:
             return None
         return f"this pass rests on only {count_of(passed, 'run')}; search for longer"
 
-    def _open_gaps(self) -> list[Found]:
-        """Return the findings behind the warnings about what no run has tested."""
-        examples = {*self._warnings.texts, *self._untested.texts}
-        gaps = sorted((gap for gap in self._gaps if gap.text in examples), key=lambda gap: gap.text)
-        calls = untried_calls(self._calls)
-        return [calls.stored(LastWords()), *gaps] if calls else gaps
+    def _remarks(self, places: Mapping[str | None, str]) -> Iterator[Found]:
+        """Yield the warnings of a search that no single run has decided."""
+        if self.runs and not self.faults:
+            yield Found.warning("no run injected a fault")
+        yield from self._undecided.summed_up(places)
+        yield from self._warnings.summed_up(places)
+        if calls := untried_calls(self._calls):
+            yield calls.stored(LastWords())
+        yield from self._untested.summed_up(places)
 
     def deciding_run(self) -> RunResult | None:
         """Return a run that failed or may hide a bug, or an undecided one if most were."""
@@ -334,7 +340,7 @@ class Tally:
             kept=[*places.values()],
         )
         if deciding is not None:
-            notes = list(deciding.notes)
+            notes = []
             if self._is_hopeless:
                 notes.append(
                     f"The search gave up, because its first {self.runs} runs were all undecided."
@@ -344,11 +350,13 @@ class Tally:
                     f"{count_of(passes, 'other run')} passed, but this run may hide a bug, so the "
                     "search is undecided."
                 )
-            return replace(deciding, search=searched, notes=notes)
+            return replace(deciding, search=searched).with_findings(
+                [*deciding.findings, *map(Found.note, notes)]
+            )
         passed = self._latest.get("passed") or RunResult(outcome="undecided")
-        gaps = self._open_gaps()
         # The runs of a stored failure inject faults without choosing them.
         choices = with_injected(self._choices, self.faults)
+        notes = [*filter(None, [untried_note(choices)])]
         problem = self.problem or self._why_unchecked()
         sizes = count_of(passed.cluster_size, "node")
         if len(self._sizes) > 1:
@@ -369,18 +377,9 @@ class Tally:
             faults_skipped={k: why for k, why in self._skipped.items() if k not in self.faults},
             satisfied=sorted(name for name, held in self._assertions.items() if held),
             unsatisfied=sorted(name for name, held in self._assertions.items() if not held),
-            warnings=[
-                *(["no run injected a fault"] if self.runs and not self.faults else []),
-                *self._undecided.lines(places),
-                *self._warnings.lines(places),
-                *self._untested.lines(places),
-                *(each.text for each in gaps if each.kind == FindingKind.UNTRIED_CALLS),
-            ],
-            findings=gaps,
             choices=choices,
-            notes=[*filter(None, [untried_note(choices)])],
             search=searched,
-        )
+        ).with_findings([*self._remarks(places), *map(Found.note, notes)])
 
     def progress_line(self, elapsed_s: float, checking: int = 0) -> str:
         """Describe how far the search has come. The last parts are left out if they do not fit."""
@@ -409,12 +408,18 @@ def _of_limit(used_s: float, limit_s: float) -> str:
     return f"{used_s:.0f} of {limit_s:g}" if used_s <= limit_s < inf else f"{used_s:.0f}"
 
 
+def _why_undecided(result: RunResult) -> Found:
+    """Return the reason of an undecided run, with the kind of the finding behind it."""
+    deciding = next((each for each in result.findings if each.level not in _REMARKS), None)
+    return replace(deciding or Found.warning(""), text=str(result.reason), left_undecided=True)
+
+
 def _lacked_only_a_target(result: RunResult) -> bool:
     """Return whether a run is undecided only because its special faults found nothing to hit.
 
     That says nothing about the test: a program without threads has no races between them.
     """
-    reasons = [each for each in result.findings if each.level not in {"warning", "note"}]
+    reasons = [each for each in result.findings if each.level not in _REMARKS]
     return bool(reasons) and all(
         (each.kind, each.subject) == (FindingKind.TOO_QUIET, SPECIAL_FAULTS) for each in reasons
     )
@@ -422,7 +427,7 @@ def _lacked_only_a_target(result: RunResult) -> bool:
 
 def _suspicion(result: RunResult) -> int:
     """Rank an undecided run by how likely it hides a bug. It is 0 if the run has only tested little."""
-    found = {each.kind: each for each in result.findings if each.level not in {"warning", "note"}}
+    found = {each.kind: each for each in result.findings if each.level not in _REMARKS}
     if FindingKind.UNCONFIRMED in found:
         return 3
     check = found.get(FindingKind.NOT_CHECKED)
@@ -434,14 +439,12 @@ def _suspicion(result: RunResult) -> int:
 def _as_retried(result: RunResult, retry: Retry) -> RunResult:
     """Leave out what a single replay says about itself, because `retry` sums that up."""
     kinds = {FindingKind.NOT_REACHED, FindingKind.REPLAY_DIVERGED}
-    summed_up = {each.text for each in result.findings if each.kind in kinds}
     return replace(
         result,
         answer=retry.comparison(result) if result.outcome == "failed" else None,
-        warnings=[each for each in result.warnings if each not in summed_up],
         faults_skipped={},
         choices={},  # they are those of the run that failed
-    )
+    ).with_findings(f for f in result.findings if f.level != "warning" or f.kind not in kinds)
 
 
 def _first_run(folder: Path | None) -> list[str]:

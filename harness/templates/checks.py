@@ -107,7 +107,10 @@ def check_commands(run: EndedRun, commands: Sequence[Command]) -> Iterator[Findi
 
     needed = drivers_among(drawn)
     if run.observed.problem is None and finished.isdisjoint(each.name for each in needed):
-        remedies = dict.fromkeys(remedy_for(errors.get(each.name)) for each in needed)
+        more_time = run.more_time.capitalize()
+        remedies = dict.fromkeys(
+            remedy_for(errors[each.name]) if each.name in errors else more_time for each in needed
+        )
         yield Finding(
             Level.INCONCLUSIVE,
             f"no driver ran to its end: {', '.join(map(why_unfinished, needed))}. "

@@ -235,9 +235,7 @@ class TemplateRun(StackRun):
 
 
 def remedy_for(error: object) -> str:
-    """Say what lets a command finish that has ended with this error, or with None never began."""
-    if error is None:
-        return "Raise --time-limit"
+    """Say what lets a command finish that has ended with this error."""
     if str(error).startswith(KILLED_BY_GONG):
         return (
             "A command must exit by itself; its output is in the run's logs. If it needs longer, "

@@ -11,6 +11,7 @@ from gong.harness.errors import StartError, UserCodeError
 from gong.harness.faults.actions.process import KillAll, NodeFault
 from gong.harness.faults.control import ClusterControl
 from gong.harness.faults.fault import Need, Placement
+from gong.harness.faults.obstacle import Obstacle
 
 CHANGE_TIMEOUT_S: Final = 30.0
 """How long a refused change is retried. etcd refuses changes for 5 s after a member has connected."""
@@ -116,7 +117,8 @@ class Upgrade(NodeFault):
         caveats = cluster.stats.caveats
         caveats.pop(self.name, None)
         if len(old) > 1:
-            caveats[self.name] = (
+            caveats[self.name] = Obstacle(
                 f"upgrade reached only {len(cluster.nodes) - len(old) + 1} of {len(cluster.nodes)} "
-                "nodes; raise --time-limit to test the whole upgrade"
+                "nodes",
+                needs_time=True,
             )

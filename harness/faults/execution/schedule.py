@@ -156,8 +156,8 @@ class Schedule:
                     else:
                         self._next = index + 1
                         notify()
-                        missed, advice = self._plan[index], " in time; raise --time-limit"
-                        self._target.fault_stats.note_missed(missed.kind, missed.points, advice)
+                        missed, stats = self._plan[index], self._target.fault_stats
+                        stats.note_missed(missed.kind, missed.points, is_late=True)
                 measuring.cancel_scope.cancel()
 
     async def end_early(self) -> None:

@@ -109,7 +109,7 @@ class Executor:
             if trio.current_time() >= cluster.deadline:
                 break
         late = [s.at for s in (self._stored or ())[len(self._recorded) :] if s.at and s.at.point]
-        cluster.stats.note_missed(self._name, late, " in time; raise --time-limit")
+        cluster.stats.note_missed(self._name, late, is_late=True)
         if self._undo_at < inf:
             await trio.sleep_until(self._undo_at)
         cluster.length_s = length_s

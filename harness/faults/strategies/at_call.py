@@ -28,6 +28,7 @@ from gong.harness.faults.fault import (
 )
 from gong.harness.faults.moments.traffic import calls_of
 from gong.harness.faults.moments.watch import Choice, Event
+from gong.harness.faults.obstacle import Obstacle
 from gong.harness.faults.plan import (
     ACTIONS,
     CALL_FAULT_MAX_S,
@@ -71,7 +72,7 @@ _LEFT_OUT_WITH: Final = {
     "http-errors": _OF_HTTP,
 }
 _LINKS: Final = (Need.CALLS, Ability.BREAK)
-_NO_TIME: Final = "no call came up in time; raise --time-limit"
+_NO_TIME: Final = Obstacle("no call came up in time", needs_time=True)
 _NO_CALLS: Final = (
     "gong saw no call to which it applies; a service must use the address that gong gives it for "
     "another, and gong's own clients are neither killed nor paused"

@@ -11,6 +11,7 @@ from gong.harness.cluster.roles import CLIENTS_ROLE
 from gong.harness.faults.control import IN_FLIGHT_MIN
 from gong.harness.faults.interface import FaultStats
 from gong.harness.faults.kinds import KINDS
+from gong.harness.faults.obstacle import Obstacle, advised
 from gong.harness.faults.traits import Need, Placement, Traits, separates_nodes
 from gong.harness.formatting.plurals import count_of, times
 from gong.harness.planning.options import RunOptions
@@ -54,13 +55,16 @@ def check_coverage(run: EndedRun) -> Iterator[Finding]:
     )
     has_served_by = "served_by" in dir(run.observed.client)
     gaps = run_warnings(run.timeline, has_served_by=has_served_by, topology=run.topology)
-    yield from (*gaps, *effect_warnings(options, stats))
-    for at, text in stats.missed.items():
+    yield from (*gaps, *effect_warnings(options, stats, run.more_time))
+    for at, why in stats.missed.items():
+        text = advised(why, run.more_time)
         yield Finding(Level.WARNING, text, UNLESS_FAILED, kind=FindingKind.NOT_REACHED, subject=at)
     level = Level.INCONCLUSIVE if run.requires_stress else Level.WARNING
     if too_light and run.observed.problem is None:  # a run that was cut short had no chance
         subject = SPECIAL_FAULTS if _has_only_special_faults(options) else ""
-        yield Finding(level, too_light, UNLESS_FAILED, kind=FindingKind.TOO_QUIET, subject=subject)
+        subject = Obstacle.of(too_light).place or subject
+        text = advised(too_light, run.more_time)
+        yield Finding(level, text, UNLESS_FAILED, kind=FindingKind.TOO_QUIET, subject=subject)
     if run.requires_stress and not (options.nemesis or run.timeline.coverage or options.vary):
         yield Finding(
             Level.WARNING,
@@ -92,14 +96,15 @@ def _has_only_special_faults(options: RunOptions) -> bool:
 
 def why_faults_proved_nothing(options: RunOptions, stats: FaultStats) -> str | None:
     """Return why a fault that the options ask for was not tested, or None if each was."""
-    advice = "raise --time-limit or lower --fault-interval"
     for name in options.named_faults:
         if not stats.faults.get(name):
-            return f"too quiet: {name} was never injected; {stats.not_injected.get(name, advice)}"
+            if why := stats.not_injected.get(name):
+                return Obstacle.of(why).after(f"too quiet: {name} was never injected; ")
+            return Obstacle(f"too quiet: {name} was never injected", needs_time=True)
         if why := _why_no_effect(name, options, stats):
             return f"too quiet: {why}"
     if options.nemesis and not any(stats.faults.values()):
-        return f"too quiet: no fault was injected; {advice}"
+        return Obstacle("too quiet: no fault was injected", needs_time=True)
     if _cut_traffic(stats) == 0 and _must_cut_traffic(options, stats):
         return (
             f"too quiet: no partition affected any traffic{_cause(options)}. To test without "
@@ -119,7 +124,7 @@ def faults_without_effect(options: RunOptions, stats: FaultStats) -> list[str]:
     return [name for name in stats.faults if _why_no_effect(name, options, stats)]
 
 
-def effect_warnings(options: RunOptions, stats: FaultStats) -> list[Finding]:
+def effect_warnings(options: RunOptions, stats: FaultStats, more_time: str) -> list[Finding]:
     """Return a warning for each kind of fault that had no effect, or that failed at times."""
     gaps, warnings = [], []
     for name, count in stats.faults.items():
@@ -131,7 +136,10 @@ def effect_warnings(options: RunOptions, stats: FaultStats) -> list[Finding]:
                 gaps.append(_gap_in(name, text, untested))
         elif errors := stats.errors.get(name):
             warnings.append(f"{name} failed in {len(errors)} of {count} attempts: {errors[-1]}")
-    warnings += (*stats.caveats.values(), *_weak_kills(options, stats))
+    warnings += (
+        *(advised(each, more_time) for each in stats.caveats.values()),
+        *_weak_kills(options, stats),
+    )
     return [*gaps, *findings(Level.WARNING, warnings, UNLESS_FAILED)]
 
 
@@ -201,8 +209,7 @@ def _cause(options: RunOptions) -> str:
     if _is_maelstrom(options):
         return (
             ": no node sent a message to another across a cut link, and messages to clients and "
-            "services are not cut; if the nodes do talk to each other, raise --rate, or "
-            "raise --time-limit"
+            "services are not cut; if the nodes do talk to each other, raise --rate"
         )
     if options.hosts:
         return ": no host received a packet from another's IPv4 addresses, as happens behind NAT"

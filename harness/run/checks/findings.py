@@ -39,6 +39,8 @@ class EndedRun:
     timeline: Timeline
     figures: Figures
     assertions: Sequence[Assertion] = ()
+    more_time: str
+    """The advice for a test that has lacked time."""
 
     @property
     def is_violated(self) -> bool:

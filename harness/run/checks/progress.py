@@ -63,11 +63,12 @@ def check_progress(run: EndedRun) -> list[Finding]:
                 return [
                     Finding(Level.FAILURE, f"{stall}; the promise is {bound_s:g} s", kind=_KIND)
                 ]
-    return [] if promised_s is None else [_evidence(timeline, periods, bound_s)]
+    return [] if promised_s is None else [_evidence(run, periods, bound_s)]
 
 
-def _evidence(timeline: Timeline, periods: Sequence[_Period], bound_s: float) -> Finding:
+def _evidence(run: EndedRun, periods: Sequence[_Period], bound_s: float) -> Finding:
     """Say how far a run without a stall has tested the promise."""
+    timeline = run.timeline
     unknown, writes = timeline.successes({Access.UNKNOWN}), timeline.successes({Access.WRITE})
     served = {f.start for p in periods if writes.between(p.start, p.end) for f in p.faults}
     if any(unknown.between(period.start, period.end) for period in periods):
@@ -86,7 +87,7 @@ def _evidence(timeline: Timeline, periods: Sequence[_Period], bound_s: float) ->
     elif periods:
         why = (
             "no write succeeded while a minority was broken, but too few were sent after the bound "
-            "to confirm a stall; raise --rate or --clients, or raise --time-limit"
+            f"to confirm a stall; raise --rate or --clients, or {run.more_time}"
         )
     else:
         why = (

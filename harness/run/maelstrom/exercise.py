@@ -21,6 +21,7 @@ from gong.harness.cluster.log_findings import scan_logs
 from gong.harness.cluster.nodes import SystemCluster
 from gong.harness.errors import InputError, as_input_error
 from gong.harness.faults.fault import Kind, Need
+from gong.harness.faults.obstacle import advised
 from gong.harness.faults.plan import Plan
 from gong.harness.faults.selection import SWARM
 from gong.harness.faults.when import standing_plan
@@ -220,6 +221,7 @@ class Exercise(Adapted):
             why = why_faults_proved_nothing(
                 replace(run.options, nemesis=aimed), observed.fault_stats
             )
+            why = why and advised(why, run.more_time)
             yield from findings(Level.INCONCLUSIVE, [why], kind=FindingKind.TOO_QUIET)
 
     def _warnings(self, run: EndedRun) -> Iterator[Finding]:

@@ -141,8 +141,8 @@ class Recorder:
 
     def conclude(self, result: RunResult) -> RunResult:
         """Save the outcome of the search, and return its result with what concerns the record."""
+        search, result = self.record.latest, result.warning_first(*self.warnings)
         assert result.search is not None
-        search, warnings = self.record.latest, [*self.warnings, *result.warnings]
         search.outcome = result.outcome
         search.details = self._details(result) or self._text(result.answer or "")
         kept = [result.run, *(each.run for each in result.search.failures), *result.search.kept]
@@ -150,17 +150,17 @@ class Recorder:
             self._text(os.path.relpath(Path(run).resolve(), self._folder.resolve()))
             for run in dict.fromkeys(filter(None, kept))
         ]
-        self.record.warnings = [*map(self._text, warnings)]
+        self.record.warnings = [*map(self._text, result.warnings)]
         if problem := self.save():
             self.warnings.append(problem)
-            return replace(result, warnings=[problem, *warnings])
+            return result.warning_first(problem)
         searched = replace(
             result.search,
             record=str(self._folder / RECORD_FILE),
             page=str(self._folder / PAGE_FILE),
             earlier_runs=self.earlier_runs,
         )
-        return replace(result, search=searched, warnings=warnings)
+        return replace(result, search=searched)
 
     def abandon(self, why: str) -> None:
         """Save a search that has ended with an error."""

@@ -105,7 +105,7 @@ def test_a_partition_that_cut_nothing_is_not_credited(place, said):
     stats = FaultStats(dict.fromkeys(effects, 1), effects=effects, traits=KINDS)
     reason = why_faults_proved_nothing(options, stats)
     assert said in reason if said else reason is None
-    (warning,) = effect_warnings(options, stats)
+    (warning,) = effect_warnings(options, stats, "wait")
     assert warning.text.startswith("partition-one affected no traffic")
 
 
@@ -124,7 +124,7 @@ def test_a_fault_must_succeed_at_least_once():
     assert "failed in every attempt: refused" in why_faults_proved_nothing(options, stats)
     stats.count("mine")
     assert why_faults_proved_nothing(options, stats) is None
-    (warning,) = effect_warnings(options, stats)
+    (warning,) = effect_warnings(options, stats, "wait")
     assert warning.text == "mine failed in 1 of 2 attempts: refused"
 
 

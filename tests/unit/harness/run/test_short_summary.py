@@ -31,7 +31,10 @@ BUSY = {
     "faults_skipped": {"power-cut": "no FUSE"},
     "warnings": ["a log has a panic"],
     "notes": ["2 of 9 calls were tried.", *(f"Power cut {n} lost data." for n in range(20))],
-    "findings": [Found(level="note", kind="coverage", text="2 of 9 calls were tried.")],
+    "findings": [
+        Found.warning("a log has a panic"),
+        Found(level="note", kind="coverage", text="2 of 9 calls were tried."),
+    ],
 }
 
 

@@ -30,6 +30,7 @@ class Runs:
                 os.kill(os.getpid(), signal.SIGINT)
             await trio.sleep_forever()
         assert job.report == "never"
+        self.allowance = job.allowance
         self.calls.append(job.options)
         self.experiences.append(job.experience)
         result = {"outcome": "passed", "verdict": "linearizable", "run": str(run), "ok": 10}

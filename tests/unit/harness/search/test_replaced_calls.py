@@ -1,12 +1,13 @@
 """The check of a fix aims the faults of calls that are gone at those that have replaced them."""
 
+from functools import partial
 from pathlib import Path
 
 import pytest
 
 from gong.harness.faults.plan import Moment, PlannedFault, Step
 from gong.harness.run.job import Job
-from gong.harness.run.result import RunResult
+from gong.harness.run.result import Found, RunResult
 from gong.harness.search.replaced_calls import ReplacedCalls, calls_in
 from gong.harness.search.retries import Retry
 from gong.harness.search.scenario import Scenario
@@ -67,5 +68,7 @@ def test_a_call_that_is_gone_without_a_regular_successor_shows_no_fix(calls):
 
 def test_a_call_that_was_replaced_is_not_missed():
     retry, _ = checked({"UPSERT b": 50})
-    assert retry.is_about_replaced_call(f"no verdict: the replay did not reach {STEP.at.place}")
-    assert not retry.is_about_replaced_call('the replay did not reach the call worker → db: "X"')
+    for kind in ("step not reached", "too quiet"):
+        miss = partial(Found, level="warning", kind=kind)
+        assert retry.is_about_replaced_call(miss(subject=STEP.at.place))
+        assert not retry.is_about_replaced_call(miss(subject="another", text=STEP.at.place))

@@ -1,6 +1,7 @@
 """Searches, with a stand-in for `gong run` that returns results at once."""
 
 import json
+import pickle  # noqa: TID251 - that is how a run in virtual time returns its observations
 import subprocess
 import sys
 from pathlib import Path
@@ -8,6 +9,7 @@ from pathlib import Path
 import pytest
 import trio
 
+from gong.harness.faults.obstacle import Obstacle, advised
 from gong.harness.files.scratch import in_use
 from gong.harness.run.preparation import prepare
 from gong.harness.run.result import FindingKind, RunResult
@@ -347,10 +349,18 @@ def test_a_pass_names_all_sizes_of_the_cluster(runs, gong):
 
 @pytest.mark.parametrize("given", [(), ("--time-limit=5",)])
 def test_a_search_advises_a_higher_time_limit_only_if_it_has_one(runs, gong, given):
-    advice = "kill was never injected; raise --time-limit or lower --fault-interval"
-    runs.fields = lambda seed: {"outcome": "undecided", "reason": advice}
-    out = gong(*SEARCH, "--search=0.05", *given).out
-    assert (advice if given else "never injected; run a longer search") in out
+    gong(*SEARCH, "--search=0.05", *given)
+    late = pickle.loads(pickle.dumps(Obstacle("kill came too late", needs_time=True)))
+    advice = "raise --time-limit" if given else "run a longer search"
+    assert advised(late, runs.allowance.more_time) == f"kill came too late; {advice}"
+
+
+def test_a_search_does_not_rewrite_what_a_log_says(runs, gong):
+    runs.fields = lambda seed: {"warnings": ["n1 says: raise --time-limit"]}
+    result = json.loads(gong(*SEARCH, "--search=0.05", "--json").out)
+    found = result["findings"][1]
+    assert (found["text"], found["runs"]) == ("n1 says: raise --time-limit", 5)
+    assert result["warnings"][1] == f"in 5 runs, such as {found['example']}: {found['text']}"
 
 
 def test_a_search_removes_only_the_abandoned_directories_of_others(runs, gong):

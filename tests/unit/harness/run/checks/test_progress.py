@@ -45,7 +45,11 @@ def findings(tmp_path):
                         recorder.ok(request, second)
         options = RunOptions(progress_within_s=promised_s)
         run = SimpleNamespace(
-            timeline=Timeline(load(path)), options=options, nodes=NODES, topology=Topology()
+            timeline=Timeline(load(path)),
+            options=options,
+            nodes=NODES,
+            topology=Topology(),
+            more_time="wait",
         )
         found = check_progress(run)
         levels = {"failures": Level.FAILURE, "warnings": Level.WARNING, "notes": Level.NOTE}
