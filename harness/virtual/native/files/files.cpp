@@ -309,9 +309,10 @@ void refuse_terminal_timeout(const Thread& thread, const Descriptor& terminal) {
 // Records a path as a word that ends with a zero byte. Its first letter says whether the caller is in a container or on
 // the machine, and the second whether it lists, writes or only reads the file.
 void note_use(Files& files, const Thread& thread, const FileName& name) {
-  if (name.path.empty() || thread.process->is_setting_up) return;
+  const bool lists = thread.call.type->handler == on_list_directory;
+  if ((name.path.empty() && !lists) || thread.process->is_setting_up) return;
   const int flags = thread.call.type->handler == on_open ? open_flags(thread) : 0;
-  const char use = flags & (O_WRONLY | O_RDWR) ? 'w' : (flags & (O_DIRECTORY | O_PATH)) == O_DIRECTORY ? 'l' : 'r';
+  const char use = lists ? 'l' : flags & (O_WRONLY | O_RDWR) ? 'w' : 'r';
   std::string word{thread.process->space ? 'c' : 'm', use};
   if (!name.path.starts_with('/')) {
     const std::string link = name.directory == AT_FDCWD ? "/cwd" : "/fd/" + std::to_string(name.directory);
