@@ -49,7 +49,11 @@ _COUNTS: Final = ("Requests of ", "Invariants checked: ")
 _ROUTINE: Final = ("Invariants checked: ", "gong waited ")
 """These lines are much the same in every pass."""
 _UNTESTED: Final = "not tested"
-_PROSE: Final = ("system", "differences", "faults", _UNTESTED)
+_REUSED: Final = {
+    "migrations": "the dependencies' files from an earlier start, with its migrations",
+    "set-up": "the files of a whole set-up; what it left only in memory is lost",
+}
+_PROSE: Final = ("system", "differences", "reused", "faults", _UNTESTED)
 """The labels of the rows that may be broken between words. Paths and commands stay whole."""
 
 
@@ -266,6 +270,8 @@ def _ending(result: RunResult, detail: _Detail) -> Iterator[tuple[str, str]]:
         yield "system", visible(result.tested)
     if result.differences and result.outcome == "passed":
         yield "differences", visible("; ".join(result.differences))
+    if result.reused:
+        yield "reused", _REUSED.get(result.reused, result.reused)
     # After a search, the story takes the place of the figures of its run.
     has_figures = is_verbose or (detail.has_figures and not (search and _shows_fault(result)))
     if has_figures and (result.run is not None or not search):

@@ -198,6 +198,8 @@ class Observed:
     final_log_sizes: dict[str, int] = field(default_factory=dict)
     """The size of each log when gong began to stop the system."""
     virtual_time: VirtualTime | None = None
+    reused: str | None = None
+    """The stage of the set-up from whose saved files the run has started."""
 
     def add_problems(self, problems: Sequence[str]) -> None:
         """Add reasons why the run is undecided."""

@@ -112,7 +112,7 @@ class Found(Struct, frozen=True, kw_only=True):
 
 _PRINTED: Final = {"failure": "failures", "warning": "warnings", "note": "notes"}
 """The field of a result that has the messages of the findings of each level."""
-_MISSED_WRITE: Final = frozenset({"stale read", "lost write", "lost update"})
+MISSED_WRITE: Final = frozenset({"stale read", "lost write", "lost update"})
 """The anomalies in which an operation misses a write. The nearby operations decide which it is."""
 
 
@@ -127,7 +127,7 @@ class _Failure(Protocol):
 def same_failure(first: _Failure, second: _Failure) -> bool:
     """Return whether two failures may be the same bug. An empty subject is unknown."""
     anomalies, subjects = {first.anomaly, second.anomaly}, {first.subject, second.subject} - {""}
-    return (len(anomalies) == 1 or anomalies <= _MISSED_WRITE) and len(subjects) <= 1
+    return (len(anomalies) == 1 or anomalies <= MISSED_WRITE) and len(subjects) <= 1
 
 
 class Signature(Struct, frozen=True, kw_only=True):
@@ -221,6 +221,18 @@ class DistinctFailure(Struct, frozen=True, kw_only=True):
     cause: str = ""
 
 
+class KnownFailure(Struct, frozen=True, kw_only=True):
+    """A failure that the test has declared, and that therefore does not fail it."""
+
+    declaration: str
+    anomaly: str
+    fault: str = ""
+    """The last of the declared faults before the failure, with its nodes."""
+    text: str = ""
+    runs: int = 1
+    run: str | None = None
+
+
 class Searched(Struct, frozen=True, kw_only=True):
     """The extent of a search."""
 
@@ -274,6 +286,8 @@ class RunResult(Struct, frozen=True, kw_only=True):
     """A description of the system under test."""
     differences: list[str] = []
     """How the system differed from its Compose file, in a few words each."""
+    reused: str | None = None
+    """If a stack started from saved files, the stage that they are of: "migrations" or "set-up"."""
     program: str | None = None
     """The server's program, if it is known."""
     images: dict[str, str] = {}
@@ -345,6 +359,9 @@ class RunResult(Struct, frozen=True, kw_only=True):
     """All that the result shows, with the most serious first. That one has decided the outcome."""
     failures: list[str] = []
     """Every reason for `FAILED` that applies, with log lines."""
+    known_failures: list[KnownFailure] = []
+    """The failures that `--known-failure` has accepted, each with its `declaration`, its `anomaly`, the
+    `fault` before it, a `text`, the number of `runs` that had it, and in a search one such `run`."""
     faults_skipped: dict[str, str] = {}
     """The kinds of fault that were left out, each with the reason and the remedy."""
     warnings: list[str] = []

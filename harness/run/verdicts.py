@@ -78,6 +78,7 @@ def judge(
         checks=states_of(evidence),
         run=str(directory.path),
         tested=run.system.describe(options),
+        reused=observed.reused,
         program=observed.program or None,
         images=dict(options.image_ids),
         faults_skipped={
