@@ -248,9 +248,9 @@ class Options:
     start_from: Stage | None = option(  # noqa: RUF009 - it returns a field
         None,
         SERVERS,
-        "In virtual time, the saved files from which a stack starts: those after its whole set-up, "
-        "those after its migrations, or none, which tests its first start.",
-        shown_default="the latest that work; some runs of a search start from nothing",
+        "In virtual time, the saved files from which a stack starts: none, those after its "
+        "migrations, or those after its whole set-up, which lack what that left only in memory.",
+        shown_default="migrations; some runs of a search start from nothing",
     )
     hosts: Sequence[str] = option(
         (),

@@ -102,6 +102,7 @@ class Tally:
     _votes: Counter[str] = field(default_factory=Counter)
     """The outcomes of the new runs. Stored steps that no longer fit say nothing about the test."""
     _saw_leader: bool = False
+    _reused: str | None = None
     _suspect: RunResult | None = None
     """The undecided run that most likely hides a bug. No number of passing runs outweighs it."""
     _held: list[RunResult] = field(default_factory=list)
@@ -208,6 +209,7 @@ class Tally:
         self.tried += (*result.tried, *made)
         self._points.update(result.tried)
         self._saw_leader |= any(each.leader_changed is not None for each in result.coverage)
+        self._reused = self._reused or result.reused
         self._totals.add(result)
         self._skipped |= result.faults_skipped
         self._assertions = (
@@ -370,6 +372,7 @@ class Tally:
             and passed.tested.replace(count_of(passed.cluster_size, "node"), sizes),
             checks=self._checks,
             differences=passed.differences,
+            reused=self._reused,
             program=passed.program,
             images=passed.images,
             **self._totals.figures(),

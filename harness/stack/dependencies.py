@@ -29,6 +29,16 @@ from gong.harness.stack.references import FromFile
 from gong.harness.stack.service import Service, require_variables
 
 _USER: Final = "gong"
+_VOLATILE_IN_MARIADB: Final = """
+SELECT CONCAT('the setting ', LOWER(variable_name)) FROM information_schema.system_variables
+WHERE global_value_origin = 'SQL' AND variable_scope <> 'SESSION ONLY'
+UNION SELECT CONCAT('the table ', table_name) FROM information_schema.tables
+WHERE engine = 'MEMORY' AND table_rows > 0
+"""
+_VOLATILE_IN_REDIS: Final = (
+    *("config|set", "script|load", "acl|setuser", "acl|deluser", "module|load", "eval"),
+    *("config", "script", "acl", "module"),  # before version 7, subcommands are not told apart
+)
 
 
 class _DatabaseHandle(Handle):
@@ -161,6 +171,11 @@ class Postgres(_Database):
                 session.run(f'CREATE DATABASE "{database}" OWNER "{user}"')
         return super().provision(node)
 
+    def lost_in_restart(self, handle: _PostgresHandle) -> Sequence[str]:
+        """Return the settings of ALTER SYSTEM, which may take effect only at the restart."""
+        statement = "SELECT name FROM pg_file_settings WHERE sourcefile LIKE '%.auto.conf'"
+        return [f"the setting {name}" for (name,) in handle.query(statement)]
+
     def version(self) -> str:
         """Return the name and the version of the server."""
         return version_of("PostgreSQL", postgres.find("postgres"))
@@ -239,6 +254,10 @@ class MariaDB(_Database):
         """Say how to install the driver."""
         return missing_driver("pymysql", "mariadb")
 
+    def lost_in_restart(self, handle: _MariaDBHandle) -> Sequence[str]:
+        """Return the variables of SET GLOBAL, and the tables in memory that have rows."""
+        return [each for (each,) in handle.query(_VOLATILE_IN_MARIADB)]
+
     def version(self) -> str:
         """Return the name and the version of the server."""
         return version_of("MariaDB", find_program("mariadbd"))
@@ -311,6 +330,12 @@ class Redis(Dependency):
         return (
             self.url.replace("//{}", f"//{credentials('', password)}{{}}") if password else self.url
         )
+
+    def lost_in_restart(self, handle: _RedisHandle) -> Sequence[str]:
+        """Return the commands that it has executed, and whose effects are not in its files."""
+        statistics = str(handle.command("INFO", "commandstats"))
+        used = (each for each in _VOLATILE_IN_REDIS if f"cmdstat_{each}:" in statistics)
+        return [f"the effect of {each.replace('|', ' ').upper()}" for each in used]
 
     def version(self) -> str:
         """Return the name and the version of the server."""

@@ -5,7 +5,7 @@ import subprocess
 from abc import ABC, abstractmethod
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
-from typing import ClassVar, NoReturn
+from typing import Any, ClassVar, NoReturn
 from urllib.parse import quote
 
 from gong.harness.adapters import Node, System
@@ -101,6 +101,11 @@ class Dependency(ABC):
     def handle_for(self, node: Node, url: str, state: OperationState) -> Handle:
         """Return the attribute that a client has for this role."""
         return self.handle(node, url, state)
+
+    def lost_in_restart(self, handle: Any) -> Sequence[str]:  # noqa: ANN401 - that of `handle_for`
+        """Ask the running server for what it has only in memory, although it `keeps_data`."""
+        del handle
+        return ()
 
     def version(self) -> str:
         """Return the name of the server, with its version if that is known."""

@@ -59,7 +59,7 @@ class Stack(WithRoles, Configurable):
         env_file: a `.env` file with further variables.
         migrate: shell commands that run once, after the dependencies and before the services start.
             A `gong.Service` among them has its own `env` and `directory`.
-        reuse_migrations: whether runs share the files of the migrations and the set-up. By default,
+        reuse_migrations: whether runs share the files of the migrations. By default,
             they do if every dependency is known to keep all its data on disk.
         set_up: a function that gets a client when all services have started, before any fault.
         directory: the working directory. By default, it is that of the file that creates the stack.
@@ -470,6 +470,21 @@ class Stack(WithRoles, Configurable):
             if isinstance(part, Dependency):
                 for command in part.provision(nodes[self.layout.roles[role][0] - 1]):
                     yield Job(command, container=self.deployment.spare)
+
+    def _gong_require_saved_state(self, node: Node) -> None:
+        """Raise StartError unless the files will have all that the migrations have done."""
+        if self._reuse is not None or not self._reuses_migrations:
+            return
+        client = self._bare_client(node)
+        for role, part in (self._parts | self.deployment.like).items():
+            if not (isinstance(part, Dependency) and role in self.layout.listening):
+                continue
+            try:
+                lost = part.lost_in_restart(getattr(client, role.replace("-", "_")))
+            except Exception as error:  # each driver has its own errors
+                raise StartError(f"gong cannot ask {role} what a restart loses: {error}") from error
+            if lost:
+                raise StartError(f"a restart of {role} would change {lost[0]}")
 
     def _gong_restore(self) -> None:
         """Unpack the files of an earlier set-up, if the run has received any. Raises StartError."""

@@ -79,9 +79,8 @@ class Stacked(Adapted):
                 raise InputError(problem)
         if given.get("replicas", self.adapter.nodes) != self.adapter.nodes:
             raise InputError("--nodes: the `count` of each service decides the size of a stack")
-        # A whole set-up and a restart would delay the load beyond the time that the user has chosen.
-        stage: Stage = "migrations" if given.get("start_time") else "set-up"
-        given = PartialOptions(start_from=stage) | given
+        # Only the user knows whether the services keep all that their set-up has done on disk.
+        given = PartialOptions(start_from="migrations") | given
         if self.needs_sandbox:
             if problem := supervisor.why_no_sandbox():
                 raise InputError(f"containers need namespaces of their own, but {problem}")

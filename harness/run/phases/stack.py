@@ -64,6 +64,11 @@ class StackRun(ApplicationRun):
         layout, earlier = self._layout, migrations.temporary_files()
         with suppress(migrations.Migrated):
             await super().start()
+        if migrations.wanted_stage() == "migrations":
+            assert isinstance(self._system, Stack)
+            require = self._system._gong_require_saved_state  # noqa: SLF001
+            place = self.cluster.client_places[0]
+            await trio.to_thread.run_sync(require, place, abandon_on_cancel=True)
         # A kill would empty unlogged tables, and make each run begin with a recovery.
         for node in (each for stage in reversed(layout.stages) for each in layout.nodes_in(stage)):
             is_dependency = layout.role_of(node) in layout.dependencies

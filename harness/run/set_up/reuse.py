@@ -35,9 +35,9 @@ from gong.harness.virtual.snapshot import Program
 
 _VERSIONS_MAX: Final = 3
 """If the files are out of date more often, each further run of the command gets its own."""
-_REUSED: Final = (
-    "The application started from the files of an earlier set-up, as after a restart. To test its "
-    "first start, pass --start-from nothing."
+_NOT_SHARED: Final = (
+    "Each run repeats the set-up, because gong does not know that this stack keeps its data in the "
+    "files of a run. If it does, pass reuse_migrations=True."
 )
 
 
@@ -68,8 +68,8 @@ class Start:
         """Tell the user how the run has started."""
         if not observed.problem:  # otherwise the set-up has probably met the same problem
             observed.notes += self.notes
-        if self.archive is not None and self.run.options.start_from == "set-up":
-            observed.coverage_notes.append(_REUSED)
+        if self.archive is not None:
+            observed.reused = self.run.options.start_from
         if self.description.why_unrepeatable:
             observed.warnings.append(f"in the set-up, {self.description.why_unrepeatable}")
 
@@ -85,6 +85,8 @@ def starting_point(
     start, order = Start(run), get_args(Stage)
     allowed = order[: order.index(run.options.start_from or "migrations") + 1]
     stages = [each for each in run.system.reusable_set_up().stages if each in allowed]
+    if runner is not None and "set-up" in allowed and "set-up" not in stages:
+        start.notes.append(_NOT_SHARED)
     if runner is None or not stages:
         yield start
         return

@@ -64,7 +64,7 @@ def digest_of(state: State) -> str:
 
 
 def state_of(sources: Sequence[Path], out: Path, used: UsedFiles) -> State:
-    """Return the state of all files below `sources`, and of those that a set-up has used."""
+    """Return the state of all files below `sources`, and of those that a set-up has used or listed."""
     out = out.parent if is_of_a_search(out) else out
     files = _state_of_used(used, out) | _state_below([*sources, _HARNESS], out)
     # gong's own output may be redirected to a file in the project.
@@ -73,23 +73,20 @@ def state_of(sources: Sequence[Path], out: Path, used: UsedFiles) -> State:
 
 
 def _state_of_used(used: UsedFiles, out: Path) -> State:
+    paths = [Path(os.fsdecode(each)) for each in used.named]
+    for folder in (Path(os.fsdecode(each)) for each in used.listed):
+        with suppress(OSError):
+            paths += folder.iterdir()
     files: State = {}
-    suffixes = defaultdict[Path, set[str]](set)
-    for path in (Path(os.fsdecode(each)) for each in used.named):
+    for path in paths:
+        if os.path.islink(path):  # noqa: PTH114 - this never raises
+            files[f"{path} -> {os.path.realpath(path)}"] = 0, 0
         with suppress(OSError):  # programs look for many files that do not exist
             status = path.stat()
             if stat.S_ISREG(status.st_mode):
                 files[str(path)] = status.st_size, status.st_ctime_ns
-                suffixes[path.parent].add(path.suffix)
             elif not _is_left_out(path, out):
                 files[str(path)] = 0, 0
-    # A new file matters if it resembles those that were read, like a fixture among fixtures.
-    for folder in (Path(os.fsdecode(each)) for each in used.listed):
-        with suppress(OSError):
-            for entry in folder.iterdir():
-                is_similar = folder not in suffixes or entry.suffix in suffixes[folder]
-                if is_similar and not _is_left_out(entry, out):
-                    files.setdefault(str(entry), (0, 0))
     return files
 
 

@@ -8,6 +8,7 @@ from pathlib import Path
 
 import pytest
 
+import gong
 from gong.harness.virtual.supervisor import why_not
 from tests.support.harness.images import write_image
 
@@ -44,7 +45,7 @@ class Client(gong.StackClient):
 
 stack = gong.Stack.from_compose(".", images="images", client=Client, set_up=set_up, settle_s=0.1)
 load = gong.Workload(lambda _: gong.Request("read"), invariants=[lambda _: ()])
-test = gong.Test(stack, load, [], seed=1, time_limit_s=0.5)
+test = gong.Test(stack, load, [], seed=1, time_limit_s=0.5, start_from="set-up")
 """
 
 
@@ -72,9 +73,8 @@ def run(tmp_path, image_cache):
 
 def test_later_commands_reuse_the_set_up_until_an_input_changes(run, tmp_path, image_cache):
     first = run()
-    (tmp_path / "notes.md").touch()
     second = run("shop.py", "--seed=2")
-    assert (first["calls"], second["calls"]) == (1, 0)
+    assert (first["calls"], second["calls"], second["reused"]) == (1, 0, "set-up")
     assert (second["token"], second["starts"]) == (first["token"], 2)
     search = GONG, "search", "shop.py", "--time=0.1", "--jobs=1"
     subprocess.run(search, cwd=tmp_path, capture_output=True, check=True)
@@ -95,3 +95,67 @@ def test_a_set_up_that_a_restart_would_lose_is_repeated(run, tmp_path):
     first, second = run(), run()
     assert (first["starts"], first["calls"], second["calls"]) == (1, 2, 1)
     assert any(note.startswith("Each run repeats the set-up") for note in second["notes"])
+
+
+def test_set_up_runs_each_time_unless_the_test_asks_for_reuse(run, tmp_path):
+    test = TEST.replace("PLACE", "/data").replace(', start_from="set-up"', "")
+    (tmp_path / "shop.py").write_text(test)
+    assert [(each["calls"], each["starts"], each["reused"]) for each in (run(), run())] == 2 * [
+        (1, 1, None)
+    ]
+
+
+MIGRATED = """
+import gong
+
+class Client(gong.StackClient):
+    def read(self):
+        return str(self.db.{read})
+
+api = gong.Service("sleep 999")
+stack = gong.Stack(db=gong.{server}, api=api, migrate=[{migrate!r}], client=Client, settle_s=0.1)
+load = gong.Workload(lambda _: gong.Request("read"), invariants=[lambda _: ()])
+test = gong.Test(stack, load, [], seed=1, time_limit_s=0.2, clients=1, virtual_time=True)
+"""
+REDIS = ["redis-cli", "-u", "{db.url}"]
+# Like Go, this opens a directory without O_DIRECTORY.
+COUNT = "import os; print(len(os.listdir(os.open('../migrations', os.O_RDONLY))), end='')"
+
+
+@pytest.fixture
+def migrated(tmp_path, image_cache):
+    if problem := why_not() or gong.Redis().adapter({}).missing():
+        pytest.skip(problem)
+    (project := tmp_path / "project").mkdir()
+
+    def perform(**parts):
+        """Return the result, and what the client has read."""
+        if parts:
+            (project / "shop.py").write_text(MIGRATED.format(**parts))
+        command = GONG, "run", "--json", "shop.py"
+        done = subprocess.run(command, cwd=project, capture_output=True, text=True, check=False)
+        assert done.returncode == 0, done.stdout + done.stderr
+        events = map(json.loads, (project / "runs/latest/history.jsonl").read_text().splitlines())
+        return json.loads(done.stdout), next(e["value"] for e in events if e.get("type") == "ok")
+
+    return perform
+
+
+def test_a_new_entry_of_a_listed_directory_repeats_the_migrations(migrated, tmp_path):
+    (tmp_path / "migrations").mkdir()
+    script = f'"$0" -S -c "{COUNT}" | "$@" -x SET count'
+    migrate = ["sh", "-c", script, sys.executable, *REDIS]
+    result, count = migrated(server="Redis()", migrate=migrate, read='command("GET", "count")')
+    assert (result["reused"], count) == ("migrations", "0")
+    (tmp_path / "migrations/1").mkdir()
+    assert migrated()[1] == "1"
+
+
+def test_migrations_whose_effect_is_only_in_memory_are_repeated(migrated):
+    migrate, read = [*REDIS, "CONFIG", "SET", "hz", "77"], 'command("CONFIG", "GET", "hz")'
+    result, setting = migrated(server="Redis()", migrate=migrate, read=read)
+    assert result["reused"] is None
+    assert "77" in setting
+    assert any(
+        "a restart of db would change the effect of CONFIG SET" in n for n in result["notes"]
+    )

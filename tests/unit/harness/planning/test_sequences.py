@@ -131,7 +131,7 @@ def test_a_search_of_a_stack_crosses_midnight_with_and_without_faults():
         job = Job(options=options | {"seed": seed}, experience=tally.start_new_run())
         run = prepare_job(job, gong.Test(STACK, LOAD))
         tally.add(RunResult(outcome="passed", choices=dict(run.options.choices)))
-        assert run.options.start_from == ("nothing" if run.options.start_time else "set-up")
+        assert run.options.start_from == ("nothing" if run.options.start_time else "migrations")
         if run.options.start_time:
             fault_counts.append(len(run.plan))
     assert min(fault_counts) == 0 < max(fault_counts)

@@ -59,14 +59,23 @@ def test_the_least_recently_used_entry_makes_room(monkeypatch):
 
 @pytest.mark.parametrize(
     ("name", "matters"),
-    [("1.sql", True), ("2.sql", True), (".env", True), ("notes.md", False), ("of-image", False)],
+    [
+        *(
+            (name, True)
+            for name in ("sql/1.sql", "sql/2.txt", "sql/3/up.sql", "sql/unread", ".env")
+        ),
+        *((name, False) for name in ("notes.md", "of-image")),
+    ],
 )
 def test_a_set_up_depends_on_what_it_has_read_listed_or_missed(tmp_path, name, matters):
-    (tmp_path / "1.sql").touch()
-    words = f"ml{tmp_path}\0mr{tmp_path}/1.sql\0mr{tmp_path}/.env\0cr{tmp_path}/of-image\0"
+    (tmp_path / "sql").mkdir()
+    for each in ("1.sql", "unread"):
+        (tmp_path / "sql" / each).touch()
+    words = f"ml{tmp_path}/sql\0mr{tmp_path}/sql/1.sql\0mr{tmp_path}/.env\0cr{tmp_path}/of-image\0"
     (log := tmp_path / "log").write_text(words)
     used = read_used_files(log, (), skips_containers=True)
     before = state_of([], tmp_path, used)
+    (tmp_path / name).parent.mkdir(exist_ok=True)
     (tmp_path / name).write_text("new")
     assert (state_of([], tmp_path, used) != before) == matters
 
