@@ -21,6 +21,10 @@ class StepError(ModelError):
     """`step` raised an exception. That is a bug only if an order of the history reaches the state."""
 
 
+class VariantError(ModelError):
+    """The variant that `Model.reading` chose cannot check the history. The model itself can."""
+
+
 class ModelWarning(UserWarning):
     """A history passed, but the model appears unable to reject any."""
 

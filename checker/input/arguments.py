@@ -20,6 +20,8 @@ def validate_arguments(history: object, model: object) -> None:
         ModelError: `model` is not a model.
         OperationError: `history` is not a history.
     """
+    if isinstance(model, type) and not issubclass(model, Model):
+        raise ModelError(f"expected a model; pass gong.model_of({model.__name__}), not the class")
     if not isinstance(model, Model):
         name = model if isinstance(model, str) else "register"
         raise ModelError(f'expected a model, such as find_model("{name}"), not {_shown(model)}')

@@ -35,7 +35,7 @@ from gong.checker.input.transactions import reject_transactions
 from gong.checker.input.unkeyed import ObjectNames, reject_unkeyed
 from gong.checker.input.value_flow import Flow, flow_of, has_rows_in_map, may_update
 from gong.checker.model import Model
-from gong.checker.models.built_in import traits_of
+from gong.checker.models.built_in import is_built_in, load, traits_of
 from gong.checker.models.versioned_store import VersionedStore
 from gong.checker.values import Value, show, token
 from gong.checker.verdict import Counterexample
@@ -61,8 +61,14 @@ _Recorded = History | list[Operation]
 
 
 def reject_false_violation(history: _Recorded, model: Model, found: Counterexample) -> None:
-    """Raise `OperationError` if a mistake in the recording explains the counterexample."""
+    """Raise `OperationError` if a mistake in the recording explains the counterexample.
+
+    Raise `ModelError` if a mistake in a user's model does.
+    """
     reject_sentinel_values(history, model)
+    if not is_built_in(model) and not isinstance(model, GuaranteeModel):
+        operations = _operations(interpreted(history, model))
+        load("input.false_rejections:reject_false_rejection")(operations, model, found)
     flow = flow_of(model)
     if traits_of(model).is_collection or (flow and "enqueue" in model.operations):
         reject_batches(interpreted(history, model), model)

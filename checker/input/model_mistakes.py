@@ -18,8 +18,11 @@ from typing import Final, NamedTuple, NoReturn
 from msgspec import Struct, structs
 
 from gong.checker.errors import ModelError, StepError
+from gong.checker.input.class_mistakes import reject_class_mistakes
+from gong.checker.input.trials import in_likely_order, sample
 from gong.checker.limits import LimitReached, watched
 from gong.checker.model import ILLEGAL, Action, Model, Several, State, as_written
+from gong.checker.models.classes.model import class_model
 from gong.checker.support.user_code import place_of_definition
 from gong.history import Operation, Outcome
 
@@ -44,6 +47,10 @@ def reject_mistakes(operations: Sequence[Operation], model: Model) -> None:
     Raises:
         ModelError: `step` returns a pair, changes its state, or gives different results for one input.
     """
+    if class_model(model) is not None:
+        with suppress(LimitReached):
+            reject_class_mistakes(sample(in_likely_order(operations, model), 0), model)
+        return
     try:
         hash(model.initial)
     except TypeError:
@@ -118,10 +125,14 @@ def _reject_pairs(trials: list[_Trial], model: Model) -> None:
     usually one, and `step` returns `ILLEGAL` or another value for some action in the initial state.
     """
     initial = as_written(model).initial
+    is_scalar = initial is not None and isinstance(initial, _SCALARS)
+    if is_scalar:  # no state is a pair then, even if `step` also returns `ILLEGAL`
+        trials = [trial for trial in trials if trial.after is not ILLEGAL]
     for flag in (0, 1):
         if not all(_has_flag(trial.after, flag) for trial in trials):
             continue
         first = list(_from_initial(trials, model))
+        first = [trial for trial in first if not (is_scalar and trial.after is ILLEGAL)]
         if not (first and all(_has_flag(trial.after, flag) for trial in first)):
             continue
         if _has_flag(initial, flag):
@@ -136,13 +147,28 @@ def _reject_pairs(trials: list[_Trial], model: Model) -> None:
                 type(after[1 - flag]) is type(initial) and after[1 - flag] is not action.value
                 for _, action, after in first
             )
-        if is_mistake:
+        if is_mistake or (not _has_flag(initial, flag) and _flag_is_verdict(trials, model, flag)):
             _reject(
                 model,
                 f"returns a pair such as {first[0].after!r:.60}, as a Step of Porcupine does, and "
                 "so would accept every history: `step` must return only the next state, or "
                 "gong.ILLEGAL",
             )
+
+
+def _flag_is_verdict(trials: list[_Trial], model: Model, flag: int) -> bool:
+    """Whether `step` returns pairs in all states, and an action's flag depends on the other part."""
+    states = [model.initial, *(trial.after[1 - flag] for trial in trials[:_TRIALS_PER_KIND])]
+    varies = False
+    for _, action, _ in trials:
+        results = []
+        for state in states:
+            with suppress(StepError):
+                results.append(model.after(state, action))
+        if not all(_has_flag(result, flag) for result in results):
+            return False
+        varies |= len({result[flag] for result in results}) > 1
+    return varies
 
 
 def _has_flag(value: object, position: int) -> bool:

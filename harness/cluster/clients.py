@@ -15,7 +15,7 @@ under a new process number. `gong.harness.cluster.session` decides where the met
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterable
 from contextlib import asynccontextmanager
 from functools import partial
-from inspect import isawaitable, iscoroutine, iscoroutinefunction
+from inspect import isawaitable, iscoroutine, iscoroutinefunction, signature
 from threading import Lock  # noqa: TID251 - a call may return in its thread after a timeout
 from typing import Final
 
@@ -180,6 +180,14 @@ async def closing_all(clients: Iterable[Client]) -> AsyncIterator[None]:
                     closing.start_soon(client.close)
 
 
+def _takes(method: Callable[..., object], arguments: tuple[object, ...]) -> bool:
+    try:
+        signature(method).bind(*arguments)
+    except (TypeError, ValueError):  # ValueError: it has no signature
+        return False
+    return True
+
+
 class _Call:
     """One operation. A result or an error that arrives after the timeout is ignored."""
 
@@ -214,11 +222,19 @@ class _Call:
 
     def _call(self, method: Callable[..., object]) -> None:
         if self._begin():
-            self._answer(method(*self._arguments))
+            self._answer(method(*self._arguments_for(method)))
 
     async def _await(self, method: Callable[..., Awaitable[object]]) -> None:
         if self._begin():
-            self._answer(await client_task(method(*self._arguments)))
+            self._answer(await client_task(method(*self._arguments_for(method))))
+
+    def _arguments_for(self, method: Callable[..., object]) -> tuple[object, ...]:
+        """Spread a list over the parameters of a method that needs several, as a class model's does."""
+        whole = self._arguments
+        if not whole or not isinstance(whole[-1], list | tuple) or self._request.method is None:
+            return whole
+        spread = (*whole[:-1], *whole[-1])
+        return spread if not _takes(method, whole) and _takes(method, spread) else whole
 
     def end(self) -> Response:
         """Return the response. If there is none yet, record an unknown outcome."""

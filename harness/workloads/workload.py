@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from functools import partial
 from typing import Any, Final, TypeAlias
 
-from gong.checker import Model
+from gong.checker import Model, ModelError, model_of
 from gong.harness.timeline.access import Accesses
 from gong.harness.user_code import compared_strings
 from gong.harness.workloads.effects import Effects, with_siblings
@@ -43,7 +43,7 @@ class Workload:
 
     Args:
         load: a load, or a function that returns each request from a `Context`.
-        model: a `gong.Model`, or the name of one.
+        model: an ordinary class as for `gong.model_of`, a `gong.Model`, or the name of one.
         invariants: functions of the whole history. Each yields `(operation, message)` for a
             violation, or uses `assert`.
         final: the reads to perform on each node after healing, or a function that returns them for
@@ -73,7 +73,7 @@ class Workload:
         self,
         load: Source,
         *,
-        model: Model | type[Model] | str | None = None,
+        model: Model | type | str | None = None,
         invariants: Sequence[Invariant] | Invariant = (),
         final: Reads | Callable[[Iterable[Any]], Reads] = (),
         name: str = "custom",
@@ -126,8 +126,11 @@ def _names(reads: object) -> tuple[str, ...]:
 
 
 def _model(model: object) -> Model | str | None:
-    if isinstance(model, type) and issubclass(model, Model):
-        model = model()
+    if isinstance(model, type):
+        try:
+            model = model_of(model)
+        except ModelError as why:
+            raise TypeError(f"model=: {why}") from why
     if model is None or isinstance(model, str):
         return model
     if not isinstance(model, Model):

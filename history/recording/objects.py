@@ -20,8 +20,8 @@ import time
 from collections.abc import AsyncIterator, Awaitable, Callable, Coroutine, Iterator, Mapping
 from concurrent.futures import Future
 from functools import wraps
-from inspect import iscoroutinefunction, signature
-from itertools import zip_longest
+from inspect import Parameter, iscoroutinefunction, signature
+from itertools import islice, zip_longest
 from pathlib import Path
 from typing import Any, Final, Generic, Protocol, TypeVar, cast
 from weakref import WeakSet, finalize
@@ -40,6 +40,7 @@ from gong.history.ranks import ranks_of
 from gong.history.recording import multiprocess
 from gong.history.recording.recorder import Recorder
 from gong.history.rich_values import is_mutable_record, snapshot_of
+from gong.methods import public_methods
 
 T = TypeVar("T")
 
@@ -122,7 +123,7 @@ class Named(Protocol):
 
 def record(
     target: T,
-    methods: Mapping[str, str | Call],
+    methods: Mapping[str, str | Call] | type,
     *,
     clock: Callable[[], int] = time.perf_counter_ns,
 ) -> "Recording[T]":
@@ -131,11 +132,19 @@ def record(
     Other methods are forwarded without being recorded. The object may be the client of a server, in
     which case the history consists of its requests and responses.
 
-    `methods` maps each method name to an operation name, or to a `Call` for more control. If a
+    `methods` maps each method name to an operation name, or to a `Call` for more control. It may also be
+    the class that is the model, whose public methods are then recorded under their own names. If a
     method raises an exception, its outcome is recorded as unknown unless its `Call` says otherwise,
     because it may have taken effect. The exception always propagates to the caller. A coroutine is
     recorded until it has been awaited.
     """
+    if isinstance(methods, type):
+        names = [name for name in public_methods(methods) if hasattr(target, name)]
+        if not names:
+            raise TypeError(
+                f"{type(target).__name__} has none of the methods of {methods.__name__}"
+            )
+        methods = {name: name for name in names}
     return Recording(target, methods, clock=clock)
 
 
@@ -308,13 +317,13 @@ class Recording(Generic[T]):
         return found
 
     def _begin(
-        self, call: Call, names: list[str], args: tuple[Any, ...], kwargs: dict[str, Any]
+        self, call: Call, names: dict[str, Any], args: tuple[Any, ...], kwargs: dict[str, Any]
     ) -> _Entry:
         """Record the arguments, and then read the clock."""
         here = self._here
         if here.entries is None:
             here.entries = self._new_list()
-        given = [*zip_longest(names[: len(args)], args), *kwargs.items()]
+        given = [*zip_longest(islice(names, len(args)), args), *_in_order(kwargs, names, len(args))]
         if isinstance(call.key, str):
             key = next((value for name, value in given if name == call.key), None)
         else:
@@ -468,11 +477,27 @@ def _output(entry: _Entry, output: Value) -> Value:
     return cas_output(output, entry.value) if entry.call.f == "cas" else output
 
 
-def _parameters(method: Callable[..., Any]) -> list[str]:
+def _parameters(method: Callable[..., Any]) -> dict[str, Any]:
+    """Return the default of each parameter, by its name."""
     try:
-        return list(signature(method).parameters)
+        return {name: one.default for name, one in signature(method).parameters.items()}
     except (TypeError, ValueError):  # many built-in methods have no signature
+        return {}
+
+
+def _in_order(named: dict[str, Any], defaults: dict[str, Any], given: int) -> list[tuple[str, Any]]:
+    """Put named arguments into the order of the parameters after the first `given`.
+
+    A list has no names, so a parameter that was skipped gets its default.
+    """
+    if not named:
         return []
+    rest = [name for name in list(defaults)[given:] if name not in _WAIT_PARAMETERS]
+    while rest and rest[-1] not in named:
+        rest.pop()
+    known = {name: defaults[name] for name in rest if defaults[name] is not Parameter.empty}
+    order = [name for name in rest if name in named or name in known]
+    return list((dict.fromkeys(order) | known | named).items())
 
 
 def _argument(given: list[tuple[str, Any]], key: object) -> Any:  # noqa: ANN401

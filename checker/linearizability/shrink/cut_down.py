@@ -7,7 +7,7 @@ from typing import Final
 from msgspec import structs
 
 from gong.checker.budget import Budget, Meter, with_memory_limit
-from gong.checker.errors import StepError
+from gong.checker.errors import StepError, VariantError
 from gong.checker.input.interpretation import interpreted
 from gong.checker.input.scope import without_annotations
 from gong.checker.limits import LimitReached, limited, watched
@@ -71,7 +71,7 @@ def cut_down_within(
     try:
         with limited(meter):
             return _cut_down(operations, verdict, model, meter, taken)
-    except (LimitReached, StepError):
+    except (LimitReached, StepError, VariantError):
         # `step` may fail in a state that a part of the history allows, but that no order reaches.
         return verdict
 

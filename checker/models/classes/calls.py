@@ -60,6 +60,12 @@ class Parameters:
             return all(isinstance(name, str) for name in value)
         return not self._has_rest and value.keys() <= self._signature.parameters.keys()
 
+    def accept(self, count: int) -> bool:
+        """Whether this many arguments fit."""
+        if self._is_single or not count:
+            return count == 1 or not (count or self._needs_one)
+        return self.problem([0] * count) is None
+
     def problem(self, value: Value) -> str | None:
         """Return why the value does not fit the parameters, or None if it does."""
         by_position, by_name = self.arguments(value)

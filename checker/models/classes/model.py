@@ -2,19 +2,26 @@
 
 import builtins
 import inspect
-from collections.abc import Iterator
+from collections.abc import Hashable, Iterable, Iterator
+from contextlib import suppress
 from typing import Any, Final, NoReturn
 
-from msgspec import Struct
-
-from gong.checker.errors import ModelError, StepError
-from gong.checker.model import ILLEGAL, UNKNOWN, Action, Model, State, as_written
+from gong.checker.errors import ModelError, StepError, VariantError
+from gong.checker.limits import LimitReached, watched
+from gong.checker.model import ILLEGAL, UNKNOWN, Action, Model, State, as_written, copy_with
 from gong.checker.models.classes.calls import Parameters, returns_nothing
-from gong.checker.models.classes.results import UnrecordableError, as_recorded, fields_in, readable
+from gong.checker.models.classes.orders import observed, without_order
+from gong.checker.models.classes.results import (
+    Raised,
+    UnrecordableError,
+    as_recorded,
+    fields_in,
+    readable,
+)
 from gong.checker.models.classes.snapshots import Snapshot, UncopyableError, restored, snapshot
 from gong.checker.support.user_code import described, place_in_user_code, place_of_definition
 from gong.checker.values import Value, show, token
-from gong.history import Operation
+from gong.history import Operation, Outcome
 from gong.methods import is_read_only, public_methods
 
 _BUGS: Final = (
@@ -24,13 +31,6 @@ _BUGS: Final = (
 """These exceptions are mistakes in a method. With any other, the method refuses the call."""
 
 _SCALARS: Final = frozenset({type(None), bool, int, str})
-
-
-class Raised(Struct, frozen=True):
-    """The result of a method that has refused a call with an exception."""
-
-    name: str
-    """The name of the exception's class."""
 
 
 def model_of(kind: type, /, *arguments: object, **named: object) -> Model:
@@ -60,21 +60,27 @@ class ClassModel(Model):
         vars(self).update(name=kind.__name__, operations=names)
         if not names:
             raise ModelError(f"the class {self.name} has no public method, so it has no operations")
-        self.initial = self._started(*restored(self._snapshot(self.arguments, "__init__")))
+        self.initial = self._snapshot(self.new_object(), "__init__")
+        self._unordered: tuple[str, ...] = ()
+        """The attributes whose order `initial` does not keep."""
+        self._iterated: set[str] = set()
+        """The attributes over which a method has iterated unexpectedly. The variants share this set."""
         sample = restored(self.initial)
         self._parameters = {f: Parameters(f, getattr(sample, f)) for f in names}
         self._observers = frozenset(f for f in names if is_read_only(kind, f))
         self._silent = frozenset(f for f in names if returns_nothing(getattr(kind, f)))
 
     def __reduce__(self) -> tuple[object, ...]:
-        return ClassModel, (self.kind, *self.arguments)
+        return _variant, (self.kind, *self.arguments, self._unordered)
 
     def __repr__(self) -> str:
         return f"gong.model_of({self.name})"
 
-    def _started(self, arguments: Any, named: dict[str, Any]) -> Snapshot:  # noqa: ANN401
+    def new_object(self) -> object:
+        """Call the constructor."""
+        arguments, named = restored(self._snapshot(self.arguments, "__init__"))
         try:
-            value = self.kind(*arguments, **named)
+            return self.kind(*arguments, **named)
         except Exception as why:
             place = place_in_user_code(why)
             advice = (
@@ -84,14 +90,56 @@ class ClassModel(Model):
                 f"cannot create a {self.name}: {described(why)} "
                 f"({place or self.place('__init__')}){advice}"
             ) from why
-        return self._snapshot(value, "__init__")
 
-    def parse_initial(self, value: Value) -> State:
+    def with_initial(self, value: Value) -> Model:
         """Pass the value to the constructor, as the value of an operation is passed to a method."""
         parameters = Parameters(self.name, self.kind)
         if (problem := parameters.problem(value)) is not None:
             raise ModelError(f"the initial value is passed to the constructor, but {problem}")
-        return self._started(*parameters.arguments(value))
+        arguments, named = parameters.arguments(value)
+        return ClassModel(self.kind, tuple(arguments), named)
+
+    def reading(self, operations: Iterable[Operation]) -> Model:
+        """Return a variant that ignores the order of the dictionaries over which no method iterates.
+
+        One run of the operations predicts which those are. If a step of the variant proves that wrong, it
+        raises `VariantError`, the check uses this model instead, and later variants keep that order.
+        """
+        names = [name for name in self.dictionaries() if name not in self._iterated]
+        if self._unordered or not names:
+            return self
+        start, seen = self.without_orders(tuple(names)).initial, list[str]()
+        objects: dict[Hashable, object] = {}
+        for one in watched(sorted(operations, key=lambda one: one.return_ or one.call)):
+            if one.outcome is not Outcome.FAILED and one.f in self._parameters:
+                if (part := self.partition(one)) not in objects:
+                    objects[part] = restored(start)
+                with suppress(StepError):  # this need not be a valid order
+                    self._call(objects[part], self.action(one), seen)
+        left = tuple(name for name in names if name not in seen)
+        return self.without_orders(left) if left else self
+
+    def dictionaries(self) -> list[str]:
+        """Return the attributes that start with a dictionary to which nothing else refers."""
+        found = []
+        for name, part in getattr(restored(self.initial), "__dict__", {}).items():
+            if without_order(name, part) is not None:
+                value = restored(self.initial)
+                vars(value)[name] = vars(value)[name].copy()
+                found += [name] if snapshot(value) == self.initial else []
+        return found
+
+    def without_orders(self, names: tuple[str, ...]) -> "ClassModel":
+        """Return the variant in whose states these attributes are `Unordered`."""
+        value = restored(self.initial)
+        for name in names:
+            vars(value)[name] = without_order(name, vars(value)[name])
+        return copy_with(self, initial=snapshot(value), _unordered=names)
+
+    def __copy__(self) -> "ClassModel":
+        other = object.__new__(ClassModel)
+        vars(other).update(vars(self))
+        return other
 
     def place(self, f: str) -> str:
         """Return the file and line of a method, or else the name of the class."""
@@ -129,6 +177,14 @@ class ClassModel(Model):
         found = names.get(output) if isinstance(output, str) else None
         return isinstance(found, type) and issubclass(found, Exception)
 
+    def fits(self, f: str, count: int) -> bool:
+        """Whether the method can be called with this many arguments."""
+        return f in self._parameters and self._parameters[f].accept(count)
+
+    def returns(self, f: str) -> bool:
+        """Whether the method can return another value than None."""
+        return f not in self._silent
+
     def is_observer(self, action: Action) -> bool:
         """Whether the method is marked with `read_only`."""
         return action.f in self._observers
@@ -151,23 +207,18 @@ class ClassModel(Model):
         """Call the method on this very object. Return a copy of its result, or `Raised`.
 
         Raises:
+            VariantError: see `reading`.
             StepError: the method has a bug.
         """
-        arguments, named = self._parameters[action.f].arguments(action.value)
+        seen: list[str] = []
         try:
-            result = getattr(value, action.f)(*arguments, **named)
-            if isinstance(result, Iterator):
-                result = list(result)
-        except _BUGS as why:
-            call = action.f if action.value is None else f"{action.f} {show(action.value)}"
-            raise StepError(
-                f"the model {self.name} failed on {call}: {described(why)} "
-                f"({place_in_user_code(why) or self.place(action.f)})"
-            ) from why
-        except Exception as why:
-            return Raised(type(why).__name__)
-        if action.output is UNKNOWN:
-            return None
+            result = self._call(value, action, seen)
+        finally:
+            if seen:
+                self._iterated.update(seen)
+                raise VariantError(f"{self.name}.{action.f} iterates over self.{seen[0]}")
+        if action.output is UNKNOWN or type(result) is Raised:
+            return result if type(result) is Raised else None
         try:
             return as_recorded(result, action.output)
         except (UnrecordableError, RecursionError) as why:
@@ -176,6 +227,25 @@ class ClassModel(Model):
                 f"the result of {self.name}.{action.f} has {what}, which a history cannot hold. "
                 f"Return the data that the client receives ({self.place(action.f)})"
             ) from None
+
+    def _call(self, value: object, action: Action, seen: list[str]) -> Value:
+        arguments, named = self._parameters[action.f].arguments(action.value)
+        outer = observed.set(seen)
+        try:
+            result = getattr(value, action.f)(*arguments, **named)
+            return list(result) if isinstance(result, Iterator) else result
+        except LimitReached:
+            raise
+        except _BUGS as why:
+            call = action.f if action.value is None else f"{action.f} {show(action.value)}"
+            raise StepError(
+                f"the model {self.name} failed on {call}: {described(why)} "
+                f"({place_in_user_code(why) or self.place(action.f)})"
+            ) from why
+        except Exception as why:
+            return Raised(type(why).__name__)
+        finally:
+            observed.reset(outer)
 
     def _snapshot(self, value: object, f: str) -> Snapshot:
         try:
@@ -218,6 +288,18 @@ class ClassModel(Model):
         if fields_in(value) is None or not isinstance(shown, dict) or isinstance(value, dict):
             return show(shown)
         return f"{self.name}({', '.join(f'{name}={show(item)}' for name, item in shown.items())})"
+
+
+def _variant(
+    kind: type, arguments: tuple[object, ...], named: dict[str, object], unordered: tuple[str, ...]
+) -> ClassModel:
+    return ClassModel(kind, arguments, named).without_orders(unordered)
+
+
+def place_of_model(model: Model, f: str) -> str | None:
+    """Return the file and line of the code with which a user's model handles an operation."""
+    own = class_model(model)
+    return place_of_definition(model.step) if own is None else own.place(f)
 
 
 def class_model(model: Model) -> ClassModel | None:

@@ -29,6 +29,16 @@ _SHOWN_DEPTH_MAX: Final = 4
 """Deeper parts of a state are not shown. That also ends a cycle of references."""
 
 
+class Raised(Struct, frozen=True):
+    """The result of a method that has refused a call with an exception."""
+
+    name: str
+    """The name of the exception's class."""
+
+    def __repr__(self) -> str:
+        return f"the exception {self.name}"
+
+
 class UnrecordableError(Exception):
     """No history can hold this result. The message is the name of its type."""
 

@@ -69,9 +69,9 @@ def snapshot(value: object) -> Snapshot:
         raise UncopyableError("data that is nested too deeply") from None
 
 
-def restored(state: Snapshot) -> Any:  # noqa: ANN401 - whatever was stored
-    """Return a new object, which shares nothing mutable with any other."""
-    return _Reader(state.constants).read(marshal.loads(state.data))  # noqa: S302 - see above
+def restored(state: Snapshot, sets: type = set) -> Any:  # noqa: ANN401 - whatever was stored
+    """Return a new object, which shares nothing mutable with any other. Its sets have the type `sets`."""
+    return _Reader(state.constants, sets).read(marshal.loads(state.data))  # noqa: S302 - see above
 
 
 class _Writer:
@@ -214,8 +214,8 @@ def _is_constant(value: object) -> bool:
 
 
 class _Reader:
-    def __init__(self, constants: tuple[Any, ...]) -> None:
-        self._constants = constants
+    def __init__(self, constants: tuple[Any, ...], sets: type) -> None:
+        self._constants, self._sets = constants, sets
         self._objects: list[Any] = []
         self._later: list[Any] = []
 
@@ -240,7 +240,7 @@ class _Reader:
             return self._objects[first]
         if tag in (_TUPLE, _FROZENSET):
             return (tuple if tag == _TUPLE else frozenset)(self._values(first))
-        value: Any = [] if tag == _LIST else {} if tag == _DICT else set()
+        value: Any = [] if tag == _LIST else {} if tag == _DICT else self._sets()
         self._objects.append(value)
         if tag == _LIST:
             value += self._values(first)

@@ -7,6 +7,7 @@ from typing import Final, TypeVar
 
 from gong.checker import Model, find_model
 from gong.checker.models.by_name import BUILT_IN_NAMES
+from gong.checker.models.classes.model import class_model
 from gong.checker.support.user_code import module_from_file
 from gong.harness.adapters.catalogue import adapters_in
 from gong.harness.errors import InputError
@@ -96,5 +97,7 @@ def model_name(model: Model | str | None) -> str | None:
         return model
     if model.name in BUILT_IN_NAMES and model is find_model(model.name):
         return model.name
+    if (own := class_model(model)) is not None and not any(own.arguments):
+        return reference_to(own.kind)
     has_state = bool(vars(model))  # otherwise a new instance of its class is just as good
     return reference_to(model if has_state else type(model))

@@ -1,0 +1,85 @@
+"""Refuse an ordinary class whose methods depend on more than the object and the arguments.
+
+A check copies objects and goes back to old ones. That is only right if a copy behaves as the original does,
+and does so each time. This module compares the copies with one object that is never copied.
+"""
+
+from collections.abc import Hashable, Sequence
+from contextlib import suppress
+from typing import Final, NoReturn
+
+from msgspec.structs import replace
+
+from gong.checker.errors import ModelError, StepError
+from gong.checker.limits import watched
+from gong.checker.model import UNKNOWN, Action, Model
+from gong.checker.models.classes.model import ClassModel, class_model
+from gong.checker.models.classes.orders import Ascending, Descending
+from gong.checker.models.classes.results import readable
+from gong.checker.models.classes.snapshots import Snapshot, restored
+from gong.checker.values import Value, show, token
+from gong.history import Operation
+
+_REPEATED_MAX: Final = 20
+"""The number of calls of each method that are repeated in other ways."""
+
+
+def reject_class_mistakes(operations: Sequence[Operation], model: Model) -> None:
+    """Call the methods for these operations, in this order.
+
+    Raises:
+        ModelError: a method is not deterministic, or a copy behaves differently from the original.
+    """
+    own = class_model(model)
+    assert own is not None
+    objects: dict[Hashable, tuple[object, Snapshot]] = {}
+    calls: dict[str, list[tuple[Snapshot, Action, Value, Snapshot]]] = {}
+    for operation in watched(operations):
+        action, part = own.action(operation), own.partition(operation)
+        if own.problem(action) is not None:
+            return  # the search reports that
+        original, state = objects.pop(part, None) or (own.new_object(), own.initial)
+        # The order may be one that the method need not expect. The next call then has a new object.
+        with suppress(StepError):
+            after = own.step(state, replace(action, output=UNKNOWN))
+            result = own.call(restored(state), action)
+            if len(repeated := calls.setdefault(action.f, [])) < _REPEATED_MAX:
+                repeated.append((state, action, result, after))
+                _reject_order_of_sets(own, state, action)
+            if token(real := own.call(original, action)) != token(result):
+                _reject_order_of_sets(own, state, action)
+                _refuse(own, action, f"returned {show(real)}, but {show(result)} on a copy")
+            objects[part] = original, after
+    for state, action, result, after in (one for each in calls.values() for one in each):
+        value = restored(state)
+        if token(again := own.call(value, action)) != token(result):
+            _refuse(own, action, f"returned {show(result)}, but {show(again)} on an equal object")
+        if token(readable(value)) != token(readable(restored(after))):
+            _refuse(own, action, "changed two equal objects in different ways")
+
+
+def _refuse(model: ClassModel, action: Action, what: str) -> NoReturn:
+    shared = [
+        name
+        for base in model.kind.__mro__
+        for name, member in vars(base).items()
+        if not name.startswith("__") and hasattr(member, "clear") and not callable(member)
+    ]
+    advice = "A method must not use the time, random numbers or data outside its object"
+    if shared:
+        advice += f". All copies share the class attribute {shared[0]}, so create it in __init__"
+    raise ModelError(f"{model.name}.{action.f} {what} ({model.place(action.f)}). {advice}")
+
+
+def _reject_order_of_sets(model: ClassModel, state: Snapshot, action: Action) -> None:
+    def outcome(sets: type) -> Hashable:
+        value = restored(state, sets)
+        return token([model.call(value, action), readable(value)])
+
+    # The third call rules out other causes.
+    if (first := outcome(Ascending)) != outcome(Descending) and first == outcome(Ascending):
+        raise ModelError(
+            f"{model.name}.{action.f} depends on the order of a set, which Python does not define "
+            f"({model.place(action.f)}). Use `sorted` or `min`, or return the set itself, which "
+            "matches its elements in any order"
+        )

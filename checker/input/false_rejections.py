@@ -1,0 +1,408 @@
+"""Refuse a user's model that rejects correct results by mistake, before a system is blamed for them.
+
+The mistakes are a `step` that loses the effect of an operation with unknown outcome, and a comparison of
+two forms of the same data, such as a tuple and a list. They can only cause a violation, so a history that
+passes is not examined. Each rule observes what the model does with a changed action.
+"""
+
+from collections import Counter, defaultdict
+from collections.abc import Callable, Hashable, Iterator, Sequence
+from contextlib import suppress
+from typing import Final, NoReturn
+
+from msgspec.structs import replace
+
+from gong.checker.budget import Budget, Meter
+from gong.checker.errors import ModelError
+from gong.checker.input.beginning import place_of
+from gong.checker.input.class_mistakes import reject_class_mistakes
+from gong.checker.input.trials import Trial, attempt, in_likely_order, sample, spread
+from gong.checker.limits import LimitReached, limited, watched
+from gong.checker.model import ILLEGAL, UNKNOWN, Action, Model, State, as_written
+from gong.checker.models.classes.model import class_model, place_of_model
+from gong.checker.models.classes.results import Raised, UnrecordableError, as_recorded, fields_in
+from gong.checker.models.source.comparisons import Comparisons, FailedComparison
+from gong.checker.values import Value, scalars, show, token
+from gong.checker.verdict import Counterexample
+from gong.history import Operation
+
+_LIMIT_S: Final = 5.0
+"""The examination takes a few thousand steps, and usually some milliseconds."""
+
+_TRIED_MAX: Final = 20
+"""The number of operations with one name, and the number of states, that a rule tries."""
+
+_HABIT_MIN: Final = 3
+"""A wrong result may be 0 in place of null by chance. From this many, it is how the history is recorded."""
+
+_EMPTY: Final[tuple[Value, ...]] = (None, False, 0, "", [], {})
+
+
+class _Spy:
+    """A result that equals nothing, and that notes what `step` compares it with."""
+
+    __hash__ = object.__hash__
+
+    def __init__(self) -> None:
+        self.compared: list[Value] = []
+
+    def __eq__(self, other: object) -> bool:
+        if other is not UNKNOWN:
+            self.compared.append(other)
+        return False
+
+
+def reject_false_rejection(
+    operations: Sequence[Operation], model: Model, found: Counterexample
+) -> None:
+    """Examine the model on the operations that lead to a violation.
+
+    Raises:
+        ModelError: the model has one of the mistakes.
+    """
+    # The check's own limit may be up, and one step of a model may be slow.
+    with suppress(LimitReached, RecursionError), limited(Meter(Budget(time_limit_s=_LIMIT_S))):
+        _examine(operations, model, found)
+
+
+def _examine(operations: Sequence[Operation], model: Model, found: Counterexample) -> None:
+    culprit = next(one for one in watched(operations) if one.index == found.operation)
+    name, end = model.partition(culprit), culprit.return_ or culprit.call
+    ordered = in_likely_order(operations, model)
+    part = [one for one in ordered if model.partition(one) == name]
+    before = sample([one for one in part if one.call <= end])
+    tried = before + sample([one for one in part if one.call > end], 0)
+    if class_model(model) is not None:
+        reject_class_mistakes(tried, model)
+    examination = _Examination(model, ordered)
+    trials, rejected = examination.replay(tried)
+    action = model.action(culprit)
+    states = [
+        *found.states[:_TRIED_MAX],
+        *(one.state for one in trials[: len(before)][-_TRIED_MAX:]),
+    ]
+    rejected += [Trial(culprit, action, s) for s in states if attempt(model, s, action) is ILLEGAL]
+    examination.reject_other_forms(rejected, [one.state for one in spread(trials, _TRIED_MAX)])
+    examination.reject_lost_effects(trials, len(before))
+
+
+class _Examination:
+    def __init__(self, model: Model, operations: Sequence[Operation]) -> None:
+        self._model = model
+        self._actions: dict[str, list[Action]] = defaultdict(list)
+        """The actions with known results, by their names."""
+        for one in watched(operations):
+            if (action := model.action(one)).output is not UNKNOWN:
+                self._actions[action.f].append(action)
+
+    def _refuse(self, action: Action, mistake: str) -> NoReturn:
+        place = place_of_model(self._model, action.f)
+        raise ModelError(f"the model {self._model.name} {mistake} ({place})")
+
+    def _allows(self, state: State, action: Action, **changes: Value) -> bool:
+        return attempt(self._model, state, replace(action, **changes)) is not ILLEGAL
+
+    def replay(self, operations: Sequence[Operation]) -> tuple[list[Trial], list[Trial]]:
+        """Return all trials, and the first illegal ones. An illegal update takes effect with another result."""
+        model, state = self._model, self._model.initial
+        trials, rejected, count = [], [], Counter[str]()
+        for operation in watched(operations):
+            action = model.action(operation)
+            trials.append(trial := Trial(operation, action, state))
+            after = attempt(model, state, action)
+            if after is ILLEGAL and action.output is not UNKNOWN:
+                count[action.f] += 1
+                after = attempt(model, state, replace(action, output=UNKNOWN))
+                if count[action.f] <= _TRIED_MAX:
+                    rejected.append(trial)
+            if after is ILLEGAL and count[action.f] <= _TRIED_MAX:
+                after = next(iter(self._effects(state, action)), ILLEGAL)
+            state = state if after is ILLEGAL else after
+        return trials, rejected
+
+    def _expected(self, state: State, action: Action) -> list[Value]:
+        """Return the values with which `step` compares the result."""
+        if class_model(self._model) is not None:
+            return []
+        attempt(self._model, state, replace(action, output=(spy := _Spy())))
+        return spy.compared[:_TRIED_MAX]
+
+    # Unknown outcomes
+
+    def reject_lost_effects(self, trials: list[Trial], count: int) -> None:
+        """Refuse a `step` in which an update changes the state only if its result is known.
+
+        The first `count` trials can have caused the violation.
+        """
+        if class_model(self._model) is not None:
+            return
+        unknown = [at for at, one in enumerate(trials[:count]) if one.action.output is UNKNOWN]
+        for f in dict.fromkeys(trials[at].action.f for at in unknown):
+            for one in spread([one for one in trials if one.action.f == f], _TRIED_MAX):
+                self._reject_lost_effect(one.state, one.action)
+        for at in unknown[-_TRIED_MAX:]:
+            for later in spread(trials[at:], _TRIED_MAX):
+                self._reject_lost_effect(later.state, trials[at].action)
+
+    def _reject_lost_effect(self, state: State, action: Action) -> None:
+        try:
+            after = self._model.after(state, replace(action, output=UNKNOWN))
+        except ModelError:
+            return  # the search reports that, if an order reaches this state
+        is_stored = _holds_unknown(after) and not _holds_unknown(state)
+        if not (after is ILLEGAL or is_stored or after == state):
+            return
+        effects = self._effects(state, action)
+        # If the next state depends on the result, the model may have chosen to learn nothing.
+        if len(effects) == 1 or (effects and after is ILLEGAL):
+            did = "returns gong.ILLEGAL" if after is ILLEGAL else "leaves the state unchanged"
+            self._refuse(
+                action,
+                f"forgets gong.UNKNOWN: {_request(action)} can change the state "
+                f"{self._model.describe_states(state)}, but `step` "
+                f"{'stores the marker' if is_stored else did} if its outcome is unknown. If "
+                "`action.output is gong.UNKNOWN`, return the state after the operation",
+            )
+
+    def _effects(self, state: State, action: Action) -> list[State]:
+        """Return the other states to which the action leads with some plausible result."""
+        recorded = [one.output for one in (action, *self._actions[action.f][:_TRIED_MAX])]
+        numbers = [one for one in recorded if type(one) in (int, float)]
+        texts = [f"{one}?" for one in recorded if type(one) is str]
+        results = [*self._expected(state, action), *recorded, True, False, None, *texts[:2]]
+        results += [max(numbers) + 1, max(numbers) + 2] if numbers else []
+        found: list[State] = []
+        for result in (one for one in results if one is not UNKNOWN):
+            after = attempt(self._model, state, replace(action, output=result))
+            if after is not ILLEGAL and after != state and after not in found:
+                found.append(after)
+        return found
+
+    # Forms of data
+
+    def reject_other_forms(self, rejected: list[Trial], states: list[State]) -> None:
+        """Refuse a model that would accept one of these actions if its data had another form."""
+        comparisons = Comparisons(self._model)
+        for trial in rejected:
+            if class_model(self._model) is None:
+                self._reject_wrapped_state(trial)
+                self._reject_other_container(trial, comparisons)
+            self._reject_other_scalars(trial)
+            self._reject_other_argument(trial)
+        for trial in {(one.action.f, token(one.action.output)): one for one in rejected}.values():
+            self._reject_other_emptiness(trial, rejected, states)
+
+    def _reject_wrapped_state(self, trial: Trial) -> None:
+        state, initial = trial.state, as_written(self._model).initial
+        if type(state) is not tuple or len(state) != 2:
+            return
+        if type(initial) is tuple and any(isinstance(one, bool) for one in initial):
+            return
+        for flag, rest in (state, state[::-1]):
+            is_state = rest is not None if initial is None else type(rest) is type(initial)
+            if isinstance(flag, bool) and is_state and self._allows(rest, trial.action):
+                self._refuse(
+                    trial.action,
+                    f"returns a pair such as {state!r:.60}, as a Step of Porcupine does: `step` "
+                    "must return only the next state, or gong.ILLEGAL",
+                )
+
+    def _reject_other_container(self, trial: Trial, comparisons: Comparisons) -> None:
+        _, action, state = trial
+        output = action.output
+        others = [*self._expected(state, action), *(convert(output) for convert in _CONTAINERS)]
+        pairs = [
+            (one, output)
+            for one in others
+            if _is_other_form(one, output) and self._allows(state, action, output=one)
+        ]
+        with suppress(ModelError):  # the model need not expect this action in this state
+            failed = comparisons.step(state, action)
+            # Without the source, the state itself is only a guess at what was compared.
+            if isinstance(failed, FailedComparison) and failed.left is not state:
+                pairs += [pair for pair in (failed, failed[::-1]) if _is_other_form(*pair)]
+        for own, recorded in pairs:
+            self._refuse(
+                action,
+                f"compares {_contrast(own, recorded)} for {action.f} "
+                f"({place_of(trial.operation)}): {own!r:.60} never equals {recorded!r:.60} in "
+                "Python. Convert one side to the form of the other",
+            )
+
+    def _reject_other_scalars(self, trial: Trial) -> None:
+        _, action, state = trial
+        if action.output is UNKNOWN:
+            return
+        for kind, convert, least in _SCALAR_FORMS:
+            other = _converted(action.output, convert)
+            if token(other) == token(action.output) or not self._allows(
+                state, action, output=other
+            ):
+                continue
+            # A system that returns both forms may really be wrong.
+            recorded = [one.output for one in self._actions[action.f]]
+            is_habit = (
+                sum(token(_converted(one, convert)) != token(one) for one in recorded) >= least
+            )
+            is_habit = is_habit and not any(_has_type(one, kind) for one in recorded)
+            if is_habit and not self._allows(state, action, output=_converted(other, _changed)):
+                self._refuse(
+                    action,
+                    f"expects {show(other)}, but {action.f} returned {show(action.output)} "
+                    f"({place_of(trial.operation)}). Use the same types on both sides",
+                )
+
+    def _reject_other_argument(self, trial: Trial) -> None:
+        """The keys of a JSON object are strings, even if other operations name them as numbers."""
+        _, action, state = trial
+        for kind, convert, _ in _SCALAR_FORMS[:2]:
+            other = _converted(action.value, convert)
+            if token(other) == token(action.value) or not self._allows(state, action, value=other):
+                continue
+            is_mixed = any(_has_type(one.value, kind) for one in self._actions[action.f])
+            # A key that was never written is absent in each form.
+            if not is_mixed and self._is_specific(state, action, other):
+                self._refuse(
+                    action,
+                    f"confuses integers with strings: it allows the result of {_request(action)} "
+                    f"({place_of(trial.operation)}) only for the argument {show(other)}. The keys "
+                    "of a JSON object are always strings, so convert them",
+                )
+
+    def _is_specific(self, state: State, action: Action, value: Value) -> bool:
+        """Whether the action is illegal with other arguments of that form, and from the start."""
+        changed = _converted(value, _changed)
+        return not (
+            self._allows(state, action, value=changed)
+            or self._allows(self._model.initial, action, value=value)
+        )
+
+    def _reject_other_emptiness(
+        self, trial: Trial, rejected: list[Trial], states: list[State]
+    ) -> None:
+        """Refuse a model that has another way than the history to say that there is no value."""
+        _, action, state = trial
+        output = action.output
+        if output is UNKNOWN or output not in _EMPTY:
+            return
+        same = [one for one in self._actions[action.f] if token(one.output) == token(output)]
+        written = (one.value for actions in self._actions.values() for one in actions)
+        if any(output in scalars(value) for value in written) and output not in (None, False):
+            return
+        states = [state, self._model.initial, *states]
+        if any(self._allows(each, one) for one in same[:_HABIT_MIN] for each in states):
+            return
+        where = f"{action.f} returned {show(output)} ({place_of(trial.operation)})"
+        if (output is None or output is False) and (raised := self._raised(state, action)):
+            self._refuse(action, f"raises {raised.name} where {where}. Return that result instead")
+        recorded = {token(one.output) for one in self._actions[action.f]}
+        for empty in (one for one in _EMPTY if token(one) not in recorded):
+            cases: set[Hashable] = {
+                one.operation.index
+                for one in rejected
+                if one.action in same and self._allows(one.state, one.action, output=empty)
+            }
+            is_meant = not all(self._allows(each, action, output=empty) for each in states)
+            if len(cases) >= _HABIT_MIN and is_meant:
+                self._refuse(
+                    action,
+                    f"expects {show(empty)} where {where}, as in {len(cases) - 1} other "
+                    "operations. Use the same value in the model and the history",
+                )
+
+    def _raised(self, state: State, action: Action) -> Raised | None:
+        """Return the exception that a method of a class raises in place of its usual result."""
+        own = class_model(self._model)
+        with suppress(ModelError):  # the search reports that, if an order reaches this state
+            result = own.compared(state, action)[1] if own and own.returns(action.f) else None
+            return result if type(result) is Raised else None
+        return None
+
+
+def _request(action: Action) -> str:
+    return action.f if action.value is None else f"{action.f} {show(action.value)}"
+
+
+def _holds_unknown(state: State) -> bool:
+    if isinstance(state, tuple | frozenset):
+        return any(map(_holds_unknown, state))
+    if state is UNKNOWN or type(state) in (int, str, float, bool, type(None)):
+        return state is UNKNOWN
+    return any(part is UNKNOWN for part in (fields_in(state) or {}).values())
+
+
+def _is_other_form(own: Value, recorded: Value) -> bool:
+    """Whether two values are unequal, although a history would store the first as the second."""
+    with suppress(UnrecordableError, TypeError, ModelError):
+        return own != recorded and token(as_recorded(own, recorded)) == token(recorded)
+    return False
+
+
+def _contrast(own: Value, recorded: Value) -> str:
+    """Name the first parts of two values whose types differ."""
+    if isinstance(own, dict) and isinstance(recorded, dict):
+        if own.keys() != recorded.keys():
+            return "integer keys with the strings that JSON has as keys"
+        return next(_contrast(own[n], recorded[n]) for n in own if own[n] != recorded[n])
+    if type(own) is type(recorded) and isinstance(own, list | tuple):
+        return next(_contrast(a, b) for a, b in zip(own, recorded, strict=True) if a != b)
+    return f"a {type(own).__name__} with a {type(recorded).__name__}"
+
+
+def _tuples(value: Value) -> Value:
+    if isinstance(value, dict):
+        return {name: _tuples(item) for name, item in value.items()}
+    return tuple(map(_tuples, value)) if isinstance(value, list) else value
+
+
+def _integer_keys(value: Value) -> Value:
+    if isinstance(value, dict):
+        return {_number(name): _integer_keys(item) for name, item in value.items()}
+    return list(map(_integer_keys, value)) if isinstance(value, list) else value
+
+
+_CONTAINERS: Final[tuple[Callable[[Value], Value], ...]] = (
+    _tuples,
+    lambda value: list(map(_tuples, value)) if isinstance(value, list) else value,
+    lambda value: tuple(value) if isinstance(value, list) else value,
+    _integer_keys,
+)
+"""The usual forms that a value has in a state, but cannot have in JSON."""
+
+
+def _number(value: Value) -> Value:
+    is_number = type(value) is str and value.isascii() and value.removeprefix("-").isdigit()
+    return int(value) if is_number and len(value) < _TRIED_MAX else value
+
+
+def _changed(value: Value) -> Value:
+    if type(value) is bool:
+        return not value
+    return value + 1_000_003 if type(value) is int else f"{value}9" if type(value) is str else value
+
+
+_SCALAR_FORMS: Final[tuple[tuple[type, Callable[[Value], Value], int], ...]] = (
+    (int, _number, 1),
+    (str, lambda value: str(value) if type(value) is int else value, 1),
+    (bool, lambda value: bool(value) if value in (0, 1) else value, _HABIT_MIN),
+    (int, lambda value: int(value) if type(value) is bool else value, _HABIT_MIN),
+)
+"""A type, the conversion to it, and the number of results that must need that conversion."""
+
+
+def _converted(value: Value, convert: Callable[[Value], Value]) -> Value:
+    if isinstance(value, dict):
+        return {name: _converted(item, convert) for name, item in value.items()}
+    return [_converted(one, convert) for one in value] if type(value) is list else convert(value)
+
+
+def _leaves(value: Value) -> Iterator[Value]:
+    if isinstance(value, dict | list):
+        for item in value.values() if isinstance(value, dict) else value:
+            yield from _leaves(item)
+    else:
+        yield value
+
+
+def _has_type(value: Value, kind: type) -> bool:
+    return any(type(one) is kind for one in _leaves(value))

@@ -1,0 +1,63 @@
+"""Apply the operations of a history to a user's model, to obtain states in which to examine it."""
+
+from collections import Counter
+from collections.abc import Iterable, Iterator, Sequence
+from typing import Final, NamedTuple
+
+from gong.checker.errors import ModelError
+from gong.checker.limits import watched
+from gong.checker.model import ILLEGAL, Action, Model, State
+from gong.history import Operation, Outcome
+
+_FIRST: Final = 200
+"""Most mistakes show at the first use of an operation, but some need a state with several entries."""
+
+_PER_KIND: Final = 10
+
+
+class Trial(NamedTuple):
+    """An operation, and the state that the operations before it have led to."""
+
+    operation: Operation
+    action: Action
+    state: State
+
+
+def in_likely_order(operations: Iterable[Operation], model: Model) -> list[Operation]:
+    """Return the operations that may have taken effect by their responses, or else by their calls.
+
+    That need not be a valid order. Operations that do not fit the model are left to the search to report.
+    """
+    known = model.operations
+    return sorted(
+        (
+            one
+            for one in watched(operations)
+            if one.outcome is not Outcome.FAILED and (not known or one.f in known)
+        ),
+        key=lambda one: one.call if one.return_ is None else one.return_,
+    )
+
+
+def sample(operations: Sequence[Operation], first: int = _FIRST) -> list[Operation]:
+    """Return the first operations, a few more of each name and outcome, and the last one."""
+    counts, found = Counter[tuple[str, Outcome]](), []
+    for number, one in enumerate(watched(operations), start=1):
+        counts[kind := (one.f, one.outcome)] += 1
+        if number <= first or counts[kind] <= _PER_KIND or number == len(operations):
+            found.append(one)
+    return found
+
+
+def attempt(model: Model, state: State, action: Action) -> State:
+    """Like `Model.after`, for a pair that the model need not expect: an error counts as illegal."""
+    try:
+        return model.after(state, action)
+    except ModelError:
+        return ILLEGAL
+
+
+def spread(trials: list[Trial], count: int) -> Iterator[Trial]:
+    """Yield at most `count` trials: the first ones, in which states are small, and the last ones."""
+    half = count // 2
+    yield from trials if len(trials) <= count else trials[:half] + trials[-half:]
