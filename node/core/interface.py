@@ -84,6 +84,8 @@ class Snapshot:
     """The configuration in force after `slot`; None if it never changed or has not been read
     yet.
     """
+    checksum: int | None = None
+    """The CRC-32 of the image. If it is None, the core reads the whole image to compute it."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -272,6 +274,8 @@ class Status:
     """A description of the leader's membership change in progress, of what a replica that lost its
     disk is waiting for, or of slow elections. Empty if there is nothing to report.
     """
+    lag: str = ""
+    """How far this replica has come, if it is catching up with its peers, and otherwise empty."""
     acquainted: tuple[ReplicaInfo, ...] = ()
     """The replicas to connect to: the members, the members before the last change, and any replica
     that is being added.

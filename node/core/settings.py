@@ -53,6 +53,10 @@ class Settings:
 
     chunk_bytes_max: int = 256 * 1024
     """The limit on snapshot bytes in one message. Larger chunks would delay heartbeats."""
+    chunks_in_flight_max: int = 16
+    """The limit on requested chunks. It allows 50 MB/s over a round trip of 80 ms, and takes a
+    quarter of the queue for a peer.
+    """
     log_slots_kept: int = 1024
     """How many slots stay in the log although a snapshot covers them, for peers that lag a
     little.

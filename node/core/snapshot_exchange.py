@@ -7,19 +7,16 @@ from typing import Final
 
 from gong.node.core.group_context import GroupContext
 from gong.node.core.interface import Snapshot
+from gong.node.core.multipaxos.download import Downloader
 from gong.node.core.multipaxos.messages import Chunk, FetchChunk
-from gong.node.core.multipaxos.snapshots import Download, SnapshotStore
-from gong.node.core.timeouts import RequestPacer
+from gong.node.core.multipaxos.snapshots import SnapshotStore
 from gong.node.marks import sometimes
 from gong.node.types import ReplicaId
 
 _SNAPSHOT = sometimes("a lagging replica gets a snapshot in a leaderless protocol")
 
-
-_PATIENCE: Final = 8
-"""A download is abandoned after this many timeouts without progress, so that another replica can
-send its snapshot. The limit is generous because a chunk takes a while on a slow link.
-"""
+NOT_HEARD: Final = "no peer has reported its progress yet"
+"""The lag of a replica that has just started, and cannot know how much it has missed."""
 
 
 class SnapshotExchange:
@@ -29,26 +26,34 @@ class SnapshotExchange:
         """`snapshot` is the newest durable snapshot."""
         self._context = context
         self.store: Final = SnapshotStore(snapshot)
-        self._download: Download | None = None
+        self.downloader = Downloader(context.settings)
         self._source = context.me
-        """The replica that is sending the download. Other replicas have different snapshots."""
-        self._pacer: Final = RequestPacer()
+        """The replica that is sending the download. Other replicas may have other snapshots."""
         self._is_saving = False
 
     @property
     def is_busy(self) -> bool:
-        """Whether a snapshot is being downloaded or saved."""
-        return self._download is not None or self._is_saving
+        """Whether a snapshot is arriving or being saved, so that no other peer need be asked."""
+        downloader = self.downloader
+        is_arriving = downloader.download is not None and not downloader.is_stalled(
+            self._context.now
+        )
+        return is_arriving or self._is_saving
 
-    def retransmit(self) -> None:
-        """Request a missing chunk again, or abandon a stalled download. Called every heartbeat."""
-        if self._download is None:
-            return
-        context, request = self._context, self._download.next_request
-        if context.now - self._download.came_at >= _PATIENCE * context.timeout.ticks:
-            self._download = None
-        elif self._pacer.may_send(request, context.now, context.timeout.ticks):
-            context.outbox.send(self._source, request)
+    def describe(self) -> str:
+        """Describe the progress for an operator, or return "" if there is no transfer."""
+        if self._is_saving:
+            return "it is installing a snapshot"
+        return self.downloader.describe(self._context.now)
+
+    def retransmit(self, executed: int) -> None:
+        """Request missing chunks again, unless slot `executed` covers them. Called every heartbeat."""
+        self.downloader.drop_if_covered(executed)
+        self._request_chunks()
+
+    def _request_chunks(self) -> None:
+        for request in self.downloader.requests(self._context.now):
+            self._context.outbox.send(self._source, request)
 
     def send(self, to: ReplicaId, wanted: FetchChunk | None = None) -> None:
         """Send the `wanted` chunk, or else the first chunk of the newest snapshot."""
@@ -61,21 +66,14 @@ class SnapshotExchange:
         """Process a chunk. `executed` is the last slot that this replica has executed."""
         if chunk.slot <= executed or self._is_saving:
             return
-        now, outbox = self._context.now, self._context.outbox
-        download = self._download
-        if download is None or (chunk.offset == 0 and chunk.slot > download.slot):
-            if chunk.offset != 0:
-                return
-            download = self._download = Download(chunk, now)
-            self._source = sender
-        if not download.is_next(chunk):
+        if not self.downloader.on_chunk(chunk, self._context.now):
             return
-        download.add(chunk, now)
-        if not download.is_complete:
-            self._pacer.may_send(download.next_request, now, self._context.timeout.ticks)
-            outbox.send(sender, download.next_request)
+        self._source = sender
+        download = self.downloader.take_complete()
+        if download is None:
+            self._request_chunks()
             return
-        self._download = None
+        outbox = self._context.outbox
         snapshot = download.snapshot()
         if snapshot is not None:
             _SNAPSHOT.hit()

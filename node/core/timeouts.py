@@ -8,6 +8,8 @@ latency further. Both timeouts therefore grow when they prove too short.
 from random import Random
 from typing import Final
 
+from gong.node.core.settings import Settings
+
 _AGAIN_MAX: Final = 8
 _TIMEOUT_MAX: Final = 8
 """The upper limits, as multiples of the initial timeout."""
@@ -50,6 +52,35 @@ class RequestPacer:
             self._what, self._retry_timer = what, RetryTimer(now, first)
             return True
         return self._retry_timer.is_due(now)
+
+
+class ResponseTimer:
+    """The timeout for a large response, which may take many heartbeats on a slow link.
+
+    A needless retry puts another copy into the queue, which delays the next response further. So a
+    doubled timeout stays until a request that was sent only once is answered (Karn's algorithm).
+    """
+
+    def __init__(self, settings: Settings) -> None:
+        self._shortest = self.ticks = settings.heartbeat_ticks
+        self._longest = _TIMEOUT_MAX * settings.election_timeout_ticks
+        self._started_at = 0
+
+    def start(self, now: int) -> None:
+        """Begin to wait."""
+        self._started_at = now
+
+    def has_expired(self, now: int) -> bool:
+        """Whether it is time to repeat the request."""
+        return now - self._started_at >= self.ticks
+
+    def back_off(self, now: int) -> None:
+        """Begin to wait for twice as long, because the request is repeated."""
+        self._started_at, self.ticks = now, min(2 * self.ticks, self._longest)
+
+    def measured(self, round_trip: int) -> None:
+        """Adapt to the round trip of a request that was sent only once."""
+        self.ticks = min(self._shortest + 2 * round_trip, self._longest)
 
 
 class CoordinatorTimeout:

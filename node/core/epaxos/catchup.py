@@ -18,7 +18,7 @@ from gong.node.core.epaxos.log import is_among
 from gong.node.core.epaxos.messages import Commit, Fetch, Heartbeat
 from gong.node.core.interface import Snapshot
 from gong.node.core.quorum_reads import Numbers
-from gong.node.core.snapshot_exchange import SnapshotExchange
+from gong.node.core.snapshot_exchange import NOT_HEARD, SnapshotExchange
 from gong.node.core.timeouts import RequestPacer
 from gong.node.instances import ROWS_MAX, instance_at, row_of
 from gong.node.marks import sometimes
@@ -66,15 +66,26 @@ class CatchUp:
         self._first_asked = 0
         """The first instance of the last request. While it stays the same, no peer is preferred."""
 
-    def send_heartbeat(self) -> None:
-        """Report this replica's progress, and retry a stalled snapshot download."""
+    def send_heartbeat(self, executed: int) -> None:
+        """Report this replica's progress, and retry the download of a snapshot after slot `executed`."""
         context = self._context
         upto = tuple(context.log.executed.upto)
         self._silent += 1
         if upto != self._told or self._silent == _SILENT_MAX:
             self._told, self._silent = upto, 0
             context.broadcast(self._heartbeat())
-        self.snapshots.retransmit()
+        self.snapshots.retransmit(executed)
+
+    def describe(self) -> str:
+        """Describe the progress for an operator, or return "" if this replica keeps up."""
+        context = self._context
+        if not self._heard and len(context.members) > 1:
+            return NOT_HEARD
+        rows = zip(self._heartbeat().executed, *self._heard.values(), strict=True)
+        missing = sum(max(row) - row[0] for row in rows)
+        if missing > context.settings.slots_in_flight_max * len(context.members):
+            return self.snapshots.describe() or f"it has {missing} instances left to execute"
+        return self.snapshots.describe()
 
     def on_heartbeat(self, sender: ReplicaId, heartbeat: Heartbeat) -> None:
         """Ask for what the sender had executed one heartbeat ago: that should have come by now."""

@@ -268,6 +268,7 @@ class EPaxos:
             snapshot_slot=self.catch_up.snapshots.store.slot,
             is_rejoining=self._context.is_rejoining,
             change="" if self._lost_disk is None else self._lost_disk.describe(),
+            lag=self.catch_up.describe(),
         )
 
     # ── Commands ─────────────────────────────────────────────────────────────────────────────
@@ -404,7 +405,7 @@ class EPaxos:
         if context.now % self._settings.heartbeat_ticks:
             return
         context.timeout.relax(context.now)
-        self.catch_up.send_heartbeat()
+        self.catch_up.send_heartbeat(self.execution.slot)
         self.coordinator.retransmit()
         self.voting.retransmit()
         self.reading.retransmit()

@@ -1,7 +1,7 @@
 """Catching up: a lagging replica fetches the chosen slots, from a peer's log or as a snapshot.
 
     the peer still has the slots in its log      Fetch ─▶ Learn, a few entries at a time
-    the peer has truncated the slots             Fetch ─▶ Chunk, see `snapshots`
+    the peer has truncated the slots             Fetch ─▶ Chunk, see `download`
 
 A replica installs a snapshot only after making it durable, because the journal that it replaces
 must not be deleted first. The log then skips to the snapshot's slot, and all slots up to there
@@ -18,16 +18,16 @@ from typing import Final
 from gong.node.core.interface import Snapshot
 from gong.node.core.log import Entry, Log
 from gong.node.core.multipaxos.clock import Clock
+from gong.node.core.multipaxos.download import Download, Downloader
 from gong.node.core.multipaxos.messages import Chunk, Fetch, FetchChunk, Learn, Message, Record
-from gong.node.core.multipaxos.snapshots import Download, SnapshotStore, truncation_point
+from gong.node.core.multipaxos.snapshots import SnapshotStore, truncation_point
 from gong.node.core.outbox import Outbox
 from gong.node.core.settings import Settings
+from gong.node.core.timeouts import ResponseTimer
 from gong.node.marks import sometimes
 from gong.node.types import ReplicaId
 
 _SENDS_SNAPSHOT = sometimes("a replica that lags is sent a snapshot")
-_CHUNK_AGAIN = sometimes("a part of a snapshot comes twice or out of order")
-_BEGINS_ANEW = sometimes("a snapshot download is abandoned for another snapshot")
 _WHOLE = sometimes("a snapshot arrives whole")
 _TRUNCATES = sometimes("a log is truncated")
 
@@ -54,8 +54,14 @@ class CatchUp:
         self._clock: Final = clock
         self._outbox: Final = outbox
         self._snapshots: Final = SnapshotStore(snapshot)
-        self._ask_again_at = 0
-        self._download: Download | None = None
+        self.downloader = Downloader(settings)
+        self.goal = 0
+        """The last slot that a leader has declared chosen."""
+        self._timer: Final = ResponseTimer(settings)
+        self._asked: tuple[ReplicaId, int] | None = None
+        """The recipient and the first slot of the `Fetch` that has not been answered."""
+        self._asked_at = -settings.heartbeat_ticks
+        self._is_repeated = False
         self._saving = 0
         """The slot of a complete downloaded snapshot that is not durable yet; 0 if there is
         none.
@@ -66,57 +72,74 @@ class CatchUp:
         """The last slot of the newest durable snapshot."""
         return self._snapshots.slot
 
+    def describe(self) -> str:
+        """Describe the progress for an operator, or return "" if this replica keeps up."""
+        chosen_upto = self._log.chosen_upto
+        if self._saving > chosen_upto:
+            return f"it is installing the snapshot of slot {self._saving}"
+        download = self.downloader.download
+        if download is not None and download.slot > chosen_upto:
+            return self.downloader.describe(self._clock.now)
+        if self.goal - chosen_upto > self._settings.slots_in_flight_max:
+            return f"it has reached slot {chosen_upto} of {self.goal}"
+        return ""
+
     # ── Asking ───────────────────────────────────────────────────────────────────────────────
 
     def fetch(self, source: ReplicaId) -> None:
-        """Request chosen slots from `source`, with one request in flight at a time."""
-        if self._clock.now < self._ask_again_at or self._saving > self._log.chosen_upto:
+        """Request chosen slots from `source`, unless the response to a request may yet arrive."""
+        downloader, now = self.downloader, self._clock.now
+        if self._saving > self._log.chosen_upto:
             return
-        self._ask_again_at = self._clock.now + self._settings.heartbeat_ticks
-        download = self._download
-        if download is not None and self._is_useful(download):
-            self._outbox.send(source, download.next_request)
+        downloader.drop_if_covered(self._log.chosen_upto)
+        if downloader.download is None:
+            if now - self._asked_at >= self._settings.heartbeat_ticks:
+                self._fetch_entries(source)
+        elif self._request_chunks(source) and downloader.is_stalled(now):
+            # `source` may have no useful snapshot, but still have the entries.
+            self._outbox.send(source, Fetch(self._log.chosen_upto + 1))
+
+    def _fetch_entries(self, source: ReplicaId) -> None:
+        asked, now = (source, self._log.chosen_upto + 1), self._clock.now
+        if asked != self._asked:
+            self._timer.start(now)
+        elif self._timer.has_expired(now):
+            self._timer.back_off(now)
+        else:
             return
-        self._download = None
+        self._asked, self._asked_at, self._is_repeated = asked, now, asked == self._asked
         self._outbox.send(source, Fetch(self._log.chosen_upto + 1))
 
-    def fetch_next(self, source: ReplicaId) -> None:
-        """Request more immediately, because the last request was answered and there is more."""
-        self._ask_again_at = self._clock.now
-        self.fetch(source)
+    def _request_chunks(self, source: ReplicaId) -> bool:
+        """Send the requests that are due, and return whether there were any."""
+        requests = self.downloader.requests(self._clock.now)
+        for request in requests:
+            self._outbox.send(source, request)
+        return bool(requests)
 
-    def _is_useful(self, download: Download) -> bool:
-        """Whether the download is still ahead of the log, and chunks are still arriving."""
-        timeout = 2 * self._settings.election_timeout_ticks
-        return (
-            download.slot > self._log.chosen_upto and self._clock.now - download.came_at < timeout
-        )
+    def on_learned(self, source: ReplicaId, *, has_more: bool) -> None:
+        """Note that a `Learn` has extended the log, and request more at once if there is more."""
+        if self._asked is not None and not self._is_repeated:
+            self._timer.measured(self._clock.now - self._asked_at)
+        self._asked = None
+        if has_more and self._saving <= self._log.chosen_upto:
+            self._fetch_entries(source)
 
     def on_chunk(self, sender: ReplicaId, chunk: Chunk) -> None:
         """Process a chunk. A complete snapshot goes to the driver, which makes it durable."""
         if chunk.slot <= max(self._log.chosen_upto, self._saving):
             return
-        download = self._download
-        if download is None or not download.is_next(chunk):
-            if chunk.offset != 0 or not self._is_better(chunk):
-                _CHUNK_AGAIN.hit()
-                return
-            if download is not None:
-                _BEGINS_ANEW.hit()
-            download = self._download = Download(chunk, self._clock.now)
-        download.add(chunk, self._clock.now)
-        if download.is_complete:
-            self._hand_over(download)
+        self.downloader.drop_if_covered(self._log.chosen_upto)
+        if not self.downloader.on_chunk(chunk, self._clock.now):
+            return
+        self._asked = None
+        download = self.downloader.take_complete()
+        if download is None:
+            self._request_chunks(sender)
         else:
-            self.fetch_next(sender)
-
-    def _is_better(self, chunk: Chunk) -> bool:
-        """Whether to start over with this snapshot: it is newer, or the download is of no use."""
-        download = self._download
-        return download is None or chunk.slot > download.slot or not self._is_useful(download)
+            self._hand_over(download)
 
     def _hand_over(self, download: Download) -> None:
-        self._download = None
         snapshot = download.snapshot()
         if snapshot is None:
             self._outbox.note(f"discarded a snapshot of slot {download.slot}: checksum mismatch")
@@ -131,7 +154,7 @@ class CatchUp:
     def on_fetch(self, sender: ReplicaId, fetch: Fetch) -> None:
         """Send some chosen entries, or the first chunk of a snapshot if they are truncated."""
         if fetch.from_slot <= self._log.truncated_upto:
-            self._send_chunk(sender, None)
+            self.send_chunk(sender, None)
             return
         entries: list[Entry] = []
         size = 0
@@ -145,16 +168,14 @@ class CatchUp:
         if entries:
             self._outbox.send(sender, Learn(tuple(entries), self._log.chosen_upto))
 
-    def on_fetch_chunk(self, sender: ReplicaId, wanted: FetchChunk) -> None:
-        """Send the next chunk of a snapshot."""
-        self._send_chunk(sender, wanted)
-
-    def _send_chunk(self, to: ReplicaId, wanted: FetchChunk | None) -> None:
+    def send_chunk(self, to: ReplicaId, wanted: FetchChunk | None) -> Chunk | None:
+        """Send and return the `wanted` chunk, or else the first chunk of the newest snapshot."""
         chunk = self._snapshots.chunk(wanted, self._settings.chunk_bytes_max, self._clock.now)
         if chunk is not None:
             if chunk.offset == 0:
                 _SENDS_SNAPSHOT.hit()
             self._outbox.send(to, chunk)
+        return chunk
 
     # ── A snapshot that is durable ───────────────────────────────────────────────────────────
 

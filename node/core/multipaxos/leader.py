@@ -371,7 +371,7 @@ class Leadership:
         if reply.ballot == self.ballot:
             self.followers.record_contact(follower, self._clock.now)
             self.reads.record_ack(follower, reply.round)
-        self.reconfiguration.record_lag(follower, self._log.chosen_upto - reply.chosen_upto)
+        self.reconfiguration.record_slot(follower, reply.chosen_upto, of=self._log.chosen_upto)
 
     def _lease_clock_ns(self) -> int:
         """Read the clock that times the lease. It must keep running while the replica is paused.

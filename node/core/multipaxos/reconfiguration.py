@@ -7,7 +7,8 @@
 The members for a slot are those named by the last change in an earlier slot. A leader performs a
 change in four steps:
 
-1. If it is adding a replica, it waits until the newcomer has almost caught up and can be of use.
+1. If it is adding a replica, it waits until the newcomer has almost caught up and can be of use. It
+   waits for as long as the newcomer makes progress.
 2. It opens no more slots until all open slots are chosen. One of them must be of its own ballot.
 3. It proposes the new members in the next slot, and the old members choose them.
 4. When that slot is chosen and a quorum of the *new* members has promised its ballot (phase 1), it
@@ -28,7 +29,7 @@ from typing import Final
 from gong.node.core.interface import Add, Remove, Status
 from gong.node.core.log import Members, Noop, Value
 from gong.node.core.multipaxos.clock import Clock
-from gong.node.core.multipaxos.messages import Message, Record
+from gong.node.core.multipaxos.messages import Chunk, Message, Record
 from gong.node.core.outbox import Outbox
 from gong.node.core.settings import Settings
 from gong.node.marks import sometimes
@@ -38,13 +39,18 @@ MEMBERS_MAX: Final = 15
 """With more members, a round of messages costs more than the redundancy is worth."""
 
 _WAITS_FOR_NEWCOMER = sometimes("a change of members waits until a newcomer has caught up")
-_NEWCOMER_TOO_SLOW = sometimes("a newcomer does not catch up in time")
+_NEWCOMER_TOO_SLOW = sometimes("a newcomer makes no progress")
 _DRAINS = sometimes("a change of members waits until all open slots are chosen")
 _OWN_FIRST = sometimes("a new leader has a slot chosen before it changes the members")
 _PROPOSES = sometimes("a leader proposes a membership change")
 
 _TIMEOUT: Final = 20
-"""How many election timeouts a newcomer has to catch up."""
+"""For how many election timeouts a newcomer may make no progress."""
+
+_INSTALLED_BYTES: Final = 1024 * 1024
+"""A newcomer shows no progress while it installs a snapshot, so it gets another election timeout
+for this many bytes. That is a twentieth of the usual speed.
+"""
 
 
 def obstacle(status: Status, change: Add | Remove) -> str:
@@ -93,8 +99,15 @@ class Plan:
     newcomer: ReplicaInfo | None
     """The replica to be added, if any."""
     waits_until: int
-    """The tick by which the newcomer must have caught up."""
+    """The tick by which the newcomer must have made further progress."""
     has_caught_up: bool
+    reached: int = 0
+    """The last slot that the newcomer has reported as chosen."""
+    sent: tuple[int, int] = (0, 0)
+    """The slot and the offset of the furthest chunk that the newcomer was sent."""
+    goal: int = 0
+    """The slot that ends the current round of catching up; 0 before the first round."""
+    round_began_at: int = 0
 
 
 class Reconfiguration:
@@ -131,11 +144,42 @@ class Reconfiguration:
         )
         self._outbox.note(f"planned a membership change: {self.describe()}")
 
-    def record_lag(self, follower: ReplicaId, lag: int) -> None:
-        """Note that `follower` lags by `lag` slots."""
+    def record_slot(self, follower: ReplicaId, slot: int, *, of: int) -> None:
+        """Note that `follower` has reached `slot`, while the leader has reached slot `of`.
+
+        A distant newcomer always lags by the slots of a round trip. So it has also caught up if it
+        needs less than an election timeout to reach what the leader had (Ongaro, "Consensus:
+        bridging theory and practice", 2014, section 4.2.1).
+        """
+        plan, now = self._plan_to_add(follower), self._clock.now
+        if plan is None:
+            return
+        if slot > plan.reached:
+            plan.reached = slot
+            self._wait_longer(plan, _TIMEOUT)
+        plan.has_caught_up |= of - slot <= self._settings.slots_in_flight_max
+        if slot >= plan.goal:
+            was_quick = now - plan.round_began_at < self._settings.election_timeout_ticks
+            plan.has_caught_up |= plan.goal > 0 and was_quick
+            plan.goal, plan.round_began_at = of, now
+
+    def record_chunk(self, follower: ReplicaId, chunk: Chunk) -> None:
+        """Note that `follower` was sent a chunk that it had requested."""
+        plan = self._plan_to_add(follower)
+        if plan is not None and (chunk.slot, chunk.offset) > plan.sent:
+            plan.sent = (chunk.slot, chunk.offset)
+            is_last = chunk.offset + len(chunk.data) == chunk.size
+            self._wait_longer(plan, _TIMEOUT + (chunk.size // _INSTALLED_BYTES if is_last else 0))
+
+    def _plan_to_add(self, replica: ReplicaId) -> Plan | None:
         plan = self.plan
-        if plan is not None and plan.newcomer is not None and plan.newcomer.replica == follower:
-            plan.has_caught_up |= lag <= self._settings.slots_in_flight_max
+        if plan is None or plan.newcomer is None or plan.newcomer.replica != replica:
+            return None
+        return plan
+
+    def _wait_longer(self, plan: Plan, timeouts: int) -> None:
+        until = self._clock.now + timeouts * self._settings.election_timeout_ticks
+        plan.waits_until = max(plan.waits_until, until)
 
     def next_value(self, plan: Plan, *, has_open: bool, has_chosen: bool) -> Value | None:
         """Return the value to propose next for `plan`, or None if the plan has to wait.
@@ -147,7 +191,7 @@ class Reconfiguration:
             if self._clock.now >= plan.waits_until:
                 _NEWCOMER_TOO_SLOW.hit()
                 self._outbox.note(
-                    "abandoned the membership change: the new replica did not catch up in time"
+                    "abandoned the membership change: the new replica makes no progress"
                 )
                 self.plan = None
         elif has_open:

@@ -319,6 +319,7 @@ class MultiPaxos:
             configuration=membership.configuration,
             is_settled=membership.is_settled,
             change=change,
+            lag=self.catch_up.describe(),
             acquainted=membership.acquainted if leadership is None else leadership.acquainted,
         )
 
@@ -373,7 +374,7 @@ class MultiPaxos:
             case TransferLeadership():
                 self._on_transfer_leadership(sender, message)
             case FetchChunk():
-                self.catch_up.on_fetch_chunk(sender, message)
+                self._on_fetch_chunk(sender, message)
             case Chunk():
                 self.catch_up.on_chunk(sender, message)
             case Rejoin():
@@ -835,6 +836,7 @@ class MultiPaxos:
 
     def _on_chosen_upto(self, sender: ReplicaId, ballot: Ballot, chosen_upto: int) -> None:
         """Mark slots up to `chosen_upto` as chosen, or fetch them if the local entry may differ."""
+        self.catch_up.goal = chosen_upto
         while self.log.chosen_upto < chosen_upto:
             slot = self.log.chosen_upto + 1
             entry = self.log.get(slot)
@@ -847,10 +849,17 @@ class MultiPaxos:
             self._choose(slot)
 
     def _on_learn(self, sender: ReplicaId, learn: Learn) -> None:
-        if self._learn(learn.entries) and self.log.chosen_upto < learn.chosen_upto:
-            _LEARNS_IN_PARTS.hit()
-            self.catch_up.fetch_next(sender)
+        if self._learn(learn.entries):
+            has_more = self.log.chosen_upto < learn.chosen_upto
+            if has_more:
+                _LEARNS_IN_PARTS.hit()
+            self.catch_up.on_learned(sender, has_more=has_more)
         self._lead_when_caught_up()
+
+    def _on_fetch_chunk(self, sender: ReplicaId, wanted: FetchChunk) -> None:
+        chunk = self.catch_up.send_chunk(sender, wanted)
+        if chunk is not None and self.leadership is not None:
+            self.leadership.reconfiguration.record_chunk(sender, chunk)
 
     def _learn(self, entries: Iterable[Entry]) -> bool:
         """Apply the chosen entries that extend the chosen prefix. Return True if there were any."""

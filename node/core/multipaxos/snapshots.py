@@ -1,17 +1,10 @@
-"""Store snapshots, which replace the truncated part of the log, and transfer them to peers.
+"""Store snapshots, which replace the truncated part of the log, and serve them to peers in chunks.
 
-    lagging replica                 peer that has truncated slot 7
-       │ ── Fetch from 7 ────────────▶ │
-       │ ◀── Chunk 0… of 1..4000 ───── │     the first chunk answers the Fetch
-       │ ── FetchChunk at 65536 ─────▶ │     one request at a time, so no queue fills up
-       │ ◀── Chunk 65536… ──────────── │
-       │  complete: save it, and skip the log to slot 4000 only when it is durable
-
-The lagging replica repeats an unanswered request to whichever peer it would now ask for log
-entries. Equal states have equal bytes, so that peer may have the same snapshot and resume the
-transfer. If it has a different snapshot, the transfer restarts.
+`download` describes the transfer. This side keeps no state for a peer: it answers each request with
+one chunk.
 """
 
+from dataclasses import dataclass
 from typing import Final
 from zlib import crc32
 
@@ -22,15 +15,30 @@ from gong.node.core.multipaxos.messages import Chunk, FetchChunk
 Name = tuple[int, int]
 """A snapshot's slot and checksum, which identify its bytes."""
 
+_KEPT_FOR: Final = 200
+"""The election timeouts for which an interrupted transfer can resume after a newer snapshot was
+taken: a minute by default.
+"""
+
+_KEPT_MAX: Final = 3
+"""The limit on snapshots that are kept for peers, because each one occupies the disk."""
+
+
+@dataclass(slots=True)
+class _Served:
+    snapshot: Snapshot
+    read_at: int
+    is_finished: bool
+    """Whether the last request was for the last chunk."""
+
 
 class SnapshotStore:
-    """Holds the newest snapshot, and an older one for as long as a peer is reading it."""
+    """Holds the newest snapshot, and older ones for as long as peers are reading them."""
 
     def __init__(self, newest: Snapshot | None) -> None:
         self.newest = newest
-        self._read_at = 0
-        self._kept: tuple[Name, Snapshot] | None = None
-        """The snapshot that is being read, whether or not it is the newest."""
+        self._served: dict[Name, _Served] = {}
+        """The snapshots that peers have read, least recently read first."""
 
     @property
     def slot(self) -> int:
@@ -38,89 +46,39 @@ class SnapshotStore:
         return 0 if self.newest is None else self.newest.slot
 
     def put(self, snapshot: Snapshot, now: int, timeout: int) -> None:
-        """Store a newer snapshot. Keep one that a peer is reading, or it might never finish."""
+        """Store a newer snapshot. Keep those that peers are reading, or they might never finish.
+
+        `timeout` is the election timeout.
+        """
         assert snapshot.slot > self.slot, f"{snapshot.slot} after {self.slot}"
         self.newest = snapshot
-        if now - self._read_at >= timeout:
-            self._kept = None
+        needed = [
+            (name, served)
+            for name, served in self._served.items()
+            if now - served.read_at < (timeout if served.is_finished else _KEPT_FOR * timeout)
+        ]
+        self._served = dict(needed[-_KEPT_MAX:])
 
     def chunk(self, wanted: FetchChunk | None, bytes_max: int, now: int) -> Chunk | None:
         """Return the `wanted` chunk, or else the newest snapshot's first; None if there is none."""
-        if wanted is not None and self._kept is not None:
-            name, snapshot = self._kept
-            if name == (wanted.slot, wanted.checksum) and wanted.offset < len(snapshot.image):
-                self._read_at = now
-                return _cut(name, snapshot, wanted.offset, bytes_max)
         if self.newest is None:
             return None
-        self._read_at = now
-        if self._kept is None or self._kept[1] is not self.newest:
-            self._kept = (_name(self.newest), self.newest)
-        name, snapshot = self._kept
-        is_same = wanted is not None and name == (wanted.slot, wanted.checksum)
-        offset = wanted.offset if wanted is not None and is_same else 0
-        return _cut(name, snapshot, offset if offset < len(snapshot.image) else 0, bytes_max)
-
-
-_CHECKSUM_BYTES: Final = 1 << 20
-"""The read size for computing a checksum. An image may be a file that is not held in memory."""
+        name, snapshot, offset = _name(self.newest), self.newest, 0
+        if wanted is not None:
+            asked = (wanted.slot, wanted.checksum)
+            found = self._served[asked].snapshot if asked in self._served else snapshot
+            if _name(found) == asked and wanted.offset < len(found.image):
+                name, snapshot, offset = asked, found, wanted.offset
+        size = len(snapshot.image)
+        self._served.pop(name, None)
+        self._served[name] = _Served(snapshot, now, is_finished=offset + bytes_max >= size)
+        slot, checksum = name
+        return Chunk(slot, size, checksum, offset, snapshot.image[offset : offset + bytes_max])
 
 
 def _name(snapshot: Snapshot) -> Name:
-    checksum = 0
-    for offset in range(0, len(snapshot.image), _CHECKSUM_BYTES):
-        checksum = crc32(snapshot.image[offset : offset + _CHECKSUM_BYTES], checksum)
-    return snapshot.slot, checksum
-
-
-def _cut(name: Name, snapshot: Snapshot, offset: int, bytes_max: int) -> Chunk:
-    slot, checksum = name
-    data = snapshot.image[offset : offset + bytes_max]
-    return Chunk(slot, len(snapshot.image), checksum, offset, data)
-
-
-class Download:
-    """A snapshot that is being downloaded."""
-
-    def __init__(self, first: Chunk, now: int) -> None:
-        self.slot = first.slot
-        self.size = first.size
-        self.checksum = first.checksum
-        self.came_at = now
-        """The tick at which the last new chunk arrived."""
-        self._parts = bytearray()
-
-    def is_next(self, chunk: Chunk) -> bool:
-        """Whether `chunk` is the next chunk."""
-        return (chunk.slot, chunk.size, chunk.checksum, chunk.offset) == (
-            self.slot,
-            self.size,
-            self.checksum,
-            len(self._parts),
-        )
-
-    def add(self, chunk: Chunk, now: int) -> None:
-        """Append the next chunk."""
-        assert self.is_next(chunk), f"{chunk.offset} of {chunk.slot}"
-        self._parts += chunk.data
-        self.came_at = now
-
-    @property
-    def next_request(self) -> FetchChunk:
-        """The request for the next chunk."""
-        return FetchChunk(self.slot, self.checksum, len(self._parts))
-
-    @property
-    def is_complete(self) -> bool:
-        """Whether the last chunk has arrived."""
-        return len(self._parts) == self.size
-
-    def snapshot(self) -> Snapshot | None:
-        """Return the complete snapshot, or None if its checksum does not match."""
-        assert self.is_complete
-        if crc32(self._parts) != self.checksum:
-            return None
-        return Snapshot(self.slot, bytes(self._parts))
+    checksum = snapshot.checksum
+    return snapshot.slot, crc32(snapshot.image[:]) if checksum is None else checksum
 
 
 def truncation_point(log: Log, slot: int, *, slots_kept: int, bytes_kept: int) -> int:

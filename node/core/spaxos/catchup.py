@@ -7,7 +7,7 @@ snapshot.
 from typing import Final
 
 from gong.node.core.interface import Snapshot
-from gong.node.core.snapshot_exchange import SnapshotExchange
+from gong.node.core.snapshot_exchange import NOT_HEARD, SnapshotExchange
 from gong.node.core.spaxos.context import Context
 from gong.node.core.spaxos.messages import Entry, Fetch, Heartbeat, Learn
 from gong.node.core.timeouts import RequestPacer
@@ -43,7 +43,17 @@ class CatchUp:
             self._told, self._silent = upto, 0
             self._context.broadcast(Heartbeat(upto))
         self._before = upto
-        self.snapshots.retransmit()
+        self.snapshots.retransmit(upto)
+
+    def describe(self) -> str:
+        """Describe the progress for an operator, or return "" if this replica keeps up."""
+        context = self._context
+        if not self._heard and len(context.members) > 1:
+            return NOT_HEARD
+        upto, goal = context.log.chosen_upto, max(self._heard.values(), default=0)
+        if goal - upto > context.settings.slots_in_flight_max:
+            return self.snapshots.describe() or f"it has reached slot {upto} of {goal}"
+        return self.snapshots.describe()
 
     def on_heartbeat(self, sender: ReplicaId, heartbeat: Heartbeat) -> None:
         """Fetch if this replica has stalled short of what the sender reported a heartbeat ago."""

@@ -232,6 +232,7 @@ class Spaxos:
             noted_upto=(self.log.highest,),
             truncated_upto=self.log.truncated_upto,
             snapshot_slot=self.catch_up.snapshots.store.slot,
+            lag=self.catch_up.describe(),
         )
 
     # ── Commands ─────────────────────────────────────────────────────────────────────────────

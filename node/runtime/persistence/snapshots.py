@@ -87,6 +87,7 @@ class Writer:
         failpoint("before-snapshot")
         self._disk = disk
         self._slot = slot
+        self._checksum = 0
         self._path = path_of(directory, slot)
         self._unfinished = self._path.with_name(self._path.name + _UNFINISHED)
         with _translated(self._unfinished, "cannot be opened"):
@@ -97,6 +98,7 @@ class Writer:
         """Write a part. Raises NoSpace if the disk is full; the caller must then `discard`."""
         with _translated(self._unfinished, f"writing {len(data)} bytes failed"):
             self._file.append(data)
+        self._checksum = crc32(data, self._checksum)
 
     def finish(self, origin: Affiliation | None = None) -> Snapshot:
         """Make the snapshot durable under its final name, and remove the older snapshots."""
@@ -111,12 +113,12 @@ class Writer:
             failpoint("after-snapshot-rename")
             self._disk.sync_directory(directory)
             failpoint("after-snapshot")
-            snapshot = Snapshot(self._slot, _Saved(self._path, self._file.view(), len(trailer)))
+            image = _Saved(self._path, self._file.view(), len(trailer))
             self._file.close()
             for slot in slots_in(self._disk, directory):
                 if slot < self._slot:
                     self._disk.remove(path_of(directory, slot))
-        return snapshot
+        return Snapshot(self._slot, image, checksum=self._checksum)
 
     def abandon(self) -> None:
         """Close an unfinished snapshot. The next start removes its file."""
@@ -265,7 +267,7 @@ def _read(disk: Disk, path: Path, slot: int, decode: Decode) -> tuple[Snapshot, 
     if state is None or state.slot != slot:
         found = "nothing" if state is None else f"the state after slot {state.slot}"
         raise CorruptRecord(path, 0, f"holds {found}")
-    return Snapshot(slot, image, state.configuration), state
+    return Snapshot(slot, image, state.configuration, crc32(data)), state
 
 
 class _Saved:

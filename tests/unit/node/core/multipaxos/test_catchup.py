@@ -136,20 +136,39 @@ def test_a_leader_that_a_snapshot_overtakes_steps_down() -> None:
     assert it.log.chosen_upto == 9
 
 
-def test_a_part_out_of_order_or_of_something_older_is_not_taken() -> None:
+def test_a_duplicate_or_a_part_of_another_snapshot_causes_no_request() -> None:
     it = core()
     it.step(Received(TWO, chunk(5, b"abc")))
     assert sent(it) == [FetchChunk(5, 5, 3)]
-    for other in (
-        chunk(5, b"abc"),
-        chunk(4, b"abc"),
-        chunk(5, b"f", offset=5),
-        chunk(6, b"f", offset=3),
-    ):
+    for other in (chunk(5, b"abc"), chunk(4, b"abc"), chunk(6, b"f", offset=3), chunk(6, b"ab")):
         it.step(Received(TWO, other))
         assert sent(it) == []
-    it.step(Received(TWO, chunk(6, b"ab")))  # a newer one begins
-    assert sent(it) == [FetchChunk(6, 5, 2)]
+    assert it.status().lag == "it has 0.0 of 0.0 MB (50%) of the snapshot of slot 5"
+
+
+def test_a_stalled_download_does_not_keep_a_replica_from_the_log_of_a_new_leader() -> None:
+    it = core()
+    it.step(Received(TWO, chunk(5, b"abc")))
+    for _ in range(20):
+        it.step(Tick())
+    sent(it)
+    it.step(Received(THREE, Heartbeat(Ballot(2, THREE), 9, 1)))
+    assert sent(it)[-2:] == [FetchChunk(5, 5, 3), Fetch(1)]
+    learned(it, 9)
+    assert it.status().lag == ""
+
+
+def test_an_unanswered_fetch_is_repeated_less_and_less_often() -> None:
+    """On a slow link, each copy of the response would delay the next one."""
+    it = core()
+    asked = []
+    for tick in range(40):
+        it.step(Received(TWO, Heartbeat(LEADER, 99, tick)))
+        if Fetch(1) in sent(it):
+            asked.append(tick)
+        it.step(Tick())
+    assert asked == [0, 2, 6, 14, 30]
+    assert it.status().lag == "it has reached slot 0 of 99"
 
 
 def test_a_damaged_download_is_begun_again() -> None:

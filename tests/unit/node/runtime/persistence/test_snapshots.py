@@ -2,6 +2,7 @@
 
 import os
 from pathlib import Path
+from zlib import crc32
 
 import pytest
 
@@ -9,7 +10,7 @@ from gong.harness.simulation.programs.draws import Stream
 from gong.harness.simulation.programs.durability import SimulatedDisk
 from gong.node.core.interface import Snapshot
 from gong.node.core.multipaxos.messages import Chunk, FetchChunk
-from gong.node.core.multipaxos.snapshots import Download, SnapshotStore
+from gong.node.core.multipaxos.snapshots import SnapshotStore
 from gong.node.errors import CorruptRecord, MalformedFrame, StorageError
 from gong.node.runtime.persistence.disk import OsDisk
 from gong.node.runtime.persistence.snapshots import Policy, path_of, recover, save, slots_in
@@ -203,18 +204,14 @@ def test_a_snapshot_is_due_by_slots_or_by_the_size_of_the_journal() -> None:
 # ── From one core to another ─────────────────────────────────────────────────────────────────
 
 
-def test_chunks_put_together_are_the_snapshot() -> None:
-    shelf = SnapshotStore(Snapshot(7, bytes(range(100))))
-    first = shelf.chunk(None, 30, now=0)
-    assert first is not None
-    download = Download(first, now=0)
-    download.add(first, now=0)
-    while not download.is_complete:
-        chunk = shelf.chunk(download.next_request, 30, now=0)
-        assert chunk is not None
-        download.add(chunk, now=0)
-    whole = download.snapshot()
-    assert whole == Snapshot(7, bytes(range(100)))
+def test_a_snapshot_knows_its_checksum_when_it_is_saved_and_when_it_is_recovered(
+    tmp_path: Path,
+) -> None:
+    image = image_of(machine_after(4))
+    assert save(OsDisk(), tmp_path, 4, [image[:9], image[9:]]).checksum == crc32(image)
+    found = recover(OsDisk(), tmp_path, 0, SessionedStateMachine(KeyValueStore()).decode)
+    assert found is not None
+    assert found[0].checksum == crc32(image)
 
 
 def test_a_download_of_an_older_snapshot_may_finish_and_a_new_one_gets_the_newest() -> None:
@@ -230,18 +227,23 @@ def test_a_download_of_an_older_snapshot_may_finish_and_a_new_one_gets_the_newes
     assert (begins.slot, begins.offset) == (9, 0)
 
 
+@pytest.mark.parametrize(
+    ("offset", "now", "slot"), [(10, 1999, 7), (10, 2000, 11), (50, 9, 7), (50, 10, 11)]
+)
+def test_an_older_snapshot_is_kept_long_unless_it_was_read_to_its_end(offset, now, slot) -> None:
+    shelf = SnapshotStore(Snapshot(7, b"old" * 20, checksum=1))
+    shelf.chunk(FetchChunk(7, 1, offset), 10, now=0)
+    shelf.put(Snapshot(9, b"new" * 20), now=1, timeout=10)
+    shelf.chunk(None, 10, now=1)  # a second reader
+    shelf.put(Snapshot(11, b"newer" * 20), now=now, timeout=10)
+    assert shelf.chunk(FetchChunk(7, 1, 20), 10, now=now).slot == slot
+
+
 def test_a_request_for_a_removed_snapshot_restarts_with_the_newest() -> None:
     shelf = SnapshotStore(Snapshot(9, b"new" * 20))
     chunk = shelf.chunk(FetchChunk(7, 1234, 30), 30, now=0)
     assert chunk is not None
     assert (chunk.slot, chunk.offset) == (9, 0)
-
-
-def test_a_snapshot_that_differs_from_its_announcement_is_rejected() -> None:
-    chunk = Chunk(slot=7, size=3, checksum=1, offset=0, data=b"abc")
-    download = Download(chunk, now=0)
-    download.add(chunk, now=0)
-    assert download.snapshot() is None
 
 
 @pytest.mark.parametrize(("offset", "data"), [(0, b""), (2, b"abc")])
