@@ -66,7 +66,7 @@ SCRIPTS: Final[dict[str, Play]] = {
 SAFE: Final = {"M24", "M29", "M30"}
 """What makes clients wait for ever, or replicas differ, and tells nobody anything wrong: no history shows it."""
 
-OF_SNAPSHOTS: Final = {"M18", "M19", "S7", "S8", "S9", "S10", "S11"}
+OF_SNAPSHOTS: Final = {"M18", "M19", "S7", "S8", "S9", "S10", "S11", "S12"}
 """What takes a snapshot or a lost disk, which no script has: the simulator finds them."""
 
 

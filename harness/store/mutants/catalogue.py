@@ -366,6 +366,14 @@ _SNAPSHOTS: Final = (
         seen_as="an acknowledged write is lost after a leader change",
     ),
     Mutant(
+        name="gives-up-on-slow-transfers",
+        number="S12",
+        core=snapshots.GivesUpOnSlowTransfers,
+        needs_cores=True,
+        removes="A snapshot transfer continues for as long as it makes progress.",
+        seen_as="a replica behind a slow link never catches up",
+    ),
+    Mutant(
         name="double-apply-on-replay",
         number="S8",
         machine=snapshots.LabelsTooLow,

@@ -80,6 +80,8 @@ class Mutant:
     """
     needs_runtime: bool = False
     """Whether the bug involves something that simulated cores lack: connections or a full disk."""
+    needs_cores: bool = False
+    """Whether the bug involves something that only simulated cores have: slow transfers."""
     protocol: str = "multipaxos"
     """The built-in protocol that has the rule."""
 
@@ -90,7 +92,9 @@ class Mutant:
 
     def shows(self, floor: str) -> bool:
         """Whether that simulator runs the broken component. `runtime` uses the real clients."""
-        return not self.client_name if floor == "runtime" else not self.needs_runtime
+        if floor == "runtime":
+            return not (self.client_name or self.needs_cores)
+        return not self.needs_runtime
 
     @property
     def client(self) -> Any:  # noqa: ANN401 - a class that the simulator of its protocol understands

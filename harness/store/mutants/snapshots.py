@@ -2,10 +2,12 @@
 
 from dataclasses import replace
 from pathlib import Path
+from typing import Any
 
 from gong.harness.store.mutants.storage import MisleadingDisk
 from gong.node.core.multipaxos import MultiPaxos
-from gong.node.core.multipaxos.messages import RejoinReply
+from gong.node.core.multipaxos.download import Downloader
+from gong.node.core.multipaxos.messages import FetchChunk, RejoinReply
 from gong.node.runtime.persistence.disk import Disk
 from gong.node.runtime.persistence.snapshots import PREFIX
 from gong.node.state_machine.sessions import SessionedStateMachine
@@ -75,6 +77,25 @@ class OldestWins(MisleadingDisk):
 
 def _is_finished(name: str) -> bool:
     return name.startswith(PREFIX) and name[len(PREFIX) :].isdigit()
+
+
+class _Impatient(Downloader):
+    _began_at = 0
+
+    def requests(self, now: int) -> list[FetchChunk]:
+        if self.download is not None and len(self.download) == self.download.chunk_bytes:
+            self._began_at = now
+        if now - self._began_at >= 10 * self._settings.election_timeout_ticks:
+            self.download = None
+        return super().requests(now)
+
+
+class GivesUpOnSlowTransfers(MultiPaxos):
+    """A download starts over after ten election timeouts, even while chunks are arriving."""
+
+    def __init__(self, **arguments: Any) -> None:  # noqa: ANN401 - those of any core
+        super().__init__(**arguments)
+        self.catch_up.downloader = _Impatient(self.settings)
 
 
 class VotesBeforeItHasLearned(MultiPaxos):

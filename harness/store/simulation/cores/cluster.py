@@ -28,6 +28,7 @@ from gong.harness.store.simulation.judging.outcome import FailureKind
 from gong.harness.store.simulation.judging.watching import COMPARED, Violation
 from gong.harness.store.simulation.worlds.world import TICK, Fault, Host, World
 from gong.node.core.interface import Core, Propose, Read, Received, Tick, Transfer
+from gong.node.core.multipaxos.messages import Chunk
 from gong.node.errors import Diverged, NodeError
 from gong.node.runtime.identity import Founder, LostItsDisk
 from gong.node.runtime.network.heard_states import hard_state_of
@@ -85,6 +86,8 @@ class Cluster(SimulatedCluster):
         )
         self.current: Replica | None = None
         """The replica whose code is running, which is the one that a failpoint crashes."""
+        self._free_at: dict[tuple[ReplicaId, ReplicaId], int] = {}
+        """When the last chunk on each slow link will have been sent."""
         self.holds: Final[list[Hold]] = []
         """Messages between replicas that are held back."""
         self._random: list[StreamRandom] = []
@@ -262,8 +265,20 @@ class Cluster(SimulatedCluster):
         arrivals = self.links.delays(sender, to, type(message).__name__)
         if not arrivals:
             self.trace.add(self.loop.now, f"replica {to}", "lose", message=number)
+        elif self.world.chunk_time:
+            wait = self._occupy(sender, to, message)
+            arrivals = [wait + delay for delay in arrivals]
         for delay in arrivals:
             self.loop.after(delay, self._arrive, sender, incarnation, to, data, number)
+
+    def _occupy(self, sender: ReplicaId, to: ReplicaId, message: object) -> int:
+        """Queue a message behind the chunks on a slow link, and return how long it waits."""
+        now = self.loop.now
+        free_at = max(now, self._free_at.get((sender, to), 0))
+        if isinstance(message, Chunk):
+            self.effects["slow-chunk"] += 1
+            free_at = self._free_at[sender, to] = free_at + self.world.chunk_time
+        return free_at - now
 
     def _send_digest(self, sender: ReplicaId, digest: StateDigest) -> None:
         """Send a digest without random draws, so that comparing states does not alter the run."""

@@ -47,6 +47,35 @@ def play_liveness_phase(cluster: Cluster, faults: Faults) -> None:
             cluster.loop.now + BOUND,
             unless=lambda: cluster.failure is not None or orders.gap is None,
         )
+    if cluster.failure is None and cluster.effects["slow-chunk"]:
+        _await_transfers(cluster, quorum)
+
+
+def _await_transfers(cluster: Cluster, quorum: list[ReplicaId]) -> None:
+    """Require the healed members to catch up. Clients do not notice if one of them never does."""
+
+    def executed(member: ReplicaId) -> int:
+        machine = cluster.replicas[member].machine
+        return 0 if machine is None else machine.executed_upto
+
+    goals: dict[ReplicaId, int] = {}
+    for group in cluster.groups:
+        members = [member for member in quorum if member in group.invariants.newest]
+        goals |= dict.fromkeys(members, max(map(executed, members), default=0))
+
+    def lagging() -> list[ReplicaId]:
+        return [m for m, goal in goals.items() if cluster.is_up(m) and executed(m) < goal]
+
+    cluster.loop.run_until(
+        cluster.loop.now + BOUND, unless=lambda: cluster.failure is not None or not lagging()
+    )
+    if cluster.failure is None and (stuck := lagging()):
+        cluster.fail(
+            FailureKind.LIVENESS,
+            "never catches up",
+            f"replica {stuck[0]} has executed only {executed(stuck[0])} of {goals[stuck[0]]} slots, "
+            f"{BOUND // SECOND} s after the last client was served",
+        )
 
 
 def _start_quorum(

@@ -93,6 +93,9 @@ _RESTARTS: Final = 10_000
 _CHANCE_OF_CHANGES: Final = 40
 """The probability, in percent, that a scenario has membership changes."""
 
+_CHANCE_OF_SLOW_TRANSFERS: Final = 15
+"""The probability, in percent, that a scenario with snapshots has slow links for them."""
+
 _CHANGES: Final = 20_000
 """The fault number of the first membership change."""
 
@@ -160,7 +163,7 @@ def draw_world(seed: int, size: Size) -> World:
             )
     if protocol.orders_sessions:
         world, changes = with_shards(world, draws, size), []
-    world = within(world, protocol)
+    world = _with_slow_transfers(within(world, protocol), draws.stream("slow transfers"))
     changes = [change for change in changes if applies_to(change.kind, protocol)]
     world = structs.replace(world, faults=_by_time(*_faults(draws, size, world), *changes))
     world = with_mistake(world, draws.stream("mistakes"), size)
@@ -168,6 +171,19 @@ def draw_world(seed: int, size: Size) -> World:
     if world.lease_ticks and not world.is_founded and focus.chance(_CHANCE_OF_FOCUS * _PERCENT):
         return _focused_on_leases(world, focus)
     return world
+
+
+def _with_slow_transfers(world: World, draw: Stream) -> World:
+    """Sometimes return `world` with links on which a snapshot takes many election timeouts."""
+    if not world.snapshot_slots or not draw.chance(_CHANCE_OF_SLOW_TRANSFERS * _PERCENT):
+        return world
+    # A chunk that took longer would hold up the heartbeats until the leader is replaced.
+    longest = min(world.election_ticks, 10) * TICK // 3
+    return structs.replace(
+        world,
+        chunk_bytes=max(world.padding // 10, 30),
+        chunk_time=longest // draw.choice((1, 1, 4)),
+    )
 
 
 def _focused_on_leases(world: World, draw: Stream) -> World:

@@ -299,6 +299,10 @@ class World(Struct, frozen=True, kw_only=True):
     """
     chunk_bytes: int = 1024
     """The size of the snapshot chunk in one message."""
+    chunk_time: int = 0
+    """How long a chunk occupies its link, on which later messages wait. It lasts into the liveness
+    phase, in which the replicas must then catch up. This applies to simulated cores only.
+    """
     slots_kept: int = 0
     """The number of slots that stay in the log although a snapshot covers them."""
     rates: Rates

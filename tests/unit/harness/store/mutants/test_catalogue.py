@@ -14,6 +14,7 @@ _LISTED = [
     "S9",  # what a replica must do that lost its disk
     "S10",
     "S11",  # the other half of S3, which is a new file there, and a renamed one here
+    "S12",  # what a slow link needs
     *(f"C{number}" for number in range(1, 10)),
     *(f"D{number}" for number in range(1, 11)),
     *("F1", "F2", "F3", "F4", "F5", "F6", "F8", "F10"),
