@@ -279,7 +279,7 @@ async def locate(
 async def _ask_master(master: Address, cluster: str, timeout_s: float, tls: Trust | None) -> Shards:
     decoder = FrameDecoder(FRAME_BYTES_MAX)
     async with await open_stream(master, timeout_s, cluster=cluster, tls=tls) as stream:
-        await stream.send_all(preface(Speaker.CLIENT))
+        await stream.send_all(preface(Speaker.CLIENT, is_operator=True))
         for question in (ClientHello(cluster), Locate()):
             await stream.send_all(frame(MASTER_CODEC.encode(question), FRAME_BYTES_MAX))
         while (payload := decoder.next_frame()) is None:

@@ -83,7 +83,7 @@ async def converse(
     try:
         hello = frame(codec.encode(ClientHello(cluster)), FRAME_BYTES_MAX)
         try:
-            await stream.send_all(preface(Speaker.CLIENT) + hello)
+            await stream.send_all(preface(Speaker.CLIENT, is_operator=True) + hello)
         except trio.BrokenResourceError as error:
             raise CannotConnect(f"{address} closed the connection at once") from error
         yield Conversation(stream, address, codec, timeout_s)

@@ -28,7 +28,7 @@ from gong.node.runtime.counters import Counters
 from gong.node.runtime.logs import Sparingly, logger
 from gong.node.runtime.network.connection import Connection
 from gong.node.runtime.network.handshake import Kinds, expect_hello, keep_alive
-from gong.node.runtime.network.limits import Connections
+from gong.node.runtime.network.limits import RESERVED, Connections
 from gong.node.runtime.network.listening import listen
 from gong.node.runtime.nursery import bare_errors
 from gong.node.tls.credentials import check_is
@@ -116,7 +116,9 @@ class Master:
         self._config = config
         self.registries = registries
         self.counters = Counters()
-        self.connections = Connections(config.limits, config.limits.connections_max)
+        self.connections = Connections(
+            config.limits, config.limits.connections_max, reserved=RESERVED
+        )
 
     async def serve(self, stream: trio.abc.Stream) -> None:
         """Serve one connection, of a client or of a replica; closes `stream`."""

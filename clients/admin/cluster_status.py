@@ -15,8 +15,11 @@ from gong.node.config import ClusterConfig
 from gong.node.protocols import PROTOCOLS
 from gong.node.types import LOST_DISK, Address, ReplicaId, ReplicaInfo, Role, majority
 from gong.node.wire.messages import (
+    LOADING,
     ClusterReply,
     ClusterRequest,
+    ConditionReply,
+    ConditionRequest,
     LinkState,
     Located,
     StatusReply,
@@ -35,6 +38,8 @@ class View:
     not_heard: Mapping[ReplicaId, str] = field(default_factory=dict)
     """The replicas that this command or other replicas cannot reach, each with the reason."""
     protocol: str = ""
+    conditions: Mapping[ReplicaId, ConditionReply] = field(default_factory=dict)
+    """What impairs each replica. A replica that is starting or runs an older version is missing."""
 
     @property
     def is_leaderless(self) -> bool:
@@ -88,7 +93,21 @@ class View:
             )
         if not has_leader and not self.is_leaderless:
             return "there is no leader, although a majority is connected"
-        return ""
+        return self._why_no_writes(members)
+
+    def _why_no_writes(self, members: Sequence[ReplicaId]) -> str:
+        full = [
+            each
+            for each in members
+            if each in self.conditions and self.conditions[each].is_disk_full
+        ]
+        if len(members) - len(full) >= majority(members):
+            return ""
+        return f"writes cannot succeed: the disk is full on {len(full)} of {len(members)} replicas"
+
+    def problems_of(self, replica: ReplicaId) -> tuple[str, ...]:
+        """Describe a full disk and the progress in catching up, if there is anything to report."""
+        return self.conditions[replica].problems if replica in self.conditions else ()
 
     def why_no_vote(self, replica: ReplicaId) -> str:
         """Explain why the leader cannot count on a replica's vote, or return "" if it can."""
@@ -98,6 +117,8 @@ class View:
             return f"replica {replica} does not respond"
         if status.change.startswith(LOST_DISK):
             return f"replica {replica} has lost its disk"
+        if replica in self.conditions and self.conditions[replica].is_disk_full:
+            return f"the disk of replica {replica} is full"
         is_linked = replica == leader.replica or _links(leader, [replica])
         if not is_linked or status.leader != leader.replica:
             return f"replica {replica} is not in contact with the leader"
@@ -205,6 +226,7 @@ async def look(contact: Contact) -> tuple[View, ...]:
 async def _look_at(shard: int, located: Located, protocol: str) -> View:
     statuses: dict[ReplicaId, StatusReply] = {}
     replies: dict[ReplicaId, ClusterReply] = {}
+    conditions: dict[ReplicaId, ConditionReply] = {}
     silent: dict[ReplicaId, str | Exception] = {}
     infos: dict[ReplicaId, ReplicaInfo] = {}
     asked: set[tuple[ReplicaId, str]] = set()
@@ -218,8 +240,11 @@ async def _look_at(shard: int, located: Located, protocol: str) -> View:
                     silent[info.replica] = f"{address} is replica {status.replica}"
                     return
                 statuses[status.replica] = status
-                with suppress(CannotConnect):  # An older version does not know this request.
+                with suppress(CannotConnect):  # An older version does not know these requests.
                     replies[status.replica] = await replica.ask(ClusterRequest(), ClusterReply)
+                    conditions[status.replica] = await replica.ask(
+                        ConditionRequest(), ConditionReply
+                    )
         except (CannotConnect, ValueError) as error:
             silent.setdefault(info.replica, error)
 
@@ -244,7 +269,9 @@ async def _look_at(shard: int, located: Located, protocol: str) -> View:
             if info.replica not in statuses and (info.replica, info.client_address) not in asked
         ]
     replicas = tuple(infos[replica] for replica in sorted(infos))
-    return View(replicas, statuses, _unheard(replicas, statuses, replies, silent), protocol)
+    return View(
+        replicas, statuses, _unheard(replicas, statuses, replies, silent), protocol, conditions
+    )
 
 
 def _unheard(
@@ -307,6 +334,7 @@ def to_json(view: View) -> dict[str, Any]:
         "replicas": [
             _replica(info, view.statuses.get(info.replica), members)
             | {"not_heard": view.not_heard.get(info.replica, "")}
+            | _condition(view.statuses.get(info.replica), view.conditions.get(info.replica))
             for info in view.replicas
         ],
     }
@@ -333,12 +361,22 @@ def _replica(
     return details
 
 
+def _condition(status: StatusReply | None, condition: ConditionReply | None) -> dict[str, Any]:
+    """Return the fields that are known. Those of a replica that has not reported them are null."""
+    return {
+        "is_loading": None if status is None else status.change.startswith(LOADING),
+        "is_disk_full": None if condition is None else condition.is_disk_full,
+        "lacks_snapshot_space": None if condition is None else condition.lacks_snapshot_space,
+        "catching_up": None if condition is None else condition.lag,
+    }
+
+
 def to_lines(view: View) -> list[str]:
     """Format one shard as a table, followed by notes."""
     details = to_json(view)
     rows = [("id", "role", "ballot", "chosen", "executed", "client address", "peer address")]
     for each in details["replicas"]:
-        role = each["role"] if each["answers"] else "unreachable"
+        role = "loading" if each["is_loading"] else each.get("role", "unreachable")
         is_outside = details["members"] and not each["is_member"]
         rows.append(
             (
@@ -372,6 +410,11 @@ def to_lines(view: View) -> list[str]:
         f"replica {each['id']}: {each['elections']}"
         for each in details["replicas"]
         if each.get("elections")
+    ]
+    lines += [
+        f"replica {info.replica}: {problem}"
+        for info in view.replicas
+        for problem in view.problems_of(info.replica)
     ]
     return [*lines, view.problem] if view.problem else lines
 

@@ -38,6 +38,7 @@ from gong.node.types import Address, ReplicaId, ReplicaInfo
 from gong.node.wire.messages import LEADS_NOT, AddRequest, RemoveRequest, StatusReply
 
 _POLL_INTERVAL_S: Final = 0.1
+_PROGRESS_INTERVAL_S: Final = 2.0
 _CONTACT_S: Final = 2.0
 """How long a removal waits for a majority, because a new leader needs a moment to reach everyone."""
 _COMPARISON_SHARE: Final = 0.8
@@ -299,8 +300,13 @@ async def _change(
 ) -> ExitCode:
     """Send a membership change to the current leader until it has settled."""
     is_added = isinstance(request, AddRequest)
+    report_at = trio.current_time() + _PROGRESS_INTERVAL_S
     while True:
-        leader = (await _look_again(admin)).leader
+        view = await _look_again(admin)
+        leader, problems = view.leader, view.problems_of(replica)
+        if is_added and problems and trio.current_time() >= report_at:
+            report_at = trio.current_time() + _PROGRESS_INTERVAL_S
+            click.echo(f"gong: waiting for replica {replica}; {'; '.join(problems)}", err=True)
         if leader is not None and _is_idle(leader):
             is_member = any(info.replica == replica for info in leader.members)
             if admin.may_have_begun and is_member == is_added:

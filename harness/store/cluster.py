@@ -34,6 +34,7 @@ from gong.node.config import ClusterConfig, load_config
 from gong.node.settings import Timing
 from gong.node.tls.names import MASTER, replica_name
 from gong.node.types import Address, ReplicaId
+from gong.node.wire.messages import LOADING
 
 START_TIMEOUT_S: Final = 60.0
 """Enough for a Python process on a busy machine. A start usually takes well under a second."""
@@ -157,10 +158,10 @@ class LocalCluster(Supervisor):
     async def _is_ready(self, node: int) -> bool:
         address = self.config.replica(ReplicaId(node)).client_address
         try:
-            await ask_status(address, self.config.cluster, timeout_s=1.0)
+            status = await ask_status(address, self.config.cluster, timeout_s=1.0)
         except CannotConnect:
             return False
-        return True
+        return not status.change.startswith(LOADING)
 
     def pid(self, replica: ReplicaId) -> int:
         """Return the process ID of a running replica."""

@@ -55,6 +55,12 @@ def clients_below() -> int:
     return limit - _kept(limit)
 
 
+def operators_below() -> int:
+    """Return the lowest descriptor that an operator may not use. It leaves most to the links."""
+    limit = _limit()
+    return limit - _kept(limit) * 7 // 8
+
+
 def links_below() -> int:
     """Return the lowest descriptor that is reserved for files.
 

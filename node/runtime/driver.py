@@ -9,12 +9,13 @@ turns cannot overlap.
 
 import math
 from collections.abc import Callable, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Any, Final
 
 import trio
 
 from gong.node.core.interface import (
+    Chosen,
     Core,
     Envelope,
     Input,
@@ -54,6 +55,9 @@ to read fifty requests, and can least afford to spread them over three slots.
 
 WAITING_BYTES_MAX: Final = 256 * 1024
 """The most bytes of deferred messages for one peer. A larger amount is worth an fsync."""
+
+REPLAYED_SLOTS: Final = 16
+"""The slots that are executed at a time after a restart. Full slots take about 3 ms each."""
 
 _NO_WAY = sometimes("a message to somebody who is no peer")
 
@@ -119,6 +123,19 @@ class Driver:
         """Called with each message that this replica sends to itself."""
         self.on_said: Callable[[object], None] | None = None
         """Called with every message that this replica sends."""
+
+    async def replay(self) -> None:
+        """Execute the slots that the journal has after the snapshot. Call this before `run`.
+
+        There may be a million commands, so other tasks run in between.
+        """
+        ready = self._core.take_ready()
+        while ready is not None:
+            for first in range(0, len(ready.chosen), REPLAYED_SLOTS):
+                self._execute(ready.chosen[first : first + REPLAYED_SLOTS])
+                await trio.lowlevel.checkpoint()
+            self._carry_out(replace(ready, chosen=()))
+            ready = self._core.take_ready() if ready.looks_again else None
 
     async def run(self) -> None:
         """Run until `Stop`; closes the storage stage at the end."""
@@ -261,7 +278,11 @@ class Driver:
             self.storage.submit(Work(ready.records, ready.messages_after_persist, ready.journal))
         if ready.received is not None:
             self._snapshots.install(ready.received)
-        self._execute(ready)
+        if ready.restored is not None:
+            self._machine.restore(ready.restored.state)
+            if self.comparison is not None:
+                self.comparison.on_replaced()
+        self._execute(ready.chosen)
         self._snapshots.consider()
         for query in ready.reads:
             self._replies.answer(self._machine.read(query))
@@ -280,13 +301,8 @@ class Driver:
                 f"replica {self._replica} was removed from the cluster and is no longer needed"
             )
 
-    def _execute(self, ready: Ready[Any, Any]) -> None:
-        """Bring the state machine up to date with the core."""
-        if ready.restored is not None:
-            self._machine.restore(ready.restored.state)
-            if self.comparison is not None:
-                self.comparison.on_replaced()
-        for chosen in ready.chosen:
+    def _execute(self, slots: Sequence[Chosen]) -> None:
+        for chosen in slots:
             failpoint("before-execute")
             self._machine.execute_and_tell(
                 chosen.slot,

@@ -1,7 +1,7 @@
 """Run one replica as a tree of tasks, whose nesting determines the order of shutdown.
 
     open_replica(config)                     leaving the block stops the replica
-    └─ journal opened, recovery done
+    └─ journal opened, recovery done         meanwhile, the ports only say that it is loading
        └─ stages                             end after all tasks that can post events
           ├─ storage stage
           ├─ snapshotter
@@ -21,6 +21,7 @@ process. No stage is restarted inside the process; only links are retried.
 
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
+from dataclasses import replace
 from functools import partial
 from random import Random
 from typing import Any, Final
@@ -41,6 +42,7 @@ from gong.node.runtime.bootstrap.recovery import (
     way_back,
 )
 from gong.node.runtime.bootstrap.rollback_guard import Remembered
+from gong.node.runtime.bootstrap.unready import saying_loading
 from gong.node.runtime.comparison import Comparison
 from gong.node.runtime.counters import Counters
 from gong.node.runtime.driver import Driver, Event, Stop
@@ -76,6 +78,7 @@ from gong.node.wire.framing import frame
 from gong.node.wire.messages import (
     FRAME_BYTES_MAX,
     OTHER_CLUSTER,
+    ConditionReply,
     IdentityReply,
     IdentityRequest,
     PeerState,
@@ -103,6 +106,7 @@ class Replica:
         *,
         protocol: ReplicaParts,
         random: Random,
+        disk: Disk,
         saved: Saved,
     ) -> None:
         assert saved.cluster_file is not None
@@ -158,6 +162,8 @@ class Replica:
         self.client_port.inquiries = self._inquiries()
         # Read the version now, so that a status request does not block the replica on file I/O.
         self._version = gong_version()
+        self._journal = saved.journal
+        self._snapshots = self._snapshotter(disk, saved)
 
     def _client_port(self) -> ClientPort:
         port = ClientPort(
@@ -179,6 +185,7 @@ class Replica:
             self.replica,
             peers=self.peers,
             leader=lambda: self._core.status().leader,
+            condition=self.condition,
             machine=self._machine,
             comparison=self.comparison,
             propose=lambda command: self.inbox.post(Propose(command)),
@@ -249,12 +256,21 @@ class Replica:
             return ""
         return self.comparison.doubt
 
+    def condition(self) -> ConditionReply:
+        """Return what impairs this replica."""
+        return ConditionReply(
+            is_disk_full=not self._journal.has_space(),
+            lacks_snapshot_space=self._snapshots.lacks_space,
+            lag=self._core.status().lag,
+        )
+
     def obstacle(self) -> str:
         """Return the reason why this replica is not ready, or an empty string if it is ready."""
         group = self.config.group(self._own.shard)
         linked = {each.info.replica for each in self.peers if each.link.is_connected}
         reason = obstacle(
             self._core.status(),
+            self.condition(),
             linked=sum(info.replica in linked for info in group),
             group=len(group),
         )
@@ -285,13 +301,8 @@ class Replica:
         remembered.check(self._protocol.vouches, self.peers.hard_state, self.peers.way_back)
         self._remembered = remembered
 
-    def start_stages(self, stages: trio.Nursery, disk: Disk, saved: Saved) -> Driver:
-        """Start the driver, the storage stage and the snapshotter.
-
-        Only the first two modify the core, the state machine and the journal. The snapshotter works
-        on copies of the state and has its own files.
-        """
-        snapshots = Snapshotter(
+    def _snapshotter(self, disk: Disk, saved: Saved) -> Snapshotter:
+        return Snapshotter(
             disk=disk,
             journal=saved.journal,
             policy=Policy(
@@ -305,6 +316,9 @@ class Replica:
             newest=saved.snapshot,
             origin=self.guard.affiliation,
         )
+
+    def make_driver(self) -> Driver:
+        """Create the driver and its storage stage."""
         driver = Driver(
             replica=self.replica,
             core=self._core,
@@ -313,7 +327,7 @@ class Replica:
             inbox=self.inbox,
             storage=partial(
                 StorageStage,
-                saved.journal,
+                self._journal,
                 self._protocol.record_codec,
                 self.counters.syncs,
                 gives_way=len(self.config.hosted(self._own.host)) > 1,
@@ -321,7 +335,7 @@ class Replica:
             outboxes=self.outboxes,
             replies=self.replies,
             counters=self.counters,
-            snapshots=snapshots,
+            snapshots=self._snapshots,
             turn_to=self.peers.turn_to,
             due=self._ticker.due,
         )
@@ -334,11 +348,18 @@ class Replica:
         self._ticker.on_tick = partial(
             self._on_tick, own_votes, Complaints(self.replica, self._core.status)
         )
-        self.client_port.has_space = saved.journal.has_space
-        stages.start_soon(driver.storage.run)
-        stages.start_soon(snapshots.run)
-        stages.start_soon(driver.run)
+        self.client_port.has_space = self._journal.has_space
         return driver
+
+    def start_stages(self, stages: trio.Nursery, driver: Driver) -> None:
+        """Start the driver, the storage stage and the snapshotter.
+
+        Only the first two modify the core, the state machine and the journal. The snapshotter works
+        on copies of the state and has its own files.
+        """
+        stages.start_soon(driver.storage.run)
+        stages.start_soon(self._snapshots.run)
+        stages.start_soon(driver.run)
 
     async def start_peers(self, peer_tasks: trio.Nursery) -> None:
         """Start the ticker, the links to and from peers, and the registration with the master."""
@@ -481,38 +502,65 @@ async def open_replica(
     file = ClusterFile(disk, place[0].parent, cluster=config.cluster, replica=replica, shard=shard)
     read = partial(read_back, disk, *place, replica, machine, protocol=protocol, cluster_file=file)
     members = () if joins else group
-    saved = await trio.to_thread.run_sync(
-        partial(read, members=members, lost_disk=lost_disk, identity=identity)
-    )
+    saved = None
     try:
-        if joins:
-            check_joined(saved)
-        the_core = _restored(make_core, config, replica, random, saved)
-        running = Replica(
-            config, replica, the_core, machine, protocol=protocol, random=random, saved=saved
-        )
-        if remembered is not None:
-            await running.recall(remembered)
-        with bare_errors(NodeError):
-            async with trio.open_nursery() as stages:
-                driver = running.start_stages(stages, disk, saved)
-                async with (
-                    running.readers.open(before=running.inbox.hold, after=driver.take_batch),
-                    trio.open_nursery() as peer_tasks,
-                ):
-                    await running.start_peers(peer_tasks)
-                    async with trio.open_nursery() as client_tasks:
-                        if serves_clients:
-                            await running.start_clients(client_tasks)
-                        yield running
-                        await running.let_another_lead()
-                        client_tasks.cancel_scope.cancel()  # last opened, first closed
-                    peer_tasks.cancel_scope.cancel()
-                running.stop()
+        async with saying_loading(config, replica, has_ports=serves_clients):
+            saved = await trio.to_thread.run_sync(
+                partial(read, members=members, lost_disk=lost_disk, identity=identity)
+            )
+            if joins:
+                check_joined(saved)
+            restored = await trio.to_thread.run_sync(
+                _restored, make_core, config, replica, random, saved
+            )
+            running = Replica(
+                config,
+                replica,
+                restored,
+                machine,
+                protocol=protocol,
+                random=random,
+                disk=disk,
+                saved=saved,
+            )
+            if remembered is not None:
+                await running.recall(remembered)
+            # Otherwise the first log and snapshot would be kept for as long as the replica runs.
+            saved = replace(saved, records=(), snapshot=None)
+            driver = running.make_driver()
+            await driver.replay()
+        async with _serving(running, driver, serves_clients=serves_clients):
+            yield running
     except Diverged as error:
+        if saved is None:
+            raise  # an earlier incarnation has noted it
         raise await diverged.noted(error, disk, place[0].parent, protocol) from error
     finally:
-        saved.journal.close()
+        if saved is not None:
+            saved.journal.close()
+
+
+@asynccontextmanager
+async def _serving(
+    running: Replica, driver: Driver, *, serves_clients: bool
+) -> AsyncIterator[None]:
+    """Run the tasks of a replica that has loaded its data."""
+    with bare_errors(NodeError):
+        async with trio.open_nursery() as stages:
+            running.start_stages(stages, driver)
+            async with (
+                running.readers.open(before=running.inbox.hold, after=driver.take_batch),
+                trio.open_nursery() as peer_tasks,
+            ):
+                await running.start_peers(peer_tasks)
+                async with trio.open_nursery() as client_tasks:
+                    if serves_clients:
+                        await running.start_clients(client_tasks)
+                    yield
+                    await running.let_another_lead()
+                    client_tasks.cancel_scope.cancel()  # last opened, first closed
+                peer_tasks.cancel_scope.cancel()
+            running.stop()
 
 
 def _restored(

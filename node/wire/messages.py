@@ -6,6 +6,7 @@
                                                  | Overloaded | TooLarge | Interrupted ──▶ client
    client ── StatusRequest ───────────────▶ replica ── StatusReply ──▶ client
    client ── ClusterRequest ──────────────▶ replica ── ClusterReply ─▶ client
+   client ── ConditionRequest ────────────▶ replica ── ConditionReply ─▶ client
    client ── CopyRequest* ────────────────▶ replica ── CopyReply ────▶ client
    client ── CheckRequest* ───────────────▶ replica ── CheckReply ───▶ client
    client ── TransferRequest ─────────────▶ leader ─── TransferReply ──▶ client
@@ -349,6 +350,39 @@ class StatusReply:
     """
 
 
+LOADING: Final = "it is loading its data"
+"""How `StatusReply.change` begins while a replica that has just started reads its disk."""
+
+
+@dataclass(frozen=True, slots=True)
+class ConditionRequest:
+    """Asks a replica what impairs it. Older versions close the connection."""
+
+
+@dataclass(frozen=True, slots=True)
+class ConditionReply:
+    """What impairs a replica. Older clients could not decode this as part of `StatusReply`."""
+
+    is_disk_full: bool
+    """Whether the journal cannot grow, so that the replica accepts no writes."""
+    lacks_snapshot_space: bool
+    """Whether a snapshot is waiting for space on the disk."""
+    lag: str
+    """How far the replica has come, if it is catching up, and otherwise an empty string."""
+
+    @property
+    def problems(self) -> tuple[str, ...]:
+        """The same information in words."""
+        problems = []
+        if self.is_disk_full:
+            problems.append("its disk is full, so it accepts no writes")
+        elif self.lacks_snapshot_space:
+            problems.append("its disk has no space for a snapshot")
+        if self.lag:
+            problems.append(f"it is catching up: {self.lag}")
+        return tuple(problems)
+
+
 @dataclass(frozen=True, slots=True)
 class TransferRequest:
     """Asks the leader to transfer its leadership to `to`."""
@@ -616,6 +650,8 @@ CLIENT_CODEC: Final[Codec[Any]] = Codec(
         106: CheckReply,
         110: ForwardHello,
         112: Affiliation,
+        116: ConditionRequest,
+        117: ConditionReply,
     }
 )
 MASTER_CODEC: Final[Codec[Any]] = Codec(

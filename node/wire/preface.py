@@ -23,6 +23,7 @@ _TLS: Final = b"\x16\x03"
 _PREFACE: Final = struct.Struct(">4sHBB")
 PREFACE_BYTES: Final = _PREFACE.size
 _READS_AFFILIATIONS: Final = 1
+_IS_OPERATOR: Final = 2
 
 
 class Speaker(enum.IntEnum):
@@ -36,15 +37,27 @@ class Speaker(enum.IntEnum):
     """A replica, to the master."""
 
 
-def preface(speaker: Speaker, *, reads_affiliations: bool = False) -> bytes:
-    """What `speaker` sends first. The flag asks for cluster ids; older versions ignore it."""
+def preface(
+    speaker: Speaker, *, reads_affiliations: bool = False, is_operator: bool = False
+) -> bytes:
+    """What `speaker` sends first. Older versions ignore the flags.
+
+    `reads_affiliations` asks for cluster ids. `is_operator` asks for one of the connections that are
+    reserved for inspecting and administering a cluster.
+    """
     flags = _READS_AFFILIATIONS if reads_affiliations else 0
+    flags |= _IS_OPERATOR if is_operator else 0
     return _PREFACE.pack(_MAGIC, PROTOCOL_VERSION, speaker, flags)
 
 
 def asks_for_affiliations(data: bytes) -> bool:
     """Whether the sender of this preface can read an `Affiliation`."""
     return bool(data[PREFACE_BYTES - 1] & _READS_AFFILIATIONS)
+
+
+def is_from_operator(data: bytes) -> bool:
+    """Whether the sender of this preface may use a reserved connection."""
+    return bool(data[PREFACE_BYTES - 1] & _IS_OPERATOR)
 
 
 def check_preface(data: bytes, *expected: Speaker) -> Speaker:

@@ -1,28 +1,32 @@
 """Open the ports of a replica that cannot serve, only to report the reason.
 
-The replica either does not know its identity yet, or has diverged. These ports let supervisors,
-`gong admin status` and health probes distinguish it from a replica that is down.
+The replica does not know its identity yet, is loading its data, or has diverged. These ports let
+supervisors, `gong admin status` and health probes distinguish it from a replica that is down.
 """
 
-from collections.abc import Callable
+from collections.abc import AsyncIterator, Callable
+from contextlib import asynccontextmanager
 from dataclasses import dataclass
 from typing import Any, Final
 
 import trio
 
 from gong.node.config import ClusterConfig
-from gong.node.errors import WireError
+from gong.node.errors import ConfigError, NodeError, WireError
 from gong.node.runtime.counters import Counters
 from gong.node.runtime.logs import logger
 from gong.node.runtime.network.connection import Connection
 from gong.node.runtime.network.handshake import CLIENTS, expect_hello
-from gong.node.runtime.network.limits import Connections
+from gong.node.runtime.network.limits import RESERVED, Connections
 from gong.node.runtime.network.listening import listen
+from gong.node.runtime.nursery import bare_errors
 from gong.node.settings import Limits
 from gong.node.tls.credentials import Credentials
+from gong.node.tls.names import replica_name
 from gong.node.types import Query, ReplicaId, Role
 from gong.node.wire.messages import (
     CLIENT_CODEC,
+    LOADING,
     AddRequest,
     Affiliation,
     ChangeReply,
@@ -41,6 +45,9 @@ from gong.node.wire.messages import (
 _log = logger("client")
 
 CONNECTIONS_MAX: Final = 64
+
+_BRIEF_S: Final = 0.25
+"""A replica that loads within this time opens no ports for it, since it must close them again."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -109,7 +116,7 @@ async def say_why(
         replica=replica,
         limits=limits,
         counters=counters,
-        connections=Connections(limits, CONNECTIONS_MAX),
+        connections=Connections(limits, CONNECTIONS_MAX, reserved=RESERVED),
         reason=reason,
         has_diverged=has_diverged,
     )
@@ -131,3 +138,30 @@ async def say_why(
             NoMetrics(), replica=replica, obstacle=reason, has_diverged=has_diverged
         )
         await listen(nursery, at, probes.serve, port="metrics", counters=counters, at=at)
+
+
+@asynccontextmanager
+async def saying_loading(
+    config: ClusterConfig, replica: ReplicaId, *, has_ports: bool
+) -> AsyncIterator[None]:
+    """Report on the replica's ports that it is loading, until the block ends."""
+    began = trio.current_time()
+
+    def reason() -> str:
+        return f"{LOADING} from the disk, and began {trio.current_time() - began:.1f} s ago"
+
+    async def open_ports() -> None:
+        await trio.sleep(_BRIEF_S)
+        credentials = config.credentials(replica_name(replica))
+        try:
+            await say_why(ports, config, replica, reason, credentials)
+        except ConfigError as error:
+            # The loading may yet find the cause, such as another process with the same directory.
+            _log.warning("cannot report that the replica is loading: %s", error)
+
+    with bare_errors(NodeError):
+        async with trio.open_nursery() as ports:
+            if has_ports:
+                ports.start_soon(open_ports)
+            yield
+            ports.cancel_scope.cancel()

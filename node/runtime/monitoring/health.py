@@ -2,7 +2,7 @@
 
 A follower is ready, because it redirects clients to the leader. A replica that cannot count towards
 a quorum is not ready. A rolling restart that waits for each replica to be ready therefore never
-stops too many.
+stops too many. Neither is a replica ready while it catches up, because it could not take over.
 """
 
 from collections.abc import Callable
@@ -13,6 +13,7 @@ import msgspec
 from gong.node.core.interface import Status
 from gong.node.runtime.logs import Sparingly, logger
 from gong.node.types import ReplicaId, Role
+from gong.node.wire.messages import ConditionReply
 
 _log = logger("replica")
 
@@ -20,12 +21,19 @@ COMPLAIN_TICKS: Final = 500
 """Ticks before a slow rejoin is logged. Most replicas that lost their disks recover sooner."""
 
 
-def obstacle(status: Status, *, linked: int, group: int) -> str:
+def obstacle(status: Status, condition: ConditionReply, *, linked: int, group: int) -> str:
     """Return the reason why a replica is not ready, or an empty string if it is ready.
 
     `linked` is the number of replicas in its shard to which it has a link, and `group` is the size
     of the shard.
     """
+    reasons = [_obstacle_to_voting(status, linked=linked, group=group)]
+    if condition.is_disk_full or condition.lag:
+        reasons += condition.problems
+    return "; ".join(reason for reason in reasons if reason)
+
+
+def _obstacle_to_voting(status: Status, *, linked: int, group: int) -> str:
     if status.is_rejoining:
         return (
             status.change

@@ -25,6 +25,8 @@ from gong.node.wire.messages import (
     CheckRequest,
     ClusterReply,
     ClusterRequest,
+    ConditionReply,
+    ConditionRequest,
     CopyReply,
     CopyRequest,
     LinkState,
@@ -73,6 +75,7 @@ class Inquiries:
         *,
         peers: Peers,
         leader: Callable[[], ReplicaId | None],
+        condition: Callable[[], ConditionReply],
         machine: SessionedStateMachine,
         comparison: Comparison | None,
         propose: Callable[[Command], None],
@@ -85,13 +88,16 @@ class Inquiries:
         self._own = next(info for info in config.group(self._shard) if info.replica == replica)
         self._peers = peers
         self._leader = leader
+        self._condition = condition
         self._machine = machine
         self._copies: dict[object, Copy] = {}
         """The copy in progress on each connection."""
 
     def answer(
-        self, message: ClusterRequest | CopyRequest | CheckRequest, connection: object
-    ) -> ClusterReply | CopyReply | CheckReply:
+        self,
+        message: ClusterRequest | ConditionRequest | CopyRequest | CheckRequest,
+        connection: object,
+    ) -> ClusterReply | ConditionReply | CopyReply | CheckReply:
         """Return the response to a request that arrived on `connection`."""
         match message:
             case CopyRequest(part):
@@ -100,6 +106,8 @@ class Inquiries:
                 return self._check(begins=begins)
             case ClusterRequest():
                 return self.cluster()
+            case ConditionRequest():
+                return self._condition()
 
     def forget(self, connection: object) -> None:
         """Drop the copy of a connection that has closed."""

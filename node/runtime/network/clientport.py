@@ -25,7 +25,7 @@ from gong.node.runtime.network.admin_requests import Inquiries
 from gong.node.runtime.network.cluster_guard import ClusterGuard
 from gong.node.runtime.network.forwarding import forward
 from gong.node.runtime.network.handshake import CLIENTS, expect_hello, keep_alive
-from gong.node.runtime.network.limits import Connections
+from gong.node.runtime.network.limits import RESERVED, Connections
 from gong.node.runtime.network.replies import ClientConnection, Replies
 from gong.node.runtime.ticker import clock_ns
 from gong.node.settings import Limits
@@ -45,6 +45,7 @@ from gong.node.wire.messages import (
     ChangeReply,
     CheckRequest,
     ClusterRequest,
+    ConditionRequest,
     CopyRequest,
     ForwardHello,
     Overloaded,
@@ -107,7 +108,7 @@ class ClientPort:
         self.has_space: Callable[[], bool] = lambda: True
         """Whether the disk has room for what is proposed."""
         self._transfers_at = -math.inf
-        self.connections = Connections(limits, limits.connections_max)
+        self.connections = Connections(limits, limits.connections_max, reserved=RESERVED)
 
     async def serve(self, stream: trio.abc.Stream) -> None:
         """Serve one connection; closes `stream`. Errors of this client end with this client."""
@@ -155,7 +156,8 @@ class ClientPort:
                 await trio.lowlevel.checkpoint()
             if not connection.has_credit:
                 await connection.wait_credit()
-            if not self._inbox.has_room:
+            # An operator needs a response most when the driver is stuck, as on a full disk.
+            if not self._inbox.has_room and not connection.is_operator:
                 await self._inbox.wait_room()
             if handle():
                 is_open = await connection.read_requests(self._readers, handle, handle_one)
@@ -199,7 +201,9 @@ class ClientPort:
                 connection.post(self._status())
             case TransferRequest() | AddRequest() | RemoveRequest():
                 connection.post(self._operate(message))
-            case ClusterRequest() | CopyRequest() | CheckRequest() if self.inquiries is not None:
+            case ClusterRequest() | ConditionRequest() | CopyRequest() | CheckRequest() if (
+                self.inquiries is not None
+            ):
                 connection.post(self.inquiries.answer(message, connection))
             case _:
                 raise WireError(f"a client may not send {type(message).__name__}")

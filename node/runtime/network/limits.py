@@ -4,7 +4,7 @@ Each limit is counted where the memory is held. A client that exceeds its own li
 consequence. If all clients together exceed a limit, the one that holds the most is closed.
 
     requests in flight     `clientport`         refused with Overloaded, certainly not executed
-    connections            `Connections`        closed with a reason
+    connections            `Connections`        closed with a reason, except for a few operators
     descriptors            `Connections`        closed with a reason: see `descriptors`
     partial frames         `Held`               the largest holder is closed
     unread responses       `Held`               the largest holder is closed
@@ -25,7 +25,7 @@ from gong.node.errors import (
     TooSlow,
     WireError,
 )
-from gong.node.runtime.descriptors import clients_below
+from gong.node.runtime.descriptors import clients_below, operators_below
 from gong.node.settings import Limits
 
 LOOK_EVERY_S: Final = 1.0
@@ -35,6 +35,10 @@ FREE_BYTES: Final = 64 * 1024
 """How much a connection may buffer without being counted: the size of one read. Small requests and
 responses then need no bookkeeping, and `connections_max` bounds the uncounted total.
 """
+
+
+RESERVED: Final = 16
+"""The connections beyond the limit that operators may use, to find out why it has been reached."""
 
 
 class Holder(Protocol):
@@ -106,8 +110,16 @@ class Connections:
         limits: Limits,
         connections_max: int,
         descriptors_below: Callable[[], int] = clients_below,
+        *,
+        reserved: int = 0,
     ) -> None:
-        """`descriptors_below` returns the lowest descriptor that this port may not use."""
+        """`descriptors_below` returns the lowest descriptor that this port may not use.
+
+        `reserved` connections of operators may exceed both that and `connections_max`.
+        """
+        self._reserved_max = reserved
+        self._reserved: dict[Holder, TooManyConnections] = {}
+        """The open connections beyond the limit, each with the error for a client."""
         self._limits = limits
         self._descriptors_below = descriptors_below
         self._connections_max = connections_max
@@ -124,20 +136,22 @@ class Connections:
         """Count `holder` for the duration of a block. Raises TooManyConnections.
 
         At the limit, the oldest connection without a hello is closed to make room, so that silent
-        connections cannot lock out real clients.
+        connections cannot lock out real clients. If there is none, `holder` gets a reserved place
+        until its preface shows whether it is an operator's.
         """
-        if holder.descriptor is not None and holder.descriptor >= (
-            below := self._descriptors_below()
-        ):
+        descriptor = holder.descriptor or 0
+        if descriptor >= (below := self._descriptors_below()):
             full = TooManyFiles(
                 f"{below} files are open, and the remaining descriptors are reserved; try later"
             )
             self._make_room(full)  # for the next connection; this one has a reserved descriptor
-            raise full
-        if len(self._open) >= self._connections_max:
+            if descriptor >= operators_below():
+                raise full
+            self._reserve(holder, full)
+        elif len(self._open) - len(self._reserved) >= self._connections_max:
             why = TooManyConnections(f"{self._connections_max} connections are open; try later")
             if not self._make_room(why):
-                raise why
+                self._reserve(holder, why)
         now = trio.current_time()
         self._open[holder] = (0, 0, now, now)
         try:
@@ -145,16 +159,34 @@ class Connections:
         finally:
             self._drop(holder)
 
+    def check_is_within_limit(self, holder: Holder) -> None:
+        """Raise TooManyConnections if `holder` has a place that is reserved for operators."""
+        if holder in self._reserved:
+            raise self._reserved[holder]
+
     def _make_room(self, why: TooManyConnections) -> bool:
         """Close the oldest connection without a hello, and return whether there was one."""
-        stranger = next((one for one in self._open if not one.is_greeted), None)
+        stranger = next(
+            (one for one in self._open if not one.is_greeted and one not in self._reserved), None
+        )
         if stranger is not None:
             self._drop(stranger)
             stranger.close_because(why)
         return stranger is not None
 
+    def _reserve(self, holder: Holder, why: TooManyConnections) -> None:
+        """Give `holder` a reserved place: if necessary that of a silent or of the oldest holder."""
+        if not self._reserved_max:
+            raise why
+        if len(self._reserved) == self._reserved_max:
+            evicted = min(self._reserved, key=lambda one: one.is_greeted)
+            evicted.close_because(self._reserved[evicted])
+            self._drop(evicted)
+        self._reserved[holder] = why
+
     def _drop(self, holder: Holder) -> None:
         self._open.pop(holder, None)
+        self._reserved.pop(holder, None)
         self.output.update(holder, 0)
         self.input.update(holder, 0)
 

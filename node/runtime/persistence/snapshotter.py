@@ -82,6 +82,8 @@ class Snapshotter:
         """
         self._lifetime = trio.CancelScope()
         self._shortages = Sparingly()
+        self.lacks_space = False
+        """Whether the last attempt to save a snapshot found no space."""
 
     def consider(self) -> None:
         """Capture the executed state if a snapshot is due. Costs a comparison otherwise."""
@@ -107,7 +109,7 @@ class Snapshotter:
         with self._lifetime:
             async for job in self._receiver:
                 saved = await self._carry_out(job)
-                self._newest = saved.snapshot
+                self._newest, self.lacks_space = saved.snapshot, False
                 self._outstanding -= 1
                 self._inbox.post(saved)
 
@@ -120,6 +122,7 @@ class Snapshotter:
                 parts = self._machine.encode(job.capture)
                 return SnapshotSaved(await self._save(job.capture.slot, parts))
             except NoSpace as error:
+                self.lacks_space = True
                 self._shortages.log(_log, "%s; retrying every %g s", error, _AGAIN_S)
             await trio.sleep(_AGAIN_S)
 

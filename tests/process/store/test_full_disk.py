@@ -1,5 +1,6 @@
 """A full disk: writes are refused, questions answered, and all is well again when there is space."""
 
+import json
 import resource
 from pathlib import Path
 
@@ -7,8 +8,11 @@ import pytest
 import trio
 
 from gong.clients import Indeterminate, KvClient, NoSpace, Rejected, open_client
+from gong.node.protocols import PROTOCOLS
+from gong.node.settings import Timing
 from gong.node.types import ReplicaId
-from tests.support.processes import PATIENT, TIMEOUT_S, Running, running_cluster, wait_until
+from tests.support.node.scraping import wait_ready
+from tests.support.processes import PATIENT, TIMEOUT_S, Running, gong, running_cluster, wait_until
 
 pytestmark = pytest.mark.process
 
@@ -69,6 +73,40 @@ async def test_writes_are_refused_and_reads_answered_until_there_is_space(tmp_pa
         logs = [path.read_text() for path in (tmp_path / "logs").glob("replica-*.log")]
         assert any("the disk is full" in log for log in logs)
         assert all(log.count("the disk is full") < 10 for log in logs)
+
+
+@pytest.mark.parametrize("protocol", PROTOCOLS)
+async def test_every_protocol_reports_full_disks_and_serves_reads_from_them(
+    protocol: str, tmp_path: Path
+) -> None:
+    async with running_cluster(
+        tmp_path, protocol=protocol, metrics=True, timing=Timing(election_timeout_ticks=100)
+    ) as running:
+        cluster = running.cluster
+        addresses = cluster.client_addresses
+        async with open_client(replicas=addresses, protocol=protocol, timeout_s=20) as client:
+            await KvClient(client).put("k", "before")
+        fill(running, *cluster.replicas)
+        async with open_client(replicas=addresses, protocol=protocol, timeout_s=2) as hasty:
+            await write_until_refused(KvClient(hasty))
+
+        async def read() -> str | None:
+            async with open_client(replicas=addresses, protocol=protocol, timeout_s=20) as client:
+                return await KvClient(client).get("k")
+
+        assert await read() == "before"
+        shown = await gong("admin", "status", "--json", "--endpoints", addresses[0])
+        full = [each["id"] for each in json.loads(shown.out)["replicas"] if each["is_disk_full"]]
+        assert full, shown
+        for replica in full:
+            told = await wait_ready(cluster.config.replica(replica).metrics_address, 503)
+            assert "its disk is full" in told["reason"]
+        running.kill(running.observer.leader or cluster.replicas[0])
+        assert await read() == "before", "a new leader must not need space"
+
+        make_space(running, *(each for each in cluster.replicas if cluster.processes(each)))
+        for replica in filter(cluster.processes, cluster.replicas):
+            await wait_ready(cluster.config.replica(replica).metrics_address, 200)
 
 
 async def test_replicas_with_space_continue_when_the_leaders_disk_is_full(tmp_path: Path) -> None:

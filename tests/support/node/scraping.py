@@ -1,12 +1,16 @@
 """Reading a metrics port, as Prometheus would."""
 
+import json
 from collections.abc import Callable, Iterable
+from contextlib import suppress
+from typing import Any
 
 import trio
 from prometheus_client.parser import text_string_to_metric_families
 from prometheus_client.samples import Sample
 
 from gong.node.types import Address
+from tests.support.processes import LOOK_AGAIN_S, TIMEOUT_S
 
 Samples = dict[tuple[str, tuple[tuple[str, str], ...]], float]
 
@@ -48,3 +52,14 @@ def samples_of(family: object) -> list[Sample]:
     """Of one metric family."""
     found: list[Sample] = getattr(family, "samples")  # noqa: B009 - the parser has no types
     return found
+
+
+async def wait_ready(address: Address, code: int, *, saying: str = "") -> dict[str, Any]:
+    """Poll `/ready` until it has this status code and this text, and return its body."""
+    with trio.fail_after(TIMEOUT_S):
+        while True:
+            with suppress(OSError, trio.BrokenResourceError):  # its port opens, or is handed over
+                head, body = await http_get(address, b"GET /ready HTTP/1.1\r\nHost: x\r\n\r\n")
+                if head and int(head.split()[1]) == code and saying.encode() in body:
+                    return json.loads(body)
+            await trio.sleep(LOOK_AGAIN_S)
