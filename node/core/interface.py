@@ -205,6 +205,10 @@ class Ready(Generic[MessageT, RecordT]):
     of their own only when `messages_after_persist` is not empty."""
     journal: tuple[RecordT, ...] | None = None
     """If not None, atomically replace the whole journal with these, then append `records`."""
+    superseded: tuple[RecordT, ...] | None = None
+    """If not None, `journal` only saves space. Until it is in place, the driver may keep the
+    current journal, and append these records to it before `records`.
+    """
     messages: tuple[Envelope[MessageT], ...] = ()
     """Messages that depend on no record, and may be sent immediately."""
     messages_after_persist: tuple[Envelope[MessageT], ...] = ()

@@ -1,5 +1,6 @@
 """Collect the work that a core produces until the driver takes it as a `Ready`."""
 
+from collections.abc import Iterable
 from typing import Generic
 
 from gong.node.core.interface import (
@@ -33,6 +34,7 @@ class Outbox(Generic[MessageT, RecordT]):
         self.refused: list[Refused] = []
         self.notes: list[str] = []
         self.journal: tuple[RecordT, ...] | None = None
+        self._superseded: tuple[RecordT, ...] | None = None
         self.received: Snapshot | None = None
         self.restored: SnapshotSaved | None = None
         self.acquainted: tuple[ReplicaInfo, ...] | None = None
@@ -51,6 +53,13 @@ class Outbox(Generic[MessageT, RecordT]):
     def record(self, record: RecordT) -> None:
         """Append a record to the journal."""
         self.records.append(record)
+
+    def replace_journal(self, records: Iterable[RecordT], *, may_wait: bool) -> None:
+        """Replace all records so far. It `may_wait` if the current journal remains valid."""
+        earlier = () if self.journal is None else self._superseded
+        self._superseded = (*earlier, *self.records) if may_wait and earlier is not None else None
+        self.records.clear()
+        self.journal = tuple(records)
 
     def refuse(self, request: Command | Query, why: Refusal) -> None:
         """Tell a client that its request was not executed, and never will be."""
@@ -83,6 +92,7 @@ class Outbox(Generic[MessageT, RecordT]):
         ready = Ready(
             records=tuple(self.records),
             journal=self.journal,
+            superseded=self._superseded,
             messages=tuple(self.messages),
             messages_after_persist=tuple(self.messages_after_persist),
             received=self.received,
@@ -98,7 +108,7 @@ class Outbox(Generic[MessageT, RecordT]):
             notes=tuple(self.notes),
         )
         self._told = leader_hint
-        self.journal = self.received = self.restored = self.acquainted = None
+        self.journal = self._superseded = self.received = self.restored = self.acquainted = None
         self.is_retired = self.looks_again = False
         for sent in (
             self.records,

@@ -23,6 +23,7 @@ from gong.node.core.interface import (
     Propose,
     Ready,
     Received,
+    SnapshotSaved,
     Tick,
 )
 from gong.node.errors import Removed
@@ -175,12 +176,11 @@ class Driver:
                 events.append(tick)
             if not events and (more_comes or not self._core.waits_for_batch):
                 return
-            has_space = self.storage.has_space
             for event in events:
                 if type(event) is Propose:  # the common case, which does not need `_step`
                     self._core.step(event)
                 else:
-                    self._step(event, has_space=has_space)
+                    self._step(event)
             ready = self._core.take_ready(more_comes=more_comes)
             while ready is not None:
                 self._carry_out(ready)
@@ -188,12 +188,12 @@ class Driver:
                     break
                 ready = self._core.take_ready(more_comes=more_comes)
 
-    def _step(self, event: Event, *, has_space: bool) -> None:
+    def _step(self, event: Event) -> None:
         if isinstance(event, Stop):
             self._is_stopping = True
             self._send_what_waits()
             return
-        if not has_space and self._is_filling(event):
+        if not self.storage.may_grow and self._is_filling(event):
             return  # the sender treats it as lost and sends it again
         self._core.step(event)
         if isinstance(event, Tick) and self._stands_still():
@@ -217,7 +217,7 @@ class Driver:
 
     def _wanted(self, envelopes: Sequence[Envelope[Any]]) -> Sequence[Envelope[Any]]:
         """If the disk is full, drop requests whose responses need space. The core repeats them."""
-        if self.storage.has_space:
+        if self.storage.may_grow:
             return envelopes
         return [each for each in envelopes if not isinstance(each.message, self.filling.asking)]
 
@@ -275,15 +275,14 @@ class Driver:
         if ready.messages:
             self.deliver(self._wanted(ready.messages))
         if ready.records or ready.messages_after_persist or ready.journal is not None:
-            self.storage.submit(Work(ready.records, ready.messages_after_persist, ready.journal))
+            self._save(ready)
         if ready.received is not None:
             self._snapshots.install(ready.received)
         if ready.restored is not None:
-            self._machine.restore(ready.restored.state)
-            if self.comparison is not None:
-                self.comparison.on_replaced()
+            self._restore(ready.restored)
         self._execute(ready.chosen)
-        self._snapshots.consider()
+        if not self.storage.is_switching:
+            self._snapshots.consider()
         for query in ready.reads:
             self._replies.answer(self._machine.read(query))
         for answer in ready.answers:
@@ -300,6 +299,18 @@ class Driver:
             raise Removed(
                 f"replica {self._replica} was removed from the cluster and is no longer needed"
             )
+
+    def _save(self, ready: Ready[Any, Any]) -> None:
+        work = Work(ready.records, ready.messages_after_persist, ready.journal)
+        if ready.superseded is None:
+            self.storage.submit(work)
+        else:
+            self.storage.compact(work, ready.superseded)
+
+    def _restore(self, saved: SnapshotSaved) -> None:
+        self._machine.restore(saved.state)
+        if self.comparison is not None:
+            self.comparison.on_replaced()
 
     def _execute(self, slots: Sequence[Chosen]) -> None:
         for chosen in slots:
@@ -320,6 +331,7 @@ class Driver:
     def _on_leader_hint(self, hint: LeaderHint) -> None:
         led = self._hint is not None and self._hint.role is Role.LEADER
         self._hint = hint
+        self.storage.grant_reserve()
         if hint.role is Role.LEADER:
             self._counters.leaderships += 1
         if led:

@@ -502,6 +502,8 @@ async def open_replica(
     file = ClusterFile(disk, place[0].parent, cluster=config.cluster, replica=replica, shard=shard)
     read = partial(read_back, disk, *place, replica, machine, protocol=protocol, cluster_file=file)
     members = () if joins else group
+    restore = partial(_restored, make_core, config, replica, random)
+    assemble = partial(Replica, config, replica, protocol=protocol, random=random, disk=disk)
     saved = None
     try:
         async with saying_loading(config, replica, has_ports=serves_clients):
@@ -510,19 +512,8 @@ async def open_replica(
             )
             if joins:
                 check_joined(saved)
-            restored = await trio.to_thread.run_sync(
-                _restored, make_core, config, replica, random, saved
-            )
-            running = Replica(
-                config,
-                replica,
-                restored,
-                machine,
-                protocol=protocol,
-                random=random,
-                disk=disk,
-                saved=saved,
-            )
+            restored = await trio.to_thread.run_sync(restore, saved)
+            running = assemble(restored, machine, saved=saved)
             if remembered is not None:
                 await running.recall(remembered)
             # Otherwise the first log and snapshot would be kept for as long as the replica runs.

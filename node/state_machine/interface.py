@@ -33,4 +33,4 @@ class StateMachine(Protocol):
         """Yield a part of the state for each piece, changing nothing. Raises WireError."""
 
     def restore(self, parts: Iterable[Any]) -> None:
-        """Replace the current state with the parts that `decode` produced."""
+        """Replace the current state with the parts that `decode` produced. It may change them."""

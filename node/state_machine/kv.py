@@ -56,7 +56,9 @@ class Part:
     """A decoded piece of a snapshot."""
 
     values: dict[str, str]
+    """The pairs of this piece, and of the others that were decoded with it."""
     digest: int
+    """The digest of this piece alone."""
 
 
 _PAIRS_AT_ONCE: Final = 500
@@ -157,21 +159,26 @@ class KeyValueStore:
                 yield from _in_pieces(texts)
 
     def decode(self, pieces: Iterable[bytes]) -> Iterator[Part]:
-        """Decode each piece into a map."""
+        """Decode the pieces into one map, so that `restore` has nothing to merge."""
+        values: dict[str, str] = {}
         for piece in pieces:
             texts = _CODEC.decode(piece).texts
             if len(texts) % 2:
                 raise MalformedFrame("the snapshot contains a key without a value")
-            values = dict(zip(texts[::2], texts[1::2], strict=True))
-            yield Part(values, sum_of(values.items()))
+            pairs = list(zip(texts[::2], texts[1::2], strict=True))
+            values.update(pairs)
+            yield Part(values, sum_of(pairs))
 
     def restore(self, parts: Iterable[Part]) -> None:
-        """Replace the map with the contents of `parts`, in order."""
+        """Replace the map with the contents of `parts`, in order. It takes over the first map."""
         self._values = {}
         self._digest = 0
         self._index = None
         for part in parts:
-            self._values.update(part.values)
+            if not self._values:
+                self._values = part.values
+            elif part.values is not self._values:
+                self._values.update(part.values)
             self._digest += part.digest
 
     def apply(self, operation: Operation) -> Result:

@@ -22,6 +22,7 @@ from gong.node.state_machine.digest import DIGESTS, digest_of
 from gong.node.state_machine.interface import StateMachine
 from gong.node.state_machine.snapshot import (
     ApplicationPiece,
+    Bytes,
     Capture,
     ExecutedPiece,
     KeptSession,
@@ -226,25 +227,33 @@ class SessionedStateMachine:
         for body in self._inner.encode(captured.application):
             yield ApplicationPiece(body)
 
-    def decode(self, data: bytes) -> Iterator[State | None]:
+    def decode(self, data: Bytes) -> Iterator[State | None]:
         """Decode a snapshot, yielding None after each piece and finally the state.
 
         This changes nothing. Raises WireError if `data` is not a valid snapshot.
         """
         reader = Reader(data)
+        yield from reader.verify()
         configuration: Configuration | None = None
         sessions: list[KeptSession] = []
         order: list[OfOrder] = []
+
+        def bodies() -> Iterator[bytes]:
+            """Yield the application's pieces, and collect the others, which are few."""
+            nonlocal configuration
+            for piece in reader.pieces():
+                if isinstance(piece, SessionsPiece):
+                    sessions.extend(piece.sessions)
+                elif isinstance(piece, MembersPiece):
+                    configuration = piece.configuration
+                elif isinstance(piece, OrderPiece | ExecutedPiece):
+                    order.append(piece)
+                else:
+                    yield piece.body
+
         parts: list[Any] = []
-        for piece in reader.pieces():
-            if isinstance(piece, SessionsPiece):
-                sessions.extend(piece.sessions)
-            elif isinstance(piece, MembersPiece):
-                configuration = piece.configuration
-            elif isinstance(piece, OrderPiece | ExecutedPiece):
-                order.append(piece)
-            else:
-                parts.extend(self._inner.decode([piece.body]))
+        for part in self._inner.decode(bodies()):
+            parts.append(part)
             yield None
         yield State(
             slot=reader.slot,

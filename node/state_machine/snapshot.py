@@ -17,7 +17,7 @@ change.
 import struct
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
-from typing import Annotated, Any, Final
+from typing import Annotated, Any, Final, Protocol
 from zlib import crc32
 
 from gong.node.errors import MalformedFrame, WireError
@@ -28,6 +28,8 @@ MAGIC: Final = b"gong-snapshot\n"
 FORMAT_VERSION: Final = 1
 PIECE_BYTES: Final = 64 * 1024
 """The approximate size of a piece, which is a millisecond's work. A single value may exceed it."""
+
+_VERIFIED_BYTES: Final = 1024 * 1024
 
 _HEADER: Final = struct.Struct(f">{len(MAGIC)}sHQ")
 _LENGTH: Final = struct.Struct(">I")
@@ -161,30 +163,53 @@ def write(slot: int, pieces: Iterable[Piece]) -> Iterator[bytes]:
     yield end + _CRC.pack(crc32(end, checksum))
 
 
+class Bytes(Protocol):
+    """Bytes that may be read from a file on demand."""
+
+    def __len__(self) -> int:
+        """Return the total size."""
+
+    def __getitem__(self, part: slice, /) -> bytes:
+        """Return a range of the bytes."""
+
+
+def checksum_of(data: Bytes) -> int:
+    """Return the CRC-32 of a whole valid snapshot, which follows from its last four bytes."""
+    end = data[len(data) - _CRC.size :]
+    return crc32(end, _CRC.unpack(end)[0])
+
+
 class Reader:
     """Splits a snapshot into its pieces. Raises MalformedFrame for invalid bytes."""
 
-    def __init__(self, data: bytes) -> None:
-        """Verify the header and the checksum, which takes about a nanosecond per byte."""
+    def __init__(self, data: Bytes) -> None:
+        """Check the header."""
         if len(data) < _HEADER.size + _LENGTH.size + _CRC.size:
             raise MalformedFrame(f"not a snapshot: {len(data)} bytes are too few")
-        magic, version, self.slot = _HEADER.unpack_from(data)
+        magic, version, self.slot = _HEADER.unpack(data[: _HEADER.size])
         if magic != MAGIC:
             raise MalformedFrame("not a snapshot: the magic bytes are missing")
         if version != FORMAT_VERSION:
             raise MalformedFrame(
                 f"snapshot version {version} is not supported; expected {FORMAT_VERSION}"
             )
-        end = len(data) - _CRC.size
-        if crc32(memoryview(data)[:end]) != _CRC.unpack_from(data, end)[0]:
-            raise MalformedFrame("its checksum does not match")
         self._data = data
+
+    def verify(self) -> Iterator[None]:
+        """Verify the checksum, yielding after about each millisecond. Do this before `pieces`."""
+        data, checksum = self._data, 0
+        end = len(data) - _CRC.size
+        for at in range(0, end, _VERIFIED_BYTES):
+            checksum = crc32(data[at : min(at + _VERIFIED_BYTES, end)], checksum)
+            yield
+        if _CRC.pack(checksum) != data[end:]:
+            raise MalformedFrame("its checksum does not match")
 
     def pieces(self) -> Iterator[Piece]:
         """Yield the decoded pieces in order."""
         data, at = self._data, _HEADER.size
         while True:
-            (length,) = _LENGTH.unpack_from(data, at)
+            (length,) = _LENGTH.unpack(data[at : at + _LENGTH.size])
             at += _LENGTH.size
             if length == 0:
                 break

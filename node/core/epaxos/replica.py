@@ -465,20 +465,19 @@ class EPaxos:
             self._truncated_upto = upto
             self.log.truncate()
             self.recoveries.forget_truncated()
-            self._rewrite_journal()
+            self._rewrite_journal(may_wait=True)
         kept = self.execution.slot - upto
         if kept > max(self._settings.log_slots_kept, len(self._context.members)):
             self._wants_checkpoint = True
 
-    def _rewrite_journal(self) -> None:
+    def _rewrite_journal(self, *, may_wait: bool = False) -> None:
         records: list[object] = [] if self._begun is None else [self._begun]
         if self._context.is_rejoining:
             records.append(RejoinRecord())
         records.append(FloorRecord(tuple(self.log.conflicts.floor)))
         records.append(TruncatedRecord(self._truncated_upto))
         records += self.log.records()
-        self._outbox.records.clear()
-        self._outbox.journal = tuple(records)
+        self._outbox.replace_journal(records, may_wait=may_wait)
 
     def _restore(self, saved: SnapshotSaved) -> None:
         """Continue from a peer's snapshot, which includes everything executed here."""

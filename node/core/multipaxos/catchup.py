@@ -62,6 +62,8 @@ class CatchUp:
         """The recipient and the first slot of the `Fetch` that has not been answered."""
         self._asked_at = -settings.heartbeat_ticks
         self._is_repeated = False
+        self._backlog_bytes = 0
+        """Roughly, the size of the commands in `outbox.chosen`, while a backlog is executed."""
         self._saving = 0
         """The slot of a complete downloaded snapshot that is not durable yet; 0 if there is
         none.
@@ -83,6 +85,19 @@ class CatchUp:
         if self.goal - chosen_upto > self._settings.slots_in_flight_max:
             return f"it has reached slot {chosen_upto} of {self.goal}"
         return ""
+
+    def may_choose_next(self) -> bool:
+        """Whether to go on towards `goal`, rather than wait for the leader's next message.
+
+        A replica that has installed a snapshot holds all the slots that it accepted meanwhile. It
+        executes no more of them at a time than a `Learn` could bring.
+        """
+        chosen = self._outbox.chosen
+        if not chosen:
+            self._backlog_bytes = 0
+        elif self.goal - self._log.chosen_upto > 2:  # a replica that keeps up need not count
+            self._backlog_bytes += sum(len(command.body) for command in chosen[-1].commands)
+        return self._backlog_bytes < self._settings.report_bytes_max
 
     # ── Asking ───────────────────────────────────────────────────────────────────────────────
 

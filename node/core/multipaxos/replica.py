@@ -236,7 +236,7 @@ class MultiPaxos:
         self._chosen_recorded = self.log.chosen_upto
         # If the replica crashed between saving a snapshot and switching the journal, switch it now,
         # so that new records do not follow a gap.
-        self._rewrites_journal = self.log.truncated_upto > truncated_upto(records)
+        self._has_gap = self._rewrites_journal = self.log.truncated_upto > truncated_upto(records)
         # The state machine is volatile, so after a restart it executes all chosen slots after the
         # snapshot again.
         for entry in self.log.entries(executed + 1, self.log.chosen_upto):
@@ -285,9 +285,8 @@ class MultiPaxos:
         chosen_upto = self.log.chosen_upto
         if self._rewrites_journal:
             # The new journal replaces all records so far, including those of this Ready.
-            self._rewrites_journal = False
-            self.outbox.records.clear()
-            self.outbox.journal = self.acceptor.records()
+            self.outbox.replace_journal(self.acceptor.records(), may_wait=not self._has_gap)
+            self._has_gap = self._rewrites_journal = False
             self._chosen_recorded = chosen_upto
         elif chosen_upto > self._chosen_recorded and (self.outbox.records or self._heartbeat_due()):
             # This is only a hint. It never needs an fsync of its own.
@@ -837,7 +836,7 @@ class MultiPaxos:
     def _on_chosen_upto(self, sender: ReplicaId, ballot: Ballot, chosen_upto: int) -> None:
         """Mark slots up to `chosen_upto` as chosen, or fetch them if the local entry may differ."""
         self.catch_up.goal = chosen_upto
-        while self.log.chosen_upto < chosen_upto:
+        while self.log.chosen_upto < chosen_upto and self.catch_up.may_choose_next():
             slot = self.log.chosen_upto + 1
             entry = self.log.get(slot)
             if entry is None or entry.ballot != ballot:
@@ -916,6 +915,7 @@ class MultiPaxos:
             _LEADER_SKIPS.hit()
             self._become_follower(f"overtaken by a snapshot of slot {slot}")
         self.log.skip_to(slot)
+        self._has_gap = True
         configuration = saved.snapshot.configuration
         if configuration is not None and configuration.slot > self.membership.configuration.slot:
             _SKIPS_CHANGE.hit()

@@ -449,7 +449,7 @@ class Spaxos:
         if upto > self.log.truncated_upto:
             _TRUNCATES.hit()
             self.log.truncate(upto)
-            self._rewrite_journal()
+            self._rewrite_journal(may_wait=True)
 
     def _restore(self, saved: SnapshotSaved) -> None:
         """Continue from the snapshot of a replica that is further ahead."""
@@ -469,11 +469,10 @@ class Spaxos:
         self._rewrite_journal()
         self._hand_out()
 
-    def _rewrite_journal(self) -> None:
+    def _rewrite_journal(self, *, may_wait: bool = False) -> None:
         records: list[object] = [] if self._begun is None else [self._begun]
         records += self.log.records()
-        self._outbox.records.clear()
-        self._outbox.journal = tuple(records)
+        self._outbox.replace_journal(records, may_wait=may_wait)
 
 
 def _entries_in(message: object) -> tuple[Entry, ...]:

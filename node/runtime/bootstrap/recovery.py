@@ -176,9 +176,10 @@ def take_directory_ids(records: list[Any]) -> dict[ReplicaId, int]:
 
 
 def _decoded(frames: list[bytes], protocol: ReplicaParts) -> list[Any]:
-    """The records of a journal; raises WireError."""
+    """The records of a journal; raises WireError. It empties `frames`, to need no second copy."""
     known = (*protocol.records.values(), *JOURNAL_RECORDS.values())
-    records = [protocol.record_codec.decode(data) for data in frames]
+    frames.reverse()
+    records = [protocol.record_codec.decode(frames.pop()) for _ in range(len(frames))]
     for number, record in enumerate(records):
         if not isinstance(record, known):
             raise MalformedFrame(f"record {number} has the unexpected type {type(record).__name__}")

@@ -15,6 +15,8 @@ from functools import partial
 from pathlib import Path
 from typing import Final, Protocol, TypeVar, runtime_checkable
 
+import trio
+
 from gong.node.core.interface import Image
 from gong.node.errors import StorageError
 
@@ -180,6 +182,7 @@ class OsFile:
         self._end = self._room_end = self._length = os.fstat(descriptor).st_size
         """The offsets of the next append, the end of the zeros, and the end of the reserve."""
         self._was_synced = False
+        self._flushed = self._end
         self.is_short = False
         """See `KeepsRoom`."""
 
@@ -206,6 +209,9 @@ class OsFile:
         self._end = end
         self._room_end = max(self._room_end, end)
         self._length = max(self._length, end)
+        if not self._was_synced and end - self._flushed >= _UNFLUSHED_BYTES:
+            sync_data(self._descriptor)
+            self._flushed = end
 
     def make_room(self) -> None:
         """See `KeepsRoom`."""
@@ -242,15 +248,16 @@ class OsFile:
     def truncate(self, length: int) -> None:
         """Cut the file; the next append goes to its new end."""
         os.ftruncate(self._descriptor, length)
-        self._end = self._room_end = self._length = length
+        self._end = self._room_end = self._length = self._flushed = length
 
     def close(self) -> None:
         """Release the reserved space and close the descriptor, which also releases the lock."""
         try:
-            if self._end < os.fstat(self._descriptor).st_size:
+            status = os.fstat(self._descriptor)
+            if status.st_nlink and self._end < status.st_size:
                 os.ftruncate(self._descriptor, self._end)
         finally:
-            os.close(self._descriptor)
+            _close(self._descriptor)
 
     def _write(self, offset: int, data: bytes) -> None:
         """Write until everything is written: a signal or a nearly full disk makes short writes."""
@@ -274,7 +281,7 @@ class _View:
         self._length = length
         self._path = path
         # A snapshot has several holders and no single owner, so close it when it is collected.
-        weakref.finalize(self, os.close, descriptor)
+        weakref.finalize(self, _close, descriptor).atexit = False
 
     def __len__(self) -> int:
         return self._length
@@ -290,6 +297,16 @@ class _View:
             why = f"the file was truncated from {self._length} to {start + len(data)} bytes"
             raise OSError(errno.EIO, why, str(self._path))
         return data
+
+
+def _close(descriptor: int) -> None:
+    """Close a file. A thread does that for a large removed file, whose blocks are then freed."""
+    status = os.fstat(descriptor)
+    if status.st_nlink or status.st_size < _FREED_AT_ONCE_BYTES:
+        os.close(descriptor)
+    else:
+        # A finalizer cannot await. The thread makes one system call, which an exit would make too.
+        trio.lowlevel.start_thread_soon(partial(os.close, descriptor), lambda done: done.unwrap())
 
 
 def sync_data(descriptor: int) -> None:
@@ -333,6 +350,12 @@ FULL: Final = (errno.ENOSPC, errno.EDQUOT, errno.EFBIG)
 
 KEPT_BYTES: Final = 16 * 1024 * 1024
 """The disk space that each journal reserves for writes in flight when the disk fills up."""
+
+_UNFLUSHED_BYTES: Final = 8 * 1024 * 1024
+"""A new file is flushed in steps of this size, because the journal's fsync waits for each flush."""
+
+_FREED_AT_ONCE_BYTES: Final = 2 * KEPT_BYTES
+"""Freeing a file of this size takes about ten milliseconds."""
 
 _ROOM_BYTES: Final = 512 * 1024
 """Zeros written at a time. That takes about a millisecond, which thousands of requests share."""

@@ -33,8 +33,8 @@ be lost.
 
 To switch to a shorter journal, the new file is written next to the old one, synced, and renamed
 over it. A crash leaves one or the other, and each holds all required state. The new file's header
-records its length at the time of the rename, and so vouches for that prefix from the start. The
-switch is durable only once the directory is synced, and nothing is appended before then.
+records the length of its first records, and so vouches for that prefix from the start. The switch
+is durable only once the directory is synced, and nothing is appended before then.
 
 A full disk is not a failed disk. The append did not happen, nothing depends on it, and the position
 of the next frame is known, so it may be retried. `has_space` becomes false earlier, while the file
@@ -52,7 +52,7 @@ storage" (Alagappan et al., FAST 2018): never treat damage as a crash.
 
 import struct
 from collections.abc import Iterator, Sequence
-from contextlib import suppress
+from contextlib import contextmanager, suppress
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Final, NoReturn
@@ -79,6 +79,7 @@ CLUSTER_BYTES_MAX: Final = 255
 _BEGINNING_BYTES: Final = 64 * 1024
 """Enough to contain the first frame of a journal that was never switched."""
 PAYLOAD_BYTES_MAX: Final = (1 << 32) - 1
+_GROUP_BYTES: Final = 1024 * 1024
 
 _FILE_HEADER: Final = struct.Struct(">13sHQ8sB")  # magic, version, replica, salt, cluster's length
 _CRC: Final = struct.Struct(">I")
@@ -119,7 +120,7 @@ class Journal:
         self.dropped_bytes = dropped
         """Length of the torn tail that was cut off at opening; 0 after a clean end, or zeros."""
         self.switched_length = switched_length
-        """The journal's length when it replaced the previous one, or 0 if it is the first."""
+        """The length of the records with which it replaced the previous one; 0 if it is the first."""
         self._disk = disk
         self._owner = owner
         self._file = file
@@ -200,48 +201,44 @@ class Journal:
         retried.
         """
         self._check_usable()
-        payload = _pack_records(records)
-        length = FILE_HEADER_BYTES + _FRAME_HEADER_BYTES + len(payload)
-        header = _pack_file_header(self._owner, self._disk.salt(), length)
-        seed = crc32(header)
-        frame = _pack_frame_header(seed, FILE_HEADER_BYTES, payload, FILE_HEADER_BYTES)
         try:
             if not self.has_space():
                 self._file.truncate(self._length)  # release its reserve for the new journal
-            file = self._put_in_place(header + frame + payload)
+        except OSError as exc:
+            self._fail("releasing its reserve", exc)
+        try:
+            self.switch_to(self.successor(records))
+        except NoSpace:
+            self._is_full = True
+            raise
+        except StorageError as error:
+            self._failure = self._failure or error
+            raise
+
+    def successor(self, records: Sequence[bytes]) -> "Successor":
+        """Durably write a new journal next to this one. Raises NoSpace, or StorageError.
+
+        Another thread may use this journal meanwhile, but must not switch it.
+        """
+        return Successor(self._disk, _temporary_path(self.path), self._owner, records)
+
+    def switch_to(self, successor: "Successor") -> None:
+        """Like `switch`, with a file that is already written. On NoSpace, that file is removed."""
+        self._check_usable()
+        failpoint("before-journal-switch")
+        successor.rename(self.path)
+        try:
             failpoint("after-journal-switch")
             self._disk.sync_directory(self.path.parent)
             self._file.close()
         except OSError as exc:
-            self._fail(f"switching to a new journal of {length} bytes", exc)
-        self._file, self._keeper, self._seed, self._is_full = file, _keeper(file), seed, False
-        self._length = self._durable_length = self.switched_length = length
+            successor.abandon()
+            self._fail(f"switching to a new journal of {successor.length} bytes", exc)
+        self._file, self._keeper = successor.file, _keeper(successor.file)
+        self._seed, self._is_full = successor.seed, False
+        self._length = self._durable_length = successor.length
+        self.switched_length = successor.first_length
         _SWITCHED.hit()
-
-    def _put_in_place(self, data: bytes) -> DiskFile:
-        """Write a new journal and rename it over this one. On NoSpace, the new file is removed.
-
-        The next attempt uses a new file, so it does not matter what a failed fsync left on the
-        disk.
-        """
-        fresh = _temporary_path(self.path)
-        file: DiskFile | None = None
-        try:
-            file = self._disk.open(fresh)
-            file.truncate(0)
-            file.append(data)
-            file.sync()
-            failpoint("before-journal-switch")
-            self._disk.rename(fresh, self.path)
-        except OSError as exc:
-            if exc.errno not in FULL:
-                raise
-            self._is_full = True
-            if file is not None:
-                file.close()
-                self._disk.remove(fresh)
-            raise NoSpace(f"{fresh}: saving {len(data)} bytes failed: {exc}") from exc
-        return file
 
     def close(self) -> None:
         """Close the file without syncing it. Closing twice is harmless."""
@@ -264,6 +261,102 @@ class Journal:
         _DISK_FAILED.hit()
         self._failure = StorageError(f"{self.path}: {attempt} failed: {exc}")
         raise self._failure from exc
+
+
+class Successor:
+    """A new journal that has not been renamed over the current one yet. All of it is durable.
+
+    After NoSpace its file is gone. The next attempt uses a new file, so it does not matter what a
+    failed fsync left on the disk.
+    """
+
+    def __init__(self, disk: Disk, path: Path, owner: "_Owner", records: Sequence[bytes]) -> None:
+        self._disk = disk
+        self._path = path
+        groups = _in_groups(records)
+        self.first_length: Final = (
+            FILE_HEADER_BYTES
+            + _FRAME_HEADER_BYTES * len(groups)
+            + _RECORD_LENGTH.size * len(records)
+            + sum(map(len, records))
+        )
+        """The length for which the file header vouches."""
+        header = _pack_file_header(owner, disk.salt(), self.first_length)
+        self.seed: Final = crc32(header)
+        self.length = len(header)
+        try:
+            self.file: Final = disk.open(path)
+        except OSError as exc:
+            raise self._error(exc) from exc
+        with self._attempt():
+            self.file.truncate(0)
+            self.file.append(header)
+            self._write(groups)
+
+    def extend(self, records: Sequence[bytes]) -> None:
+        """Durably append records that the current journal has taken meanwhile."""
+        if records:
+            with self._attempt():
+                # Messages already depend on these records, so an empty frame vouches for them.
+                self._write([*_in_groups(records), []])
+
+    def _write(self, groups: Sequence[Sequence[bytes]]) -> None:
+        for group in groups:
+            payload = _pack_records(group)
+            # Recovery sees this file only after it has been synced, so all earlier bytes count.
+            frame = _pack_frame_header(self.seed, self.length, payload, self.length) + payload
+            self.file.append(frame)
+            self.length += len(frame)
+        self.file.sync()
+
+    def rename(self, to: Path) -> None:
+        """Rename the file, which stays open."""
+        with self._attempt():
+            self._disk.rename(self._path, to)
+
+    def abandon(self) -> None:
+        """Close the file. The next start removes it."""
+        with suppress(OSError):
+            self.file.close()
+
+    def discard(self) -> None:
+        """Close and remove the file. Raises StorageError."""
+        self.abandon()
+        try:
+            self._disk.remove(self._path)
+        except OSError as exc:
+            raise StorageError(f"{self._path}: cannot be removed: {exc}") from exc
+
+    @contextmanager
+    def _attempt(self) -> Iterator[None]:
+        try:
+            yield
+        except OSError as exc:
+            if exc.errno in FULL:
+                self.discard()
+            else:
+                self.abandon()
+            raise self._error(exc) from exc
+
+    def _error(self, exc: OSError) -> StorageError:
+        if exc.errno in FULL:
+            return NoSpace(f"{self._path}: saving {self.first_length} bytes failed: {exc}")
+        _DISK_FAILED.hit()
+        attempt = f"switching to a new journal of {self.first_length} bytes"
+        return StorageError(f"{self._path}: {attempt} failed: {exc}")
+
+
+def _in_groups(records: Sequence[bytes]) -> list[list[bytes]]:
+    """Split the records of a new journal, because copying them in one call would hold the GIL."""
+    groups: list[list[bytes]] = [[]]
+    size = 0
+    for record in records:
+        if size >= _GROUP_BYTES:
+            groups.append([])
+            size = 0
+        groups[-1].append(record)
+        size += len(record)
+    return groups
 
 
 def _keeper(file: DiskFile) -> KeepsRoom | None:

@@ -37,7 +37,7 @@ from gong.node.failpoints import failpoint
 from gong.node.marks import sometimes
 from gong.node.runtime.logs import logger
 from gong.node.runtime.persistence.disk import FULL, Disk
-from gong.node.state_machine.snapshot import State
+from gong.node.state_machine.snapshot import State, checksum_of
 from gong.node.wire.messages import HANDSHAKE_CODEC, HELLO_BYTES_MAX, Affiliation
 
 _log = logger("snapshots")
@@ -52,7 +52,7 @@ _UNFINISHED: Final = ".new"
 _TRAILER_MAGIC: Final = b"gong-origin"
 _TRAILER_END: Final = struct.Struct(f">II{len(_TRAILER_MAGIC)}s")
 
-Decode = Callable[[bytes], Iterator[State | None]]
+Decode = Callable[[Image], Iterator[State | None]]
 """`SessionedStateMachine.decode`."""
 
 
@@ -68,13 +68,25 @@ class Policy:
     however large the state is.
     """
 
-    def is_due(self, *, executed_upto: int, newest: Snapshot | None, journal_bytes: int) -> bool:
-        """`journal_bytes`: how much the journal has grown since it was last switched."""
+    def is_due(
+        self,
+        *,
+        executed_upto: int,
+        newest: Snapshot | None,
+        journal_bytes: int,
+        is_being_sent: bool = False,
+    ) -> bool:
+        """`journal_bytes`: how much the journal has grown since it was last switched.
+
+        A peer that is being sent `newest` will need the log after it, and would otherwise have to
+        download the next snapshot as well. So the log may then grow to twice its usual length.
+        """
         slot, size = (0, 0) if newest is None else (newest.slot, len(newest.image))
         if executed_upto <= slot:
             return False
-        is_long = journal_bytes >= max(self.journal_bytes, size)
-        return is_long or executed_upto - slot >= self.slots
+        factor = 2 if is_being_sent else 1
+        is_long = journal_bytes >= factor * max(self.journal_bytes, size)
+        return is_long or executed_upto - slot >= factor * self.slots
 
 
 NEVER: Final = Policy(slots=1 << 62, journal_bytes=1 << 62)
@@ -149,6 +161,11 @@ def with_members(snapshot: Snapshot, state: State) -> Snapshot:
     return replace(snapshot, configuration=state.configuration)
 
 
+def reads_of(snapshot: Snapshot | None) -> int:
+    """Return how often parts of a saved snapshot have been read."""
+    return snapshot.image.reads if snapshot and isinstance(snapshot.image, _Saved) else 0
+
+
 def recover(
     disk: Disk, directory: Path, truncated_upto: int, decode: Decode
 ) -> tuple[Snapshot, State] | None:
@@ -214,11 +231,15 @@ def origin_of(disk: Disk, path: Path) -> Affiliation | None:
     with _translated(path, "cannot be read"):
         file = disk.open(path)
         try:
-            view = file.view()
-            end = view[max(0, len(view) - HELLO_BYTES_MAX - _TRAILER_END.size) : len(view)]
+            end = _end_of(file.view())
         finally:
             file.close()
     return _read_trailer(end)[0]
+
+
+def _end_of(view: Image) -> bytes:
+    """The bytes that may hold a trailer."""
+    return view[max(0, len(view) - HELLO_BYTES_MAX - _TRAILER_END.size) : len(view)]
 
 
 def _trailer(origin: Affiliation) -> bytes:
@@ -252,22 +273,20 @@ def _read(disk: Disk, path: Path, slot: int, decode: Decode) -> tuple[Snapshot, 
     with _translated(path, "cannot be read"):
         file = disk.open(path)
         try:
-            data = file.read()
-            _, trailer_bytes = _read_trailer(data)
-            data = data[: len(data) - trailer_bytes]
-            image = _Saved(path, file.view(), trailer_bytes)
+            view = file.view()
+            image = _Saved(path, view, _read_trailer(_end_of(view))[1])
         finally:
             file.close()
     state = None
     try:
-        for state in decode(data):  # noqa: B007 - the last one is the state
+        for state in decode(image):  # noqa: B007 - the last one is the state
             pass
     except WireError as error:
         raise CorruptRecord(path, 0, str(error)) from error
     if state is None or state.slot != slot:
         found = "nothing" if state is None else f"the state after slot {state.slot}"
         raise CorruptRecord(path, 0, f"holds {found}")
-    return Snapshot(slot, image, state.configuration, crc32(data)), state
+    return Snapshot(slot, image, state.configuration, checksum_of(image)), state
 
 
 class _Saved:
@@ -277,11 +296,13 @@ class _Saved:
         self._path = path
         self._length = len(image) - trailer_bytes
         self._image = image
+        self.reads = 0
 
     def __len__(self) -> int:
         return self._length
 
     def __getitem__(self, part: slice, /) -> bytes:
+        self.reads += 1
         try:
             return self._image[slice(*part.indices(self._length)[:2])]
         except OSError as error:  # it may name the file as it was before the rename

@@ -25,7 +25,7 @@ from gong.node.runtime.inbox import Inbox
 from gong.node.runtime.logs import Sparingly, logger
 from gong.node.runtime.persistence.disk import Disk
 from gong.node.runtime.persistence.journal import Journal
-from gong.node.runtime.persistence.snapshots import Policy, Writer, with_members
+from gong.node.runtime.persistence.snapshots import Policy, Writer, reads_of, with_members
 from gong.node.state_machine.sessions import SessionedStateMachine
 from gong.node.state_machine.snapshot import Capture, State
 from gong.node.wire.messages import Affiliation
@@ -37,6 +37,9 @@ _AGAIN_S: Final = 10.0
 
 _WRITE_BYTES: Final = 1024 * 1024
 """Bytes per write. Each handoff to a thread costs as much as encoding a few hundred keys."""
+
+_INSTALLED_BYTES_PER_S: Final = 5e6
+"""A low estimate of how fast a peer installs a snapshot: a tenth of the usual speed."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -72,6 +75,9 @@ class Snapshotter:
         self._machine = machine
         self._inbox = inbox
         self._newest = newest
+        self._reads = reads_of(newest)
+        self._is_sent_until = -math.inf
+        """The time by which the last peer that read the newest snapshot should have installed it."""
         self._outstanding = 0
         # The senders bound this queue: one snapshot is taken at a time, and a core waits for the
         # snapshot that it received.
@@ -89,11 +95,19 @@ class Snapshotter:
         """Capture the executed state if a snapshot is due. Costs a comparison otherwise."""
         if self._outstanding:
             return
+        if self._newest is not None and (reads := reads_of(self._newest)) != self._reads:
+            self._reads = reads
+            install_s = len(self._newest.image) / _INSTALLED_BYTES_PER_S
+            self._is_sent_until = trio.current_time() + install_s
         grown = self._journal.length - self._journal.switched_length
         executed_upto = self._machine.executed_upto
-        if self._policy.is_due(
-            executed_upto=executed_upto, newest=self._newest, journal_bytes=grown
-        ):
+        is_due = partial(
+            self._policy.is_due,
+            executed_upto=executed_upto,
+            newest=self._newest,
+            journal_bytes=grown,
+        )
+        if is_due() and is_due(is_being_sent=trio.current_time() < self._is_sent_until):
             self._post(_Take(self._machine.capture()))
 
     def install(self, snapshot: Snapshot) -> None:
@@ -110,8 +124,10 @@ class Snapshotter:
             async for job in self._receiver:
                 saved = await self._carry_out(job)
                 self._newest, self.lacks_space = saved.snapshot, False
+                self._reads, self._is_sent_until = 0, -math.inf
                 self._outstanding -= 1
                 self._inbox.post(saved)
+                del job, saved  # each is as large as the state, and the next job may be far off
 
     async def _carry_out(self, job: _Take | _Install) -> SnapshotSaved:
         """Carry out a job, retrying while the disk is full."""
@@ -131,10 +147,10 @@ class Snapshotter:
         self._sender.send_nowait(job)
 
     async def _take_over(self, received: Snapshot) -> SnapshotSaved:
-        data = received.image[:]
+        image = received.image
         state: State | None = None
         try:
-            for state in self._machine.decode(data):  # noqa: B007 - the last one is the state
+            for state in self._machine.decode(image):  # noqa: B007 - the last one is the state
                 await trio.lowlevel.checkpoint()
         except WireError as error:
             # The sender's checksum matched, so the sender itself holds an invalid snapshot.
@@ -145,7 +161,8 @@ class Snapshotter:
             raise ProtocolViolation(
                 f"a peer sent a snapshot for slot {received.slot} that holds another state: {state}"
             )
-        saved = await self._save(received.slot, [data])
+        parts = (image[at : at + _WRITE_BYTES] for at in range(0, len(image), _WRITE_BYTES))
+        saved = await self._save(received.slot, parts)
         return SnapshotSaved(with_members(saved, state), state)
 
     async def _save(self, slot: int, parts: Iterable[bytes]) -> Snapshot:

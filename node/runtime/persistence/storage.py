@@ -7,6 +7,8 @@ saves them, and all work that is waiting when the disk becomes free shares one f
 A failure ends the saving task, and with it the replica, before any message that depends on the lost
 bytes is released.
 
+A journal that only saves space is written in the background: see `compaction`.
+
 If the disk is full, all pending work waits for space. `has_space` becomes false well before that,
 and callers should then start nothing new that needs the disk.
 """
@@ -14,17 +16,21 @@ and callers should then start nothing new that needs the disk.
 import time
 from collections import deque
 from collections.abc import Callable, Sequence
+from contextlib import nullcontext
 from typing import Any, Final
 
 import trio
-from msgspec import Struct
+from msgspec import Struct, structs
 
 from gong.node.core.interface import Envelope
-from gong.node.errors import NoSpace
+from gong.node.errors import NoSpace, StorageError
 from gong.node.failpoints import failpoint
 from gong.node.runtime.counters import Durations
 from gong.node.runtime.logs import Sparingly, logger
-from gong.node.runtime.persistence.journal import Journal
+from gong.node.runtime.nursery import bare_errors
+from gong.node.runtime.persistence.compaction import Compaction
+from gong.node.runtime.persistence.disk import KEPT_BYTES
+from gong.node.runtime.persistence.journal import Journal, Successor
 from gong.node.wire.codec import Codec
 
 _log = logger("storage")
@@ -41,6 +47,9 @@ GROUP_MAX: Final = 256
 QUICK_S: Final = 0.002
 """The longest average time for which saving inline may block the replica: a fraction of a tick."""
 
+_GRANT_BYTES: Final = KEPT_BYTES // 4
+"""How much of its reserve a full disk spends at a time. The last quarter is kept for promises."""
+
 
 class Work(Struct, frozen=True):
     """The durable part of one `Ready`."""
@@ -49,6 +58,8 @@ class Work(Struct, frozen=True):
     messages_after_persist: tuple[Envelope[Any], ...]
     journal: tuple[Any, ...] | None = None
     """If not None, the contents of a new journal. `records` are appended after them."""
+    prepared: tuple[Successor, int] | None = None
+    """A file that already holds the first records of `journal`, and their number."""
 
     @property
     def switches(self) -> bool:
@@ -92,11 +103,44 @@ class StorageStage:
         self._pace = _Pace()
         self._was_short = False
         self._shortages = Sparingly()
+        self._full_at: int | None = None
+        """The length of the journal when the disk became full."""
+        self._granted_at = 0
+        self._switches = 0
+        """The number of submitted works that switch the journal and are not saved yet."""
+        self._compaction: Compaction | None = None
+        self._new_file = trio.Lock()
+        """Held by the task that writes a new journal, because they all have the same name."""
+        self._tasks: trio.Nursery | None = None
 
     @property
     def has_space(self) -> bool:
         """Whether the disk has room for more than the writes in flight."""
         return self._journal.has_space()
+
+    @property
+    def may_grow(self) -> bool:
+        """Whether the disk has space, or the journal has not used up the reserve it was granted.
+
+        Reads wait until certain slots are chosen, such as the first ones of a new leader. So a
+        replica goes on voting for a while after its disk has filled up, and after `grant_reserve`.
+        """
+        if self._journal.has_space():
+            self._full_at = None
+            return True
+        length = self._journal.length
+        if self._full_at is None:
+            self._full_at = self._granted_at = length
+        return length < min(self._granted_at, self._full_at + 2 * _GRANT_BYTES) + _GRANT_BYTES
+
+    def grant_reserve(self) -> None:
+        """Let the journal grow further into its reserve, if the disk is full."""
+        self._granted_at = self._journal.length
+
+    @property
+    def is_switching(self) -> bool:
+        """Whether the journal is about to be replaced, so that its length means nothing."""
+        return self._switches > 0 or self._compaction is not None
 
     @property
     def has_room(self) -> bool:
@@ -110,10 +154,34 @@ class StorageStage:
 
     def submit(self, work: Work) -> None:
         """Save `work` after all earlier work, inline if the disk is fast. Raises StorageError."""
+        self._switches += work.switches
+        if (compaction := self._compaction) is not None:
+            compaction.records += work.records
+            compaction.is_obsolete |= work.switches
         is_free = not (self._is_saving or self._works or self._gives_way)
         if self._pace.is_quick and is_free and not work.switches and self._save_now(work):
             return
         self._works.append(work)
+        self._arrived.set()
+
+    def compact(self, work: Work, superseded: tuple[Any, ...]) -> None:
+        """Like `submit`, but switch the journal in the background; see `Ready.superseded`."""
+        assert work.journal is not None
+        if self._tasks is None or self.is_switching or not self.has_space:
+            self.submit(work)
+            return
+        self.submit(Work((*superseded, *work.records), work.messages_after_persist))
+        self._compaction = Compaction(self._journal, self._codec, (*work.journal, *work.records))
+        self._tasks.start_soon(self._compact, self._compaction)
+
+    async def _compact(self, compaction: Compaction) -> None:
+        async with self._new_file:
+            successor = None if compaction.is_obsolete else await compaction.write()
+            self._compaction = None
+            if not compaction.is_obsolete:
+                # Without a successor, the disk is too full unless the journal gives up its reserve.
+                prepared = None if successor is None else (successor, compaction.written)
+                self.submit(Work((), (), tuple(compaction.records), prepared))
         self._arrived.set()
 
     def _save_now(self, work: Work) -> bool:
@@ -135,7 +203,13 @@ class StorageStage:
 
     async def run(self) -> None:
         """Save queued work until `close`. Everything is durable on return. Raises StorageError."""
-        while self._works or not self._is_closed:
+        with bare_errors(StorageError):
+            async with trio.open_nursery() as self._tasks:
+                await self._save_all()
+        await trio.to_thread.run_sync(self._journal.sync, limiter=self._thread)
+
+    async def _save_all(self) -> None:
+        while self._works or not self._is_closed or self._compaction is not None:
             self._report_space()
             if not self._works:
                 await self._wait_for_work()
@@ -145,10 +219,12 @@ class StorageStage:
             self._taken.set()
             self._taken = trio.Event()
             self._begin()
-            await self._save_when_there_is_space(group)
+            switches = sum(work.switches for work in group)
+            async with self._new_file if switches else nullcontext():
+                await self._save_when_there_is_space(group)
+            self._switches -= switches
             self._is_saving = False
             self._saved(group)
-        await trio.to_thread.run_sync(self._journal.sync, limiter=self._thread)
 
     async def _wait_for_work(self) -> None:
         """Wait until there may be work, or until it is time to check for space again."""
@@ -174,6 +250,8 @@ class StorageStage:
                 self._report_space()
                 if self._is_closed:
                     raise
+                # A prepared file has been either switched to or removed.
+                group = [structs.replace(work, prepared=None) for work in group]
             else:
                 return
             await trio.sleep(LOOK_AGAIN_S)
@@ -240,7 +318,12 @@ def write_journal(journal: Journal, codec: Codec[Any], group: Sequence[Work]) ->
     for work in group:
         if work.journal is not None:
             # The new journal includes the state of all earlier records.
-            journal.switch([codec.encode(record) for record in work.journal])
+            if work.prepared is None:
+                journal.switch([codec.encode(record) for record in work.journal])
+            else:
+                successor, written = work.prepared
+                successor.extend([codec.encode(record) for record in work.journal[written:]])
+                journal.switch_to(successor)
             failpoint("after-truncation")
             records.clear()
         records += [codec.encode(record) for record in work.records]

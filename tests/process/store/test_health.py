@@ -1,25 +1,32 @@
 """`/health` and `/ready` of real replicas, while a majority goes and comes back."""
 
 import json
+from contextlib import AsyncExitStack
 from pathlib import Path
 from random import Random
 
 import pytest
 import trio
 
+from gong.clients.connection import greeting
 from gong.harness.cluster.network.ports import free_ports
 from gong.node.types import Address, ReplicaId
+from gong.node.wire.framing import frame
+from gong.node.wire.messages import CLIENT_CODEC, FRAME_BYTES_MAX, StatusRequest
 from tests.support.node.scraping import http_get
 from tests.support.processes import (
     LOOK_AGAIN_S,
     TIMEOUT_S,
     Running,
     background,
+    gong,
     running_cluster,
     write_config,
 )
 
 pytestmark = pytest.mark.process
+
+STATUS_REQUEST = frame(CLIENT_CODEC.encode(StatusRequest()), FRAME_BYTES_MAX)
 
 
 async def page(running: Running, replica: ReplicaId, path: str) -> tuple[int, dict[str, object]]:
@@ -68,3 +75,21 @@ async def test_a_replica_waiting_to_bootstrap_is_alive_but_not_ready(tmp_path: P
         head, ready = await http_get(metrics, b"GET /ready HTTP/1.1\r\nHost: x\r\n\r\n")
         assert head.startswith(b"HTTP/1.1 503")
         assert "has no journal" in json.loads(ready)["reason"]
+
+
+async def test_an_operator_gets_in_at_the_connection_limit(tmp_path: Path) -> None:
+    async with (
+        running_cluster(
+            tmp_path, replicas=1, settings="[limits]\nconnections_max = 4\n"
+        ) as running,
+        AsyncExitStack() as clients,
+    ):
+        (address,) = running.cluster.client_addresses
+        for _ in range(6):
+            stream = await trio.open_tcp_stream(address.host, address.port)
+            await clients.enter_async_context(stream)
+            await stream.send_all(greeting("test", is_forwarded=False) + STATUS_REQUEST)
+            response = await stream.receive_some()
+        assert b"4 connections are open" in response
+        shown = await gong("admin", "status", "--json", "--endpoints", address)
+        assert [each["role"] for each in json.loads(shown.out)["replicas"]] == ["leader"]

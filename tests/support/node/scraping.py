@@ -61,5 +61,5 @@ async def wait_ready(address: Address, code: int, *, saying: str = "") -> dict[s
             with suppress(OSError, trio.BrokenResourceError):  # its port opens, or is handed over
                 head, body = await http_get(address, b"GET /ready HTTP/1.1\r\nHost: x\r\n\r\n")
                 if head and int(head.split()[1]) == code and saying.encode() in body:
-                    return json.loads(body)
+                    return dict(json.loads(body))
             await trio.sleep(LOOK_AGAIN_S)

@@ -73,8 +73,8 @@ def _await_transfers(cluster: Cluster, quorum: list[ReplicaId]) -> None:
         cluster.fail(
             FailureKind.LIVENESS,
             "never catches up",
-            f"replica {stuck[0]} has executed only {executed(stuck[0])} of {goals[stuck[0]]} slots, "
-            f"{BOUND // SECOND} s after the last client was served",
+            f"replica {stuck[0]} has executed only {executed(stuck[0])} of {goals[stuck[0]]} "
+            f"slots, {BOUND // SECOND} s after the last client was served",
         )
 
 

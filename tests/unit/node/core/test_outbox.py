@@ -44,3 +44,16 @@ def test_an_unchanged_hint_is_not_emitted_with_other_work() -> None:
     ready = outbox.take(NOBODY)
     assert ready is not None
     assert ready.leader_hint is None
+
+
+def test_a_new_journal_may_wait_only_if_every_replacement_may() -> None:
+    for first, superseded in ((True, ("a", "b")), (False, None)):
+        outbox: Outbox[str, str] = Outbox()
+        outbox.record("a")
+        outbox.replace_journal(["x"], may_wait=first)
+        outbox.record("b")
+        outbox.replace_journal(["y"], may_wait=True)
+        outbox.record("c")
+        ready = outbox.take(LeaderHint(Role.FOLLOWER, NO_BALLOT, None))
+        assert ready is not None
+        assert (ready.journal, ready.superseded, ready.records) == (("y",), superseded, ("c",))

@@ -162,7 +162,11 @@ class Works(StorageStage):
         self._room = room
         self._taken = trio.Event()
 
-    has_space = True
+    has_space = may_grow = True
+    is_switching = False
+
+    def grant_reserve(self) -> None:
+        self.may_grow = True
 
     @property
     def has_room(self) -> bool:
@@ -232,7 +236,7 @@ async def test_a_full_disk_drops_and_stops_requesting_messages_that_would_fill_i
     for has_space in (False, True):
         stage = Stage(asks)
         stage.driver.filling = MULTIPAXOS.filling
-        stage.storage.has_space = has_space
+        stage.storage.may_grow = has_space
         learn = Received(TWO, Learn((), 3))
         events = [Tick(), learn, Received(TWO, Fetch(3)), Received(TWO, Accepted(BALLOT, 1))]
         await stage.run(*events)

@@ -378,3 +378,31 @@ async def test_a_disk_failure_in_a_reader_turn_stops_the_replica_with_an_unwrapp
         listen(None)
     assert len(failed_in) == 1
     assert failed_in[0].endswith("Readers._run")
+
+
+async def test_a_replica_says_that_it_is_loading_until_it_has_executed_its_journal(
+    network: FakeNetwork, autojump_clock: MockClock, monkeypatch: pytest.MonkeyPatch, tmp_path: Path
+) -> None:
+    alone, disk, address = config(tmp_path, replicas=1), FakeDisk(), Address("client", 1)
+    async with open_replica(alone, ONE, random=Random(1), disk=disk) as replica:
+        async with open_client(replicas=[address], random=Random(1)) as client:
+            for number in range(40):
+                await KvClient(client).put("k", str(number))
+        await trio.sleep(1)
+        executed = replica.status().executed_upto
+
+    async def slowly(function: Callable[..., Any], *arguments: object, **_: object) -> Any:  # noqa: ANN401
+        await trio.sleep(1)
+        return function(*arguments)
+
+    async def look() -> None:
+        await trio.sleep(0.5)
+        said.append((await ask_status(address, "test", timeout_s=1)).change)
+
+    said: list[str] = []
+    monkeypatch.setattr(trio.to_thread, "run_sync", slowly)
+    async with trio.open_nursery() as nursery:
+        nursery.start_soon(look)
+        async with open_replica(alone, ONE, random=Random(1), disk=disk) as replica:
+            assert replica.status().executed_upto == executed > 40
+    assert said == ["it is loading its data from the disk, and began 0.5 s ago"]

@@ -18,7 +18,7 @@ from gong.node.core.multipaxos.messages import (
     PromiseRecord,
     TruncatedRecord,
 )
-from gong.node.types import ReplicaId, Role
+from gong.node.types import ClientId, Command, ReplicaId, RequestNumber, Role
 
 ONE, TWO, THREE = ReplicaId(1), ReplicaId(2), ReplicaId(3)
 LEADER = Ballot(1, TWO)
@@ -63,6 +63,7 @@ def test_a_snapshot_ahead_of_the_journal_has_the_journal_switched_at_once() -> N
     ready = it.take_ready()
     assert ready is not None
     assert ready.journal is not None
+    assert ready.superseded is None
     assert TruncatedRecord(5) in ready.journal
     assert PromiseRecord(LEADER) in ready.journal
     assert ready.chosen == ()
@@ -88,6 +89,7 @@ def test_a_snapshot_of_the_own_state_truncates_and_keeps_some_slots() -> None:
     assert it.log.truncated_upto == 3
     assert ready.records == ()
     assert ready.journal is not None
+    assert ready.superseded == ()
     assert ready.journal[0] == TruncatedRecord(3)
     assert [r.entry.slot for r in ready.journal if isinstance(r, AcceptRecord)] == [4, 5, 6]
 
@@ -133,6 +135,7 @@ def test_a_leader_that_a_snapshot_overtakes_steps_down() -> None:
     ready = it.take_ready()
     assert ready is not None
     assert ready.restored is not None
+    assert ready.superseded is None
     assert it.log.chosen_upto == 9
 
 
@@ -169,6 +172,16 @@ def test_an_unanswered_fetch_is_repeated_less_and_less_often() -> None:
         it.step(Tick())
     assert asked == [0, 2, 6, 14, 30]
     assert it.status().lag == "it has reached slot 0 of 99"
+
+
+def test_slots_that_were_accepted_during_a_download_are_executed_a_few_at_a_time() -> None:
+    batch = Batch((Command(ClientId(1), RequestNumber(1), RequestNumber(0), bytes(10)),))
+    it = core(*(AcceptRecord(Entry(n, LEADER, batch)) for n in range(1, 13)), report_bytes_max=50)
+    counts = []
+    for number in range(2):
+        it.step(Received(TWO, Heartbeat(LEADER, 12, number)))
+        counts.append(len(it.take_ready().chosen))
+    assert counts == [5, 7]
 
 
 def test_a_damaged_download_is_begun_again() -> None:

@@ -1,5 +1,6 @@
 """Bounds over all connections: whoever holds most pays, and who does not move is closed."""
 
+from contextlib import ExitStack
 from dataclasses import dataclass
 
 import pytest
@@ -134,3 +135,19 @@ async def test_a_slow_connection_stays_open(autojump_clock: MockClock) -> None:
                 holder.sent_bytes += 1
             assert holder.closed_because is None
         nursery.cancel_scope.cancel()
+
+
+async def test_reserved_places_are_bounded_and_go_to_the_newest_operators() -> None:
+    connections = Connections(Limits(), 1, reserved=2)
+    client, first, silent, second, third = Holder(), Holder(), Holder(), Holder(), Holder()
+    silent.is_greeted = False
+    with ExitStack() as stack:
+        for holder in (client, first, silent, second):
+            stack.enter_context(connections.admitted(holder))
+        assert (first.closed_because, type(silent.closed_because)) == (None, TooManyConnections)
+        stack.enter_context(connections.admitted(third))
+        assert isinstance(first.closed_because, TooManyConnections)
+        assert (client.closed_because, len(connections)) == (None, 3)
+        connections.check_is_within_limit(client)
+        with pytest.raises(TooManyConnections, match="1 connections are open"):
+            connections.check_is_within_limit(third)

@@ -11,8 +11,9 @@ import trio
 
 from gong.node.errors import StorageError
 from gong.node.runtime.inbox import Inbox
-from gong.node.runtime.persistence.snapshots import Policy
+from gong.node.runtime.persistence.snapshots import Policy, save
 from gong.node.runtime.persistence.snapshotter import Snapshotter
+from tests.support.node.fake_disk import FakeDisk
 from tests.support.node.threads import all_taken
 
 
@@ -59,3 +60,30 @@ async def test_a_snapshot_that_cannot_be_written_is_not_left_to_the_garbage_coll
         await snapshots.run()
     await trio.lowlevel.checkpoint()
     gc.collect()
+
+
+@pytest.mark.parametrize(
+    ("is_read", "waited_s", "slots", "is_taken"),
+    [(False, 0, 10, True), (True, 0, 19, False), (True, 0, 20, True), (True, 1, 10, True)],
+)
+async def test_a_snapshot_is_postponed_for_a_while_if_a_peer_needs_the_log_after_the_last(
+    is_read, waited_s, slots, is_taken, mock_clock
+) -> None:
+    newest, captures = save(FakeDisk(), Path("/data"), 1, [bytes(1_000_000)]), []
+    machine: Any = SimpleNamespace(executed_upto=1, capture=lambda: captures.append(1))
+    journal: Any = SimpleNamespace(path=Path("/data/journal"), length=0, switched_length=0)
+    snapshots = Snapshotter(
+        disk=FakeDisk(),
+        journal=journal,
+        policy=Policy(slots=10, journal_bytes=1),
+        machine=machine,
+        inbox=Inbox(),
+        newest=newest,
+    )
+    if is_read:
+        assert newest.image[:10]
+    snapshots.consider()
+    mock_clock.jump(waited_s)
+    machine.executed_upto += slots
+    snapshots.consider()
+    assert bool(captures) is is_taken

@@ -14,10 +14,11 @@ from trio.testing import MockClock
 from gong.node.core.ballot import Ballot
 from gong.node.core.interface import Envelope
 from gong.node.core.multipaxos.messages import Accepted, ChosenRecord, PromiseRecord
-from gong.node.errors import NoSpace, StorageError
+from gong.node.errors import CorruptRecord, NoSpace, StorageError
 from gong.node.failpoints import listen
 from gong.node.runtime.counters import SYNC_BOUNDS_S, Durations
 from gong.node.runtime.persistence import storage
+from gong.node.runtime.persistence.disk import KEPT_BYTES
 from gong.node.runtime.persistence.journal import Journal, open_journal
 from gong.node.runtime.persistence.storage import GROUP_MAX, StorageStage, Work
 from gong.node.types import ReplicaId
@@ -308,3 +309,85 @@ async def test_a_disk_that_is_quick_needs_no_thread_and_one_that_stalls_gets_it_
         assert await save(1) == 0, "the replica stands still"
         sync_takes_s = 0.01
         assert await save(100) == 100, "and has to prove itself again"
+
+
+# ── Switching the journal in the background ──────────────────────────────────────────────────
+
+TAIL = (ChosenRecord(7), promise(2))
+
+
+@asynccontextmanager
+async def compacting(monkeypatch: pytest.MonkeyPatch) -> AsyncIterator[Stage]:
+    """A stage whose new journal is not written before the block ends."""
+    async with running() as stage:
+        may_write, write = trio.Event(), stage.journal.successor
+
+        def write_late(records: Sequence[bytes]) -> object:
+            trio.from_thread.run(may_write.wait)
+            return write(records)
+
+        monkeypatch.setattr(stage.journal, "successor", write_late)
+        stage.submit(work(1))
+        await stage.wait_released(1)
+        stage.stage.compact(Work((promise(3),), (envelope(3),), TAIL), (promise(2),))
+        try:
+            await stage.wait_released(2)
+            assert stage.stage.is_switching
+            yield stage
+        finally:
+            may_write.set()
+
+
+@pytest.mark.parametrize("meanwhile", [0, 3, 100])
+async def test_votes_go_on_while_a_journal_is_rewritten_and_are_in_both_journals(
+    meanwhile: int, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    rounds = range(4, 4 + meanwhile)
+    async with compacting(monkeypatch) as stage:
+        for number in rounds:
+            stage.submit(work(number))
+        await stage.wait_released(2 + meanwhile)
+        after_crash = FakeDisk()
+        after_crash.put(PATH, stage.disk.contents(PATH)[: stage.disk.durable_length(PATH)])
+        _, records = open_journal(after_crash, PATH, "test", ME)
+        assert [*map(RECORD_CODEC.decode, records)] == [*map(promise, (1, 2, 3, *rounds))]
+    assert not stage.stage.is_switching
+    assert stage.survivors() == [*TAIL, *map(promise, (3, *rounds))]
+
+
+async def test_damage_to_what_was_carried_over_is_not_taken_for_a_torn_tail(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    async with compacting(monkeypatch) as stage:
+        stage.submit(work(4))
+    stage.disk.flip_bit(PATH, stage.disk.contents(PATH).rindex(RECORD_CODEC.encode(promise(4))))
+    with pytest.raises(CorruptRecord):
+        stage.survivors()
+
+
+async def test_a_switch_that_cannot_wait_replaces_one_in_the_background(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    async with compacting(monkeypatch) as stage:
+        stage.submit(Work((promise(9),), (), (ChosenRecord(50),)))
+    assert stage.disk.names(PATH.parent) == [PATH.name]
+    assert stage.survivors() == [ChosenRecord(50), promise(9)]
+
+
+async def test_a_new_journal_that_did_not_fit_is_written_again(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    async with compacting(monkeypatch) as stage:
+        stage.disk.fail_next("append", errno.ENOSPC)
+    assert stage.survivors() == [*TAIL, promise(3)]
+
+
+def test_a_full_disk_spends_a_quarter_of_its_reserve_at_a_time_but_never_the_last() -> None:
+    journal: Any = SimpleNamespace(length=1000, has_space=lambda: False)
+    stage = StorageStage(journal, RECORD_CODEC, Durations(SYNC_BOUNDS_S), print)
+    for _ in range(3):
+        assert stage.may_grow
+        journal.length += KEPT_BYTES // 4
+        assert not stage.may_grow
+        stage.grant_reserve()
+    assert not stage.may_grow
