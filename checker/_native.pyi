@@ -15,14 +15,19 @@ def search(
     kinds: list[int],
     only_in: list[int],
     targets: list[int],
+    grows: list[int],
     end: int,
     look_ahead: bool,
-    step: Step,
-    watch: Watch,
-    grows: list[int],
-    may_become: MayBecome | None,
     /,
-) -> tuple[str, list[int], int, list[int], list[int], bool, int]: ...
+) -> GeneralSearch: ...
+
+class GeneralSearch:
+    @property
+    def reached(self) -> int: ...
+    def advance(
+        self, watch: Watch, work_ns: int, step: Step, may_become: MayBecome | None, /
+    ) -> tuple[bool, int]: ...
+    def result(self) -> tuple[str, list[int], int, list[int], list[int], bool, int]: ...
 
 # native/zones/bindings.cpp, called by checker/linearizability/columnar/
 
@@ -142,20 +147,24 @@ def repair_sum(
 ) -> tuple[str, list[int], int, int]: ...
 
 # native/search/bindings.cpp, called by checker/linearizability/search/guided.py
-def search_guided(
-    live_count: int,
-    classes: list[int],
-    arrivals: list[int],
-    changes: list[int],
-    is_anchor: list[int],
-    wanted: list[int],
-    times: list[float],
-    initial: int,
-    patience: int,
-    step: Step,
-    watch: Watch,
-    /,
-) -> tuple[int, list[int]]: ...
+class GuidedSearch:
+    def __init__(
+        self,
+        live_count: int,
+        classes: list[int],
+        arrivals: list[int],
+        changes: list[int],
+        is_anchor: list[int],
+        wanted: list[int],
+        times: list[float],
+        initial: int,
+        patience: int,
+        /,
+    ) -> None: ...
+    @property
+    def reached(self) -> int: ...
+    def advance(self, watch: Watch, work_ns: int, step: Step, /) -> tuple[bool, int]: ...
+    def order(self) -> list[int]: ...
 
 # native/exact/bindings.cpp, called by checker/linearizability/specialized/set/few_elements.py
 def search_set(

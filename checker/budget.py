@@ -2,13 +2,19 @@
 
 Reaching a limit results in the verdict "undecided", never in an exception or in the machine running
 out of memory.
+
+The stages of a check divide their effort by counted *work*, so that a busy machine gets the same verdict and
+evidence. One unit is meant to take about a microsecond. Only the caller's time limit, the shares of it, and a
+generous cap on each allowance depend on the clock.
 """
 
+import copy
 import os
 import time
 from collections.abc import Iterator
 from contextlib import contextmanager
 from contextvars import ContextVar
+from math import inf
 from typing import Final
 
 from msgspec import Struct
@@ -27,6 +33,11 @@ __all__ = [
     "Budget", "Meter", "default_memory_limit_mb", "is_resident_below", "parallel_jobs",
     "peak_resident_mb", "resident_mb", "sharing_memory", "with_memory_limit",
 ]  # fmt: skip
+
+WORK_PER_S: Final = 1_000_000
+
+_CAP_S: Final = 10.0
+"""An allowance also ends after this time plus twice what its work should take, because a model may be very slow."""
 
 _MEMORY_SHARE: Final = 0.75
 """The share of the usable memory that all checks may take. "Undecided" is better than an OOM kill."""
@@ -89,6 +100,14 @@ def with_memory_limit(budget: Budget | None) -> Budget:
     return budget
 
 
+class _Remainder(Budget, frozen=True, kw_only=True):
+    meter: "Meter"
+
+
+class _Tally:
+    spent = 0
+
+
 class Meter:
     """Tracks the budget of one check. Callers should poll it every few milliseconds."""
 
@@ -98,9 +117,15 @@ class Meter:
         limit = budget.time_limit_s
         if deadline is None and limit is not None:
             deadline = time.monotonic() + limit
-        self._end = deadline
+        self._end = self._share_end = deadline
         self._deadline = deadline
+        """The earlier of the end of the share and the cap."""
         self._had_room_until = 0.0
+        self._tally = _Tally()
+        self._work_end = self._share_work_end = inf
+        self._cap: float | None = None
+        if isinstance(budget, _Remainder):
+            vars(self).update(vars(budget.meter))
 
     @property
     def budget(self) -> Budget:
@@ -109,8 +134,50 @@ class Meter:
 
     @property
     def has_limits(self) -> bool:
-        """Whether there is a time limit or a memory limit."""
-        return self._end is not None or self._budget.memory_limit_mb is not None
+        """Whether there is a limit on time, memory or work."""
+        return self._deadline is not None or self._budget.memory_limit_mb is not None
+
+    @property
+    def is_allowance(self) -> bool:
+        """Whether this meter limits the work of one stage; see `allowing`."""
+        return self._cap is not None
+
+    @property
+    def spent(self) -> int:
+        """The work so far, including that under the meters that were derived from the same one."""
+        return self._tally.spent
+
+    def spend(self, work: int) -> bool:
+        """Count some work, and return whether the current share of the work or the time is used up."""
+        tally = self._tally
+        tally.spent += work
+        return tally.spent > self._share_work_end or (
+            self._deadline is not None and time.monotonic() >= self._deadline
+        )
+
+    def allowing(self, work: float) -> "Meter":
+        """Return a meter for one stage, which ends after this much work or with the current share."""
+        cap = min(self._cap or inf, time.monotonic() + _CAP_S + 2 * work / WORK_PER_S)
+        return self._narrowed(min(self._share_work_end, self.spent + work), cap)
+
+    def part(self, parts: int) -> "Meter":
+        """Return a meter for one of so many equal parts of what is left."""
+        whole = self.rest()
+        whole.share(parts)
+        return Meter(whole.as_budget())
+
+    def as_budget(self) -> Budget:
+        """Return a budget for a further check, which then counts against the current share."""
+        memory_mb = self._budget.memory_limit_mb
+        share = self._narrowed(self._share_work_end, self._cap)
+        return _Remainder(memory_limit_mb=memory_mb, meter=share)
+
+    def _narrowed(self, work_end: float, cap: float | None) -> "Meter":
+        """Return a meter whose whole time is the current share."""
+        narrow = copy.copy(self)
+        vars(narrow).update(_end=self._share_end, _work_end=work_end, _cap=cap)
+        narrow.share(1)
+        return narrow
 
     @property
     def deadline(self) -> float | None:
@@ -123,30 +190,41 @@ class Meter:
 
     def rest(self) -> "Meter":
         """Return a meter for all the remaining time. Its messages quote the original limits."""
-        return Meter(self._budget, deadline=self._end)
+        whole = copy.copy(self)
+        whole.share(1)
+        return whole
 
     def share(self, parts_left: int) -> None:
-        """Give the next of `parts_left` parts its fair share of the time that is left.
+        """Give the next of `parts_left` parts its fair share of the time and work that are left.
 
         This prevents one hard key from using up the time that the easy keys need.
         """
-        if self._end is not None:
-            now = time.monotonic()
-            self._deadline = now + max(0.0, self._end - now) / max(1, parts_left)
+        self._share_end, self._share_work_end = self._end, self._work_end
+        if parts_left > 1:
+            self._share_work_end = min(
+                self._work_end, self.spent + (self._work_end - self.spent) / parts_left
+            )
+            if self._end is not None:
+                now = time.monotonic()
+                self._share_end = now + max(0.0, self._end - now) / parts_left
+        ends = [one for one in (self._share_end, self._cap) if one is not None]
+        self._deadline = min(ends, default=None)
 
     def is_over(self) -> bool:
-        """Whether all of the time is used up, not only the current share."""
-        return self._end is not None and time.monotonic() >= self._end
+        """Whether all of the time or work is used up, not only the current share."""
+        return self.rest().is_late()
 
     def is_late(self) -> bool:
-        """Whether the current share of the time is used up. This is cheaper than `exhausted`."""
-        return self._deadline is not None and time.monotonic() >= self._deadline
+        """Whether the current share is used up. This is cheaper than `exhausted`."""
+        return self.spend(0)
 
     def exhausted(self) -> str | None:
         """Return a description of the limit that was reached, or None."""
         now = time.monotonic()
-        if self._deadline is not None and now >= self._deadline:
+        if self._share_end is not None and now >= self._share_end:
             return f"the time limit of {self._budget.time_limit_s:g} s was reached"
+        if self._cap is not None and (now >= self._cap or self.spent > self._share_work_end):
+            return "the limit on the work of this stage was reached"
         limit_mb = self._budget.memory_limit_mb
         if limit_mb is not None and now >= self._had_room_until:
             if not is_resident_below(limit_mb):
@@ -160,6 +238,13 @@ class Meter:
         if limit_mb is None or is_resident_below(limit_mb - size / MEGABYTE):
             return None
         return limit_reason(limit_mb)
+
+
+def meter_since(budget: Budget | None, started: float | None) -> Meter:
+    """Return a meter for a caller's budget, which began to run at this `time.monotonic()`, or by default now."""
+    budget = with_memory_limit(budget)
+    limit = budget.time_limit_s
+    return Meter(budget, deadline=None if limit is None or started is None else started + limit)
 
 
 def is_resident_below(limit_mb: float) -> bool:

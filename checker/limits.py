@@ -11,6 +11,9 @@ step. A step in progress cannot be interrupted.
 Native searches run inside `with Watch()`, which raises the same exception if the search was stopped. A stopped
 search therefore has no result that could be mistaken for a refutation.
 
+The same calls count the work of the check (`gong.checker.budget`). How often `watched` and `Watch` poll depends on the
+clock, so their polls count nothing.
+
 If there is no current meter, or it has no limits, `watched` adds no cost.
 """
 
@@ -18,6 +21,7 @@ from collections.abc import Iterable, Iterator
 from contextlib import contextmanager
 from contextvars import ContextVar
 from itertools import chain, islice
+from operator import length_hint
 from time import monotonic
 from types import TracebackType
 from typing import Final, Self, TypeVar
@@ -42,6 +46,12 @@ _NATIVE_INTERVAL_NS: Final = 10_000_000
 
 _NATIVE_BATCH_BYTES: Final = 2 << 20
 """How much native code allocates between two checks of the memory. Each check reserves this much in advance."""
+
+STEP_WORK: Final = 8
+"""The work of one step of a model, or of one round of a loop that calls `check_limits`."""
+
+_NATIVE_BATCH_STEPS: Final = 256
+"""A native search reports its steps in batches of this size. Each counts as one unit of work."""
 
 _in_force: ContextVar[Meter | None] = ContextVar("meter", default=None)
 
@@ -75,16 +85,26 @@ def current_meter() -> Meter:
 
 def check_limits() -> None:
     """Raise `LimitReached` if a limit has been reached. This takes a microsecond or two."""
-    meter = _in_force.get()
-    if meter is not None and (why := meter.exhausted()) is not None:
+    spend(STEP_WORK)
+
+
+def spend(work: int) -> None:
+    """Count some work, and raise `LimitReached` if a limit has been reached."""
+    if (meter := _in_force.get()) is not None:
+        meter.spend(work)
+        _poll(meter)
+
+
+def _poll(meter: Meter) -> None:
+    if (why := meter.exhausted()) is not None:
         raise LimitReached(why)
 
 
 def check_time() -> None:
-    """Raise `LimitReached` if the time is up. This takes about a tenth of a microsecond."""
+    """Count a step of a model, and raise `LimitReached` if the time is up. This reads no memory, and is fast."""
     meter = _in_force.get()
-    if meter is not None and meter.is_late():
-        check_limits()
+    if meter is not None and meter.spend(STEP_WORK):
+        _poll(meter)
 
 
 class Watch:
@@ -97,8 +117,11 @@ class Watch:
     recorded at that moment because the meter cannot be asked afterwards: the search has freed its memory by then.
     """
 
-    def __init__(self) -> None:
+    def __init__(self, *, counts_steps: bool = True) -> None:
+        """Pass `counts_steps=False` for a search that counts its own work."""
         self._meter = current_meter()
+        is_counted = counts_steps and self._meter.is_allowance
+        self.batch_steps: Final = _NATIVE_BATCH_STEPS if is_counted else None
         self._why: str | None = None
         self.interval_ns: Final = _NATIVE_INTERVAL_NS
         has_limit = self._meter.budget.memory_limit_mb is not None
@@ -108,6 +131,10 @@ class Watch:
         """Whether the search must stop."""
         self._why = self._why or self._meter.exhausted()
         return self._why is not None
+
+    def is_spent(self) -> bool:
+        """Count a batch of steps, and return whether the search must stop."""
+        return self._meter.spend(_NATIVE_BATCH_STEPS) and self.is_over()
 
     def has_room(self, size: int) -> bool:
         """Whether the search may allocate `size` bytes. If not, it must stop."""
@@ -143,17 +170,20 @@ def is_over() -> bool:
 def watched(items: Iterable[T]) -> Iterable[T]:
     """Iterate over the items, and raise `LimitReached` once a limit is reached."""
     meter = _in_force.get()
-    return items if meter is None or not meter.has_limits else chain.from_iterable(_strides(items))
+    if meter is None:
+        return items
+    meter.spend(length_hint(items))
+    return chain.from_iterable(_strides(items)) if meter.has_limits else items
 
 
 def _strides(items: Iterable[T]) -> Iterator[Iterable[T]]:
     """Yield lazy slices, so that no Python code runs between polls and no item is fetched early."""
     rest, stride = iter(items), 1
     looked = monotonic()
-    check_limits()
+    _poll(current_meter())
     yield islice(rest, 1)
     for first in rest:
-        check_limits()
+        _poll(current_meter())
         now = monotonic()
         took_s = now - looked
         growth = _GROWTH if _GROWTH * took_s < _SLOW_S else 2

@@ -89,12 +89,6 @@ def image_cache(tmp_path_factory, monkeypatch):
 
 
 @pytest.fixture
-def patient_weaker_orders(monkeypatch):
-    """Lifts the one-second limit of `with_weaker_orders`, which a busy machine can reach."""
-    monkeypatch.setattr("gong.checker.follow_up.weaker_orders._ASKING_S_MAX", 60.0)
-
-
-@pytest.fixture
 def rewrite(request: pytest.FixtureRequest) -> bool:
     """Whether golden files are to be rewritten."""
     return bool(request.config.getoption("--rewrite"))

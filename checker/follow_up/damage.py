@@ -11,7 +11,7 @@ from dataclasses import replace
 from math import inf
 from typing import Final, NamedTuple
 
-from gong.checker.budget import Budget, Meter, with_memory_limit
+from gong.checker.budget import Meter, with_memory_limit
 from gong.checker.explain.diagnosis.case import end, start
 from gong.checker.explain.explanation import Anomaly
 from gong.checker.explain.wording.timeline import place, where
@@ -39,8 +39,8 @@ from gong.checker.values import show, token, value_of
 from gong.checker.verdict import Counterexample, NotLinearizable
 from gong.history import History, Operation, Outcome
 
-_ALLOWANCE_S: Final = 5.0
-"""The time for finding an earlier proof."""
+_ALLOWED_WORK: Final = 5_000_000
+"""The work for finding an earlier proof."""
 
 
 class _Loss(NamedTuple):
@@ -108,7 +108,7 @@ def _earliest(
     returns = sorted((o.return_time or 0, o.return_) for o in part if o.return_ is not None)
     counts = sorted({bisect_right(returns, time, key=lambda each: each[0]) for time in starts})
     ends = [returns[count - 1][1] for count in counts if count]
-    meter = Meter(with_memory_limit(Budget(time_limit_s=_ALLOWANCE_S)))
+    meter = Meter(with_memory_limit(None)).allowing(_ALLOWED_WORK)
     try:
         _, hint = last_valid(part, model, meter, ends)
     except LimitReached:

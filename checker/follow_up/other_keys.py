@@ -7,15 +7,14 @@ checked one by one afterwards, for as long as a small allowance of time lasts.
 from collections.abc import Hashable, Sequence
 from dataclasses import replace
 from itertools import repeat
-from time import monotonic
 from typing import TYPE_CHECKING, Final
 
 from msgspec import structs
 
 from gong.checker import pipeline
-from gong.checker.budget import Budget, Meter
+from gong.checker.budget import Budget, Meter, meter_since
 from gong.checker.errors import OperationError
-from gong.checker.follow_up.time_allowance import allowance_s
+from gong.checker.follow_up.time_allowance import allowed_work
 from gong.checker.input.interpretation import interpreted
 from gong.checker.input.scope import without_annotations
 from gong.checker.limits import LimitReached, limited, watched
@@ -36,8 +35,11 @@ from gong.history.columns import ABSENT, OUTCOMES, Columns
 if TYPE_CHECKING or IS_NATIVE:
     from gong.checker._native import judge_registers
 
-ALLOWANCE_S: Final = 1.0
-"""The time for counting with a built-in model. It gets as long as the check took if that is longer."""
+ALLOWED_WORK: Final = 1_000_000
+"""The work for counting with a built-in model."""
+
+_PER_OPERATION: Final = 20
+"""A long history gets this much work for each operation instead."""
 
 _ROUNDS_MAX: Final = 16
 """Runs of the native engine. If more keys have violations, checking them one by one is cheaper."""
@@ -48,7 +50,7 @@ _LISTED_MAX: Final = 100_000
 _FAILED: Final = OUTCOMES.index(Outcome.FAILED)
 
 _SHARES_MAX: Final = 4
-"""One key may use a quarter of the remaining time, so that it cannot starve the easy ones."""
+"""One key may use a quarter of what is left, so that it cannot starve the easy ones."""
 
 
 def with_violated_keys(
@@ -62,13 +64,9 @@ def with_violated_keys(
     if total < 2:
         return verdict
     history = interpreted(history, model)
-    now = monotonic()
-    least_s = allowance_s(model, len(history.operations), most_s=ALLOWANCE_S)
-    deadline = now + max(least_s, now - started)
-    if budget.time_limit_s is not None:
-        deadline = min(deadline, started + budget.time_limit_s)
-    limits = Budget(time_limit_s=deadline - now, memory_limit_mb=budget.memory_limit_mb)
-    count = _Count(history, model, Meter(limits, deadline=deadline))
+    size = len(history.operations)
+    work = max(allowed_work(model, size, most=ALLOWED_WORK), _PER_OPERATION * size)
+    count = _Count(history, model, meter_since(budget, started).allowing(work))
     count.violated.add(model.partition(history.operations[verdict.counterexample.operation]))
     try:
         with limited(count.meter):
@@ -127,8 +125,7 @@ class _Count:
             operations = list(watched(operations))
         for done, indices in enumerate(watched(sorted(parts, key=len))):
             part = [structs.replace(operations[i], index=n) for n, i in enumerate(watched(indices))]
-            share = (self.meter.left_s() or 0.0) / min(_SHARES_MAX, len(parts) - done)
-            self._check(part, share)
+            self._check(part, self.meter.part(min(_SHARES_MAX, len(parts) - done)).as_budget())
 
     def _not_ordered_by_versions(self, parts: list[list[int]]) -> list[list[int]]:
         """Count the keys that the native order by versions shows to be valid, and return the rest."""
@@ -140,11 +137,10 @@ class _Count:
         self.valid += len(parts) - len(rest)
         return rest
 
-    def _check(self, part: Sequence[Operation], seconds: float) -> None:
+    def _check(self, part: Sequence[Operation], budget: Budget) -> None:
         if all(operation.outcome is not Outcome.OK for operation in part):
             self.valid += 1
             return
-        budget = Budget(time_limit_s=seconds, memory_limit_mb=self.meter.budget.memory_limit_mb)
         try:
             verdict = pipeline.run(
                 part, self._model, budget, pipeline.Options(shrink=False, distrusts_model=False)

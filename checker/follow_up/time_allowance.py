@@ -1,21 +1,21 @@
-"""The time for the checks that add to the report of a violation, such as counting the violated keys."""
+"""The work of the checks that add to the report of a violation, such as counting the violated keys."""
 
 from typing import Final
 
 from gong.checker.model import Model
 from gong.checker.models.built_in import is_built_in
 
-_LEAST_S: Final = 0.2
-_PER_OPERATION_S: Final = 25e-6
-"""About the time for one operation of a user's model, if the search meets no difficulty."""
+_LEAST: Final = 200_000
+_PER_OPERATION: Final = 25
+"""About the work for one operation of a user's model, if the search meets no difficulty."""
 
 
-def allowance_s(model: Model, operations: int, *, most_s: float) -> float:
-    """Return the time for one such check.
+def allowed_work(model: Model, operations: int, *, most: int) -> int:
+    """Return the work for one such check.
 
     The search of a user's model that takes longer than one pass has usually become exponential, and would
     only delay the verdict.
     """
     if not is_built_in(model):
-        return min(most_s, _LEAST_S + _PER_OPERATION_S * operations)
-    return most_s
+        return min(most, _LEAST + _PER_OPERATION * operations)
+    return most

@@ -8,12 +8,11 @@ undecided.
 from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import replace
-from time import monotonic
 from typing import Final
 
-from gong.checker.budget import Budget, Meter, with_memory_limit
+from gong.checker.budget import Budget, Meter, meter_since
 from gong.checker.errors import StepError
-from gong.checker.follow_up.time_allowance import allowance_s
+from gong.checker.follow_up.time_allowance import allowed_work
 from gong.checker.input.scope import without_annotations
 from gong.checker.limits import LimitReached, limited
 from gong.checker.linearizability.key_engine import Accepted, Refuted
@@ -25,11 +24,11 @@ from gong.checker.verdict import NotLinearizable
 from gong.history import Operation
 from gong.history.ranks import with_distinct_ranks
 
-_ASKING_S_MAX: Final = 1.0
-"""The time limit of this supplementary check, even if the main check has a larger budget."""
+_WORK_MAX: Final = 1_000_000
+"""The limit on the work of this supplementary check, even if the main check has a larger budget."""
 
 OPERATIONS_MAX: Final = 200_000
-"""Longer histories are skipped, because preparing the search would exceed the time limit."""
+"""Longer histories are skipped, because preparing the search would exceed that limit."""
 
 
 def with_weaker_orders(
@@ -43,20 +42,16 @@ def with_weaker_orders(
 ) -> NotLinearizable:
     """Return the verdict with `also["sequential"]` set to True, False, or None for undecided.
 
-    The result is None if time runs out, or if there are more than `OPERATIONS_MAX` operations, in
+    The result is None if a limit is reached, or if there are more than `OPERATIONS_MAX` operations, in
     which case they are not examined at all.
 
     `operations` and `model`, including its initial state, must be the ones that produced `verdict`.
     `started` is the `time.monotonic` value at which the budget began to run; the default is now.
     `engine` is as for `gong.check`.
     """
-    budget = with_memory_limit(budget)
-    left = allowance_s(model, len(operations), most_s=_ASKING_S_MAX)
-    if budget.time_limit_s is not None:
-        left = min(left, budget.time_limit_s - (0 if started is None else monotonic() - started))
-    kept = None
-    if left > 0 and len(operations) <= OPERATIONS_MAX:
-        meter = Meter(Budget(time_limit_s=left, memory_limit_mb=budget.memory_limit_mb))
+    work = allowed_work(model, len(operations), most=_WORK_MAX)
+    meter, kept = meter_since(budget, started).allowing(work), None
+    if not meter.is_late() and len(operations) <= OPERATIONS_MAX:
         judged = list(without_annotations(with_distinct_ranks(list(operations)), model))
         with suppress(StepError):  # the model need not expect orders that contradict real time
             kept = _is_sequential(judged, model.reading(judged), meter, engine)
@@ -67,7 +62,7 @@ def _is_sequential(
     operations: list[Operation], model: Model, meter: Meter, engine: str
 ) -> bool | None:
     found = search_history(
-        operations, model, Consistency.SEQUENTIAL, meter, engine=engine, explain_s=0.0
+        operations, model, Consistency.SEQUENTIAL, meter, engine=engine, explain_work=0
     )
     if isinstance(found, Accepted):
         try:

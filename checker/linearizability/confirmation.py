@@ -15,10 +15,13 @@ from typing import Final, TypeVar
 
 from msgspec import structs
 
-from gong.checker.budget import Budget, Meter
+from gong.checker.budget import Meter
 from gong.checker.errors import ModelError
+from gong.checker.explain.hard_keys import Suspicion, hard_key
 from gong.checker.limits import LimitReached, limited, watched
+from gong.checker.linearizability.shrink.cut_down import cut_down_within
 from gong.checker.model import ILLEGAL, UNKNOWN, Action, Model, State, defines
+from gong.checker.support.shrink_steps import Rule
 from gong.checker.support.user_code import place_of_definition
 from gong.checker.values import Value, token
 from gong.checker.verdict import Counterexample, Linearizable, NotLinearizable, Undecided
@@ -26,15 +29,18 @@ from gong.checker.verifier.brute_force import has_order
 from gong.checker.verifier.certificate import CoreEvidence
 from gong.checker.verifier.conditions import RemainingHistory
 from gong.checker.verifier.verify import CONFIGURATIONS_MAX, Flaw, flaw_of_core
-from gong.history import Operation
+from gong.history import Operation, Outcome
 
 T = TypeVar("T")
 
-_CORE_S: Final = 1.0
-"""The time for verifying a core. One of a dozen operations takes about a millisecond."""
+_CORE_WORK: Final = 1_000_000
+"""The work for verifying a core. One of a dozen operations takes about a thousandth of it."""
 
-_WHOLE_S: Final = 0.25
-"""The time for trying all orders of a whole object, which finishes only if few operations overlap."""
+_TRACED_WORK: Final = 20_000_000
+"""The same for a proof from a trace, which is worth nothing without the verifier."""
+
+_WHOLE_WORK: Final = 250_000
+"""The work for trying all orders of a whole object, which finishes only if few operations overlap."""
 
 _LIMIT_SHARE: Final = 0.05
 """If a check has used up its time limit, each verification still gets this share of that limit."""
@@ -44,8 +50,8 @@ _DECLARATIONS: Final = ("is_observer", "only_in", "not_in", "overwrites", "grows
 _TRIED_MAX: Final = 50
 """The number of operations of each kind on which the model gets to show that it can reject one."""
 
-_PER_OPERATION_S: Final = 10e-6
-"""The further time for each operation of the history, to find an object or to replay an order."""
+_PER_OPERATION: Final = 50
+"""The further work for each operation of the history, to find an object or to replay an order."""
 
 
 def confirmed(
@@ -57,23 +63,35 @@ def confirmed(
 ) -> NotLinearizable | Undecided:
     """Return the verdict with `is_confirmed` set, or undecided if the verifier rejects it.
 
+    A proof that rests on a trace of `step` is also undecided if the verifier reaches a limit.
+
     The steps to a core rest on the model's declarations. The verifier therefore also searches the whole
     object with nothing but `step`, unless the core has settled the question without declarations.
     `unshrunk` is the engine's own counterexample.
     """
-    started, found = perf_counter(), verdict.counterexample
+    started = perf_counter()
+    is_traced = _is_traced(unshrunk) or _is_traced(verdict.counterexample)
+    if is_traced and not verdict.counterexample.core:  # the verifier needs a core
+        verdict = cut_down_within(_with_grace(meter), operations, verdict, model)
+    found = verdict.counterexample
     declared = [name for name in _DECLARATIONS if defines(model, name)]
-    is_proved, flaw, reading_s = False, None, _PER_OPERATION_S * len(operations)
+    is_proved, flaw = False, None
+    most = (_TRACED_WORK if is_traced else _CORE_WORK) + _PER_OPERATION * len(operations)
     if found.core:
-        is_proved, flaw = _within(
-            _CORE_S + reading_s, meter, lambda: _verify_core(found, operations, model)
-        ) or (False, None)
+        is_proved, flaw = _within(most, meter, lambda: _verify_core(found, operations, model)) or (
+            False,
+            None,
+        )
     if declared or not is_proved:
-        is_valid = _within(_WHOLE_S, meter, lambda: _has_order(found, operations, model))
+        is_valid = _within(_WHOLE_WORK, meter, lambda: _has_order(found, operations, model))
         if is_valid:
             flaw = Flaw("it found a valid order")
         if flaw is not None and is_valid is False and unshrunk is not None:
             verdict = replace(verdict, counterexample=unshrunk)  # only the shrinking was wrong
+        elif is_traced and flaw is None and is_valid is None and not is_proved:
+            return _as_suspicion(
+                replace(verdict, counterexample=unshrunk or found), operations, model
+            )
         elif flaw is not None:
             return Undecided(_refutation(flaw, model, declared), verdict.statistics)
         is_proved = is_proved or is_valid is False
@@ -81,13 +99,47 @@ def confirmed(
     return replace(verdict, is_confirmed=is_proved, shrinking_s=shrinking_s)
 
 
-def _within(seconds: float, meter: Meter, work: Callable[[], T]) -> T | None:
+def _is_traced(found: Counterexample | None) -> bool:
+    steps = () if found is None else (*found.steps, *found.window)
+    return any(step.rule is Rule.PART for step in steps)
+
+
+def _as_suspicion(
+    verdict: NotLinearizable, operations: Sequence[Operation], model: Model
+) -> Undecided:
+    """Report a proof from a trace that the verifier has not confirmed."""
+    found, model = verdict.counterexample, model.reading(operations)
+    part = _object_of(found, operations, model)
+    part = [o for o in part if o.outcome is not Outcome.FAILED]
+    details = found.details
+    assert details is not None
+    headline = f"Suspected violation: {details.headline[0].lower()}{details.headline[1:]}"
+    suspicion = Suspicion(
+        operation=found.operation,
+        operations=found.operations,
+        details=replace(details, headline=headline, reason=""),
+        assumption="that its trace of `step` is exact",
+        declarations="",
+        obstacle=None,
+    )
+    hard = replace(hard_key(part, found.operation, is_ordered_before=False), suspicion=suspicion)
+    reason = "gong found a proof in the source of `step`, but its verifier could not confirm it"
+    # The check has stopped at this key, so nothing is known about the others.
+    return Undecided(reason, replace(verdict.statistics, partitions=1), hard_keys=(hard,))
+
+
+def _with_grace(meter: Meter) -> Meter:
+    """Return a meter for the rest of the check's time, but at least for `_LIMIT_SHARE` of its limit."""
+    limits, rest = meter.budget, meter.rest()
+    least_s = _LIMIT_SHARE * (limits.time_limit_s or 0)
+    if (left_s := rest.left_s()) is None or left_s >= least_s:
+        return rest
+    return Meter(structs.replace(limits, time_limit_s=least_s))
+
+
+def _within(most: int, meter: Meter, work: Callable[[], T]) -> T | None:
     """Return the result of `work`, or None if it reaches a limit or a state in which the model fails."""
-    limits, left_s = meter.budget, meter.rest().left_s()
-    if left_s is not None and limits.time_limit_s is not None:
-        seconds = min(seconds, max(left_s, _LIMIT_SHARE * limits.time_limit_s))
-    own = Meter(Budget(time_limit_s=seconds, memory_limit_mb=limits.memory_limit_mb))
-    with suppress(LimitReached, ModelError), limited(own):
+    with suppress(LimitReached, ModelError), limited(_with_grace(meter).allowing(most)):
         return work()
     return None
 
@@ -133,8 +185,8 @@ def with_caveat(
     verdict: Linearizable, operations: Sequence[Operation], model: Model, meter: Meter
 ) -> Linearizable:
     """Add a warning if the history has results, but the model rejects nothing that gong tries."""
-    seconds = _CORE_S + _PER_OPERATION_S * len(operations)
-    if not _within(seconds, meter, lambda: _accepts_all(verdict.witness.order, operations, model)):
+    most = _CORE_WORK + _PER_OPERATION * len(operations)
+    if not _within(most, meter, lambda: _accepts_all(verdict.witness.order, operations, model)):
         return verdict
     caveat = (
         f"the model {model.name} appears unable to reject anything, so this pass may prove "

@@ -19,10 +19,9 @@ order is already a witness, which is always the case when processes wait for the
 from collections.abc import Callable
 from contextlib import suppress
 from dataclasses import replace
-from time import monotonic
 from typing import Final
 
-from msgspec import Struct, structs
+from msgspec import Struct
 
 from gong.checker.budget import Budget, Meter
 from gong.checker.explain.wording import name_issued
@@ -70,14 +69,14 @@ from gong.history import Operation, Outcome
 ENGINE: Final = "positions"
 """The engine label in the verdict's statistics."""
 
-_LINEARIZE_S: Final = 30.0
-"""The time for the linearizability check if no limit is set. That check may be the harder one."""
+_LINEARIZE_WORK: Final = 30_000_000
+"""The work for the linearizability check if no limit is set. That check may be the harder one."""
 
-_STRICTER_S: Final = 10.0
-"""The maximum time for a shortcut that looks for a stricter order than the one requested."""
+_STRICTER_WORK: Final = 10_000_000
+"""The most work for a shortcut that looks for a stricter order than the one requested."""
 
-EXPLAIN_S: Final = 1.0
-"""The time for locating a violation once it is known to exist."""
+EXPLAIN_WORK: Final = 1_000_000
+"""The work for locating a violation once it is known to exist."""
 
 _ALONE_MAX: Final = 5_000_000
 """Objects are first searched separately if objects times operations is at most this number.
@@ -107,9 +106,8 @@ def check(
         at_once = _without_tails(operations, model, meter, engine)
         if at_once is not None:
             return at_once
-    left_s = meter.left_s()
-    share_s = _LINEARIZE_S if left_s is None else left_s / 2
-    in_time = linearize(structs.replace(meter.budget, time_limit_s=share_s))
+    share = meter.allowing(_LINEARIZE_WORK) if meter.left_s() is None else meter.part(2)
+    in_time = linearize(share.as_budget())
     match in_time:
         case Linearizable(witness):
             if validate_order(operations, model, witness.order, order) is None:
@@ -146,7 +144,7 @@ def _without_tails(
     if len(rest) == len(operations):
         return None
     found = search_history(
-        rest, model, Consistency.MDL, _part_of(meter), engine=engine, explain_s=0.0
+        rest, model, Consistency.MDL, _part_of(meter), engine=engine, explain_work=0
     )
     if (
         not isinstance(found, Accepted)
@@ -168,7 +166,7 @@ def search_history(
     *,
     is_in_time: bool = False,
     engine: str = "auto",
-    explain_s: float = EXPLAIN_S,
+    explain_work: int = EXPLAIN_WORK,
 ) -> Accepted | Refuted | OutOfBudget:
     """Decide whether the operations have a total order that satisfies `order`.
 
@@ -179,7 +177,7 @@ def search_history(
         meter: enforces the time and memory limits.
         is_in_time: whether the history is known to be linearizable.
         engine: "reference" disables the native search.
-        explain_s: the time for explaining a violation once it is known to exist.
+        explain_work: the work for explaining a violation once it is known to exist.
 
     Raises:
         OperationError: an operation does not fit the model.
@@ -192,7 +190,7 @@ def search_history(
             if order is Consistency.MDL and violation is not None:
                 return explain_failed_predecessor(violation, model)
             parts = sorted(partition(operations, model).values(), key=effort)
-            search = _Searcher(issued, model, engine, explain_s)
+            search = _Searcher(issued, model, engine, explain_work)
             is_stricter_likely = (
                 is_in_time and order is Consistency.SEQUENTIAL and violation is None
             )
@@ -232,11 +230,7 @@ def _in_turn(
 
 def _part_of(meter: Meter) -> Meter:
     """Return a meter with part of the remaining time, for trying a stricter order."""
-    now = monotonic()
-    until = now + _STRICTER_S
-    if meter.deadline is not None:
-        until = min(until, now + (meter.deadline - now) / 2)
-    return Meter(structs.replace(meter.budget, time_limit_s=until - now), deadline=until)
+    return meter.part(2).allowing(_STRICTER_WORK)
 
 
 class _Searcher(Struct, frozen=True):
@@ -245,7 +239,7 @@ class _Searcher(Struct, frozen=True):
     issued: list[Chain]
     model: Model
     engine: str
-    explain_s: float
+    explain_work: int
 
     @property
     def is_native(self) -> bool:
@@ -284,7 +278,7 @@ class _Searcher(Struct, frozen=True):
             return self._accepted(problem, found.order)
         if isinstance(found, DeadEnd):
             if search.has_looked_ahead:
-                plain = self._without_looking_ahead(problem, meter, self.explain_s)
+                plain = self._without_looking_ahead(problem, meter, self.explain_work)
                 search, found = plain or (search, found)
             return explain(search, found)
         return _out_of_budget(problem, found.why, problem.returns[found.event])
@@ -300,30 +294,25 @@ class _Searcher(Struct, frozen=True):
     ) -> Refuted:
         # The native evidence may be short already. Then spend less time on the usual explanation.
         is_short = bool(answer.cycle) or answer.without_source >= 0
-        seconds = self.explain_s / 4 if is_short else self.explain_s
-        plain = self._without_looking_ahead(problem, meter, seconds)
+        work = self.explain_work // 4 if is_short else self.explain_work
+        plain = self._without_looking_ahead(problem, meter, work)
         if plain is None:
             return explain_answer(problem, answer)
         return with_cycle(explain(*plain), problem, answer)
 
     def _without_looking_ahead(
-        self, problem: SequentialProblem, meter: Meter, seconds: float
+        self, problem: SequentialProblem, meter: Meter, work: int
     ) -> tuple[SequentialSearch, DeadEnd] | None:
-        """Run the reference search without lookahead for at most `seconds`.
+        """Run the reference search without lookahead for at most this much work.
 
         It gets stuck at a point that is easier to explain. Return None if it does not finish.
         """
-        if seconds <= 0:
+        if work <= 0:
             return None
-        left_s = meter.left_s()
-        short = Meter(
-            structs.replace(
-                meter.budget, time_limit_s=seconds if left_s is None else min(seconds, left_s)
-            )
-        )
+        short = meter.allowing(work)
         plain = SequentialSearch(problem, looks_ahead=False)
         with limited(short):
-            found = plain.run(lambda: short.exhausted() or meter.exhausted())
+            found = plain.run(short.exhausted)
         return (plain, found) if isinstance(found, DeadEnd) else None
 
 

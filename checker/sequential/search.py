@@ -32,7 +32,7 @@ from typing import Final
 
 from msgspec import Struct
 
-from gong.checker.limits import LimitReached
+from gong.checker.limits import STEP_WORK, LimitReached, current_meter
 from gong.checker.linearizability.search.wing_gong import SearchAccepted, SearchStopped
 from gong.checker.sequential.lookahead import Lookahead
 from gong.checker.sequential.problem import NEVER, Consistency, OptionalOperation, SequentialProblem
@@ -125,8 +125,10 @@ class SequentialSearch:
         polls = 0
         while stack:
             polls += 1
-            if polls % _POLL_EVERY == 0 and (why := exhausted()) is not None:
-                return SearchStopped(why, furthest.event)
+            if polls % _POLL_EVERY == 0:
+                current_meter().spend(STEP_WORK * _POLL_EVERY)
+                if (why := exhausted()) is not None:
+                    return SearchStopped(why, furthest.event)
             frame = stack[-1]
             move = next(frame.moves, None)
             if move is None:

@@ -1,6 +1,7 @@
 """Load a history within the limits, call `gong.check`, and collect what `gong check` reports."""
 
 from collections.abc import Callable, Mapping, Sequence
+from functools import partial
 from time import monotonic
 from typing import Any, NamedTuple
 from warnings import catch_warnings
@@ -25,9 +26,11 @@ from gong.checker.input.guarantee_lists import OUTCOMES, holds, worst
 from gong.checker.input.interpretation import interpreted
 from gong.checker.pipeline import tracing
 from gong.checker.support.garbage import without_gc
+from gong.checker.support.progress import showing_suspicions
 from gong.harness.cli.models import Specification, reporting_errors_of
 from gong.harness.cli.verdict_text import as_json, in_words
 from gong.harness.errors import as_input_error
+from gong.harness.formatting.terminal import echo
 from gong.history import History
 from gong.history.memory import MemoryLimitReached, memory_limited
 
@@ -89,7 +92,11 @@ def check_files(
     with as_input_error(CheckerError, where=name), reporting_errors_of(model):
         started = monotonic()
         # `lint` reports the same warnings about the model below.
-        with tracing(trace), catch_warnings(action="ignore", category=ModelWarning):
+        with (
+            tracing(trace),
+            showing_suspicions(partial(_print_suspicion, name)),
+            catch_warnings(action="ignore", category=ModelWarning),
+        ):
             verdicts = _verdicts(history, specified, engine=engine, budget=budget)
         valid, name = {each: holds(verdicts[each]) for each in verdicts}, worst(verdicts)
         verdict, specified = verdicts[name], specified._replace(consistency=name, others=())
@@ -112,6 +119,11 @@ def check_files(
         **({"together": list(files)} if len(files) > 1 else {}),
     }
     return Checked(history, verdict, result, specified)
+
+
+def _print_suspicion(name: str, explanation: str) -> None:
+    lines = f"{name}: still checking. What follows is not proved yet.", *explanation.split("\n")
+    echo("\n  ".join(lines), err=True)
 
 
 def _verdicts(

@@ -10,7 +10,7 @@ from math import inf
 from msgspec.structs import replace
 
 from gong.checker import pipeline
-from gong.checker.budget import Budget, Meter
+from gong.checker.budget import Meter
 from gong.checker.errors import OperationError
 from gong.checker.limits import LimitReached, watched
 from gong.checker.model import Model
@@ -37,10 +37,9 @@ def check_until(
     ]
     if all(o.outcome is not Outcome.OK for o in beginning):
         return []
-    budget = Budget(time_limit_s=meter.left_s(), memory_limit_mb=meter.budget.memory_limit_mb)
     options = pipeline.Options(shrink=False, distrusts_model=False)
     try:
-        verdict = pipeline.run(beginning, model, budget, options)
+        verdict = pipeline.run(beginning, model, meter.as_budget(), options)
     except OperationError as why:  # these operations are ambiguous without the others
         raise LimitReached(str(why)) from why
     if isinstance(verdict, Undecided):

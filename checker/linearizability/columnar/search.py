@@ -7,7 +7,6 @@ in C++ by code that shares nothing with the search.
 from dataclasses import replace
 from typing import TYPE_CHECKING, Final
 
-from gong.checker.budget import Budget, Meter
 from gong.checker.limits import LimitReached, Watch, limited
 from gong.checker.linearizability.columnar.operations import (
     IS_NATIVE,
@@ -50,12 +49,9 @@ def run(task: Task) -> HistoryAccepted | HistoryRefuted | None:
     initial = initial_word(columns, value_of(model.initial))
     if initial is None:
         return None
-    left_s = meter.left_s()
-    limit = None if left_s is None else left_s / _SHARE
-    share = Meter(Budget(time_limit_s=limit, memory_limit_mb=meter.budget.memory_limit_mb))
     configurations = _CONFIGURATIONS + _CONFIGURATIONS_PER_OPERATION * len(columns)
     try:
-        with limited(share), Watch() as watch:
+        with limited(meter.part(_SHARE)), Watch() as watch:
             found = search_registers(
                 NativeHistory(columns, model, initial), configurations, _EASY, watch
             )

@@ -15,7 +15,7 @@ from dataclasses import replace
 from itertools import islice
 from typing import Final
 
-from gong.checker.budget import Budget, Meter
+from gong.checker.budget import Meter
 from gong.checker.explain.findings import Counted, CounterDecreased, Lock, Scope, mention
 from gong.checker.explain.wording import explanation_of
 from gong.checker.linearizability.columnar.operations import operations_at
@@ -48,13 +48,13 @@ changes wins.
 """
 
 _SHARE: Final = 3
-_SECONDS_MAX: Final = 2.0
-"""Windows get a third of the time, and at most this much, because they may be both valid and hard.
+_WORK_MAX: Final = 2_000_000
+"""Windows get a third of the time, and at most this much work, because they may be both valid and hard.
 """
 
-_SECONDS_MIN: Final = 0.02
-_SUSPECT_S: Final = 5e-6
-"""If there are suspects, the time allowed per suspect: a fraction of what checking them takes."""
+_WORK_MIN: Final = 20_000
+_SUSPECT_WORK: Final = 5
+"""If there are suspects, the work allowed per suspect: a fraction of what checking them takes."""
 
 
 def run(task: Task) -> HistoryRefuted | None:
@@ -63,11 +63,10 @@ def run(task: Task) -> HistoryRefuted | None:
     assert hint.culprit is not None
     if history.operations[hint.culprit].return_ is None:
         return None
-    left_s = meter.left_s()
-    limit_s = _SECONDS_MAX if left_s is None else min(_SECONDS_MAX, left_s / _SHARE)
+    work = _WORK_MAX
     if suspects := hint.suspects:
-        limit_s = min(limit_s, _SECONDS_MIN + _SUSPECT_S * len(suspects))
-    share = Meter(Budget(time_limit_s=limit_s, memory_limit_mb=meter.budget.memory_limit_mb))
+        work = min(work, _WORK_MIN + _SUSPECT_WORK * len(suspects))
+    share = meter.part(_SHARE).allowing(work)
     return _Windows(history, task.model, hint.stuck, hint.culprit).decide(share)
 
 

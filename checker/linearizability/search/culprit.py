@@ -8,7 +8,6 @@ prefixes of the history are searched to find the response, and then each candida
 with a probe: an observer of that state, inserted at that response.
 """
 
-import time
 from collections.abc import Iterable
 from itertools import islice
 from typing import Final
@@ -28,11 +27,11 @@ from gong.checker.linearizability.search.prepare import Problem
 from gong.checker.linearizability.search.wing_gong import SearchStopped, SearchStuck
 from gong.checker.model import State
 
-_PLAIN_S: Final = 0.1
-"""The time for the search without lookahead, which finds everything at once if it finishes."""
+_PLAIN_WORK: Final = 100_000
+"""The work of the search without lookahead, which finds everything at once if it finishes."""
 
-_EXTRA_S: Final = 0.3
-"""The time for each fallback step. It is short because it delays the verdict."""
+EXTRA_WORK: Final = 300_000
+"""The work of each fallback step. It is little because it delays the verdict."""
 
 _QUESTIONS_MAX: Final = 5_000
 """The number of transitions evaluated for the explanation, which takes about 5 ms."""
@@ -55,7 +54,7 @@ def find_culprit(
     event, states, is_first, are_all = answer.event, answer.states, True, True
     is_merged = lowered.unseen != NO_STATE
     if answer.looked_ahead or lowered.needs_are_known or is_merged:
-        share = SubMeter(meter, _PLAIN_S)
+        share = meter.allowing(_PLAIN_WORK)
         plain = run(native, problem.table, apart, share, look_ahead=False)
         if isinstance(plain, NativeResult) and plain.status == "found":
             if is_merged and not answer.looked_ahead:
@@ -64,7 +63,7 @@ def find_culprit(
         if isinstance(plain, NativeResult):
             answer, event, states = plain, plain.event, plain.states
         else:
-            share = SubMeter(meter, _EXTRA_S)
+            share = meter.allowing(EXTRA_WORK)
             if answer.looked_ahead:
                 event, is_first = first_failure(native, problem, lowered, event, share)
             if answer.looked_ahead or lowered.needs_are_known:
@@ -73,7 +72,7 @@ def find_culprit(
                 # It is not known which of the merged states was reached.
                 states, are_all = [state for state in states if state != lowered.unseen], False
     try:
-        with limited(SubMeter(meter, _EXTRA_S)):
+        with limited(meter.allowing(EXTRA_WORK)):
             is_explored = _fill_rows(problem, event, [0, *states, *answer.reached])
     except LimitReached:
         is_explored = False
@@ -94,44 +93,6 @@ def known_culprit(problem: Problem, operation: int, states: Iterable[State]) -> 
             table.attempt(state, kind, keeps=True)
     numbers = sorted(table.number(state) for state in states)
     return SearchStuck(event, numbers, is_explored=len(table.rows) <= asked_max)
-
-
-class SubMeter(Meter):
-    """A meter that adds a short time limit of its own to the limits of the whole check."""
-
-    def __init__(self, meter: Meter, seconds: float) -> None:
-        super().__init__(meter.budget, deadline=meter.deadline)
-        self._meter = meter
-        self._looked_at = time.monotonic()
-        self._until = self._looked_at + seconds
-        self._was_extended = False
-
-    @property
-    def has_limits(self) -> bool:
-        """Always True, because a share has its own time limit."""
-        return True
-
-    def is_late(self) -> bool:
-        """Return whether this share's time or the check's time has run out."""
-        return self._is_used_up() or self._meter.is_late()
-
-    def exhausted(self) -> str | None:
-        """Return the limit that was reached. The share's own limit never appears in a verdict."""
-        if self._is_used_up():
-            return "the time for this step ran out"
-        return self._meter.exhausted()
-
-    def _is_used_up(self) -> bool:
-        """Return whether the share's time has run out, ignoring the first interval that overruns.
-
-        The whole process may have been paused during that interval, and a short history should get
-        the same explanation every time.
-        """
-        before, self._looked_at = self._looked_at, time.monotonic()
-        if self._looked_at > self._until and not self._was_extended:
-            self._until += self._looked_at - before
-            self._was_extended = True
-        return self._looked_at > self._until
 
 
 def first_failure(

@@ -5,10 +5,11 @@ reach from the initial state, in any order and any number of times, include all 
 What holds in all of them is therefore as good as a declaration, and may be used to prove a violation.
 """
 
+from collections.abc import Iterator
 from typing import Final
 
-from gong.checker.budget import Meter
 from gong.checker.errors import ModelError
+from gong.checker.limits import current_meter
 from gong.checker.linearizability.search.lowering import OBSERVER, OTHER, OVERWRITE, Effect, Lowered
 from gong.checker.linearizability.search.table import IMPOSSIBLE, TransitionTable
 
@@ -16,12 +17,17 @@ _STEPS_MAX: Final = 50_000
 """The limit on calls of the model, which take about as long as the search that precedes them."""
 
 
-def with_proven_effects(
-    searched: TransitionTable, lowered: Lowered, meter: Meter
-) -> Lowered | None:
-    """Return the problem with all that is true of its actions, or None if it has too many states.
+def with_proven_effects(searched: TransitionTable, lowered: Lowered, work: int) -> Lowered | None:
+    """Return the result of `proving_effects`, or None if that takes more than this much work."""
+    meter, proving = current_meter(), proving_effects(searched, lowered)
+    end = meter.spent + work
+    return next((found for found in proving if found or meter.spent > end), None)
 
-    The meter is needed too, because the steps of a list get slower with each state.
+
+def proving_effects(searched: TransitionTable, lowered: Lowered) -> Iterator[Lowered | None]:
+    """Yield None after each state, and at last the problem with all that is true of its actions.
+
+    This ends without a result if there are too many states.
 
     Raises:
         LimitReached: see `gong.checker.limits`.
@@ -32,20 +38,19 @@ def with_proven_effects(
     rows: list[list[int]] = []
     while len(rows) < len(table.states):
         if max(len(table.states), len(searched.states)) * len(kinds) > _STEPS_MAX:
-            return None
-        if meter.exhausted() is not None:
-            return None
+            return
+        yield None
         try:
             rows.append([table.step(len(rows), kind) for kind in kinds])
         except ModelError:
-            return None  # the search reports it if the history can get there
+            return  # the search reports it if the history can get there
     required = set(lowered.classes[: lowered.live_count])
     effects = []
     for kind, column in enumerate(zip(*rows, strict=True)):
         what, *states = _effect(column, is_required=kind in required)
         only_in, target = (searched.number(table.states[s]) if s >= 0 else s for s in states)
         effects.append(Effect(what, only_in, target))
-    return lowered.with_effects(effects)
+    yield lowered.with_effects(effects)
 
 
 def _effect(column: tuple[int, ...], *, is_required: bool) -> Effect:

@@ -15,15 +15,15 @@ from gong.checker.explain.wording import explanation_of, name
 from gong.checker.limits import LimitReached, limited
 from gong.checker.linearizability.key_engine import Accepted, Refuted
 from gong.checker.linearizability.search import NATIVE, REFERENCE
-from gong.checker.linearizability.search.attempts import Attempts
+from gong.checker.linearizability.search.attempts import search_in_turns
 from gong.checker.linearizability.search.causes import explain, explain_briefly, mention
 from gong.checker.linearizability.search.coupled_keys import check_by_keys
-from gong.checker.linearizability.search.culprit import SubMeter, find_culprit, known_culprit
-from gong.checker.linearizability.search.guided import search_if_additive
+from gong.checker.linearizability.search.culprit import find_culprit, known_culprit
+from gong.checker.linearizability.search.exhaustive import ExhaustiveSearch
+from gong.checker.linearizability.search.guided import AdditiveSearch
 from gong.checker.linearizability.search.in_parts import with_proven_part
 from gong.checker.linearizability.search.lowering import (
     Lowered,
-    NativeResult,
     NativeSearch,
     lower,
     native_search,
@@ -31,6 +31,7 @@ from gong.checker.linearizability.search.lowering import (
 )
 from gong.checker.linearizability.search.prepare import Problem, prepare
 from gong.checker.linearizability.search.table import IMPOSSIBLE, TransitionTable
+from gong.checker.linearizability.search.turns import Entry, Result, take_turns
 from gong.checker.linearizability.search.unobserved_states import merge_unobserved_states
 from gong.checker.linearizability.search.unread_strings import (
     merge_unread_strings,
@@ -50,14 +51,8 @@ from gong.checker.values import show
 from gong.checker.verdict import Counterexample
 from gong.history import Operation
 
-_AS_IT_IS_S: Final = 0.1
-"""The time for searching with exact strings, which explains best, before merging unread ones."""
-
-_UNGUIDED_S: Final = 0.1
-"""The time for the exhaustive search before the guided search. Most keys need much less."""
-
-_LOOKING_AHEAD_S: Final = 1.0
-"""The same for a model that declares growth, with which the exhaustive search usually finishes."""
+_AS_IT_IS_WORK: Final = 100_000
+"""The work of searching with exact strings, which explains best, before merging unread ones."""
 
 _TRANSITIONS_EXAMINED: Final = 10_000
 """Bounds the work that is done for advice after a limit has been reached."""
@@ -203,47 +198,32 @@ def _search(
         apart = with_proven_part(problem, apart)
     lowered = merge_unobserved_states(problem.table, apart)
     outgrown = merge_unread_strings(problem)
-    share = meter if outgrown is None else SubMeter(meter, _AS_IT_IS_S)
     if outgrown is None and not lowered.needs_are_known:
-        if not is_built_in(model) and not isinstance(model, Projection):
-            return Attempts(native, problem, lowered, meter, apart=apart).search()
-        answer = _search_with_guide(native, problem, lowered, meter)
-    else:
-        answer = run(native, problem.table, lowered, share)
-    if outgrown is not None and isinstance(answer, SearchStopped):
+        exhaustive = ExhaustiveSearch(native, problem, lowered, apart=apart)
+        if is_built_in(model) or isinstance(model, Projection):
+            return _search_with_guide(exhaustive)
+        return search_in_turns(exhaustive)
+    share = meter if outgrown is None else meter.allowing(_AS_IT_IS_WORK)
+    answer = run(native, problem.table, lowered, share)
+    if isinstance(answer, SearchStopped):
+        if outgrown is None:
+            return answer
         why = meter.exhausted()
         if why is not None:
             return SearchStopped(why, answer.event)
         return _search_texts(native, problem, *outgrown, meter)
-    if not isinstance(answer, NativeResult):
-        return answer
     if answer.status == "found":
         return SearchAccepted(answer.order)
     return find_culprit(native, problem, lowered, answer, meter, apart=apart)
 
 
-def _search_with_guide(
-    native: NativeSearch, problem: Problem, lowered: Lowered, meter: Meter
-) -> NativeResult | SearchAccepted | SearchStopped:
-    """Search briefly, then look for an order as if the object were additive, then search to the end."""
-    answer = run(
-        native,
-        problem.table,
-        lowered,
-        SubMeter(meter, _UNGUIDED_S if lowered.reachability is None else _LOOKING_AHEAD_S),
-    )
-    if isinstance(answer, NativeResult):
-        return answer
-    reached = answer.event
-    guided = search_if_additive(problem, lowered)
-    if isinstance(guided, SearchAccepted):
-        return guided
-    if isinstance(guided, SearchStopped):
-        return SearchStopped(guided.why, max(reached, guided.event))
-    answer = run(native, problem.table, lowered, meter)
-    if isinstance(answer, SearchStopped):
-        return SearchStopped(answer.why, max(reached, guided, answer.event))
-    return answer
+def _search_with_guide(exhaustive: ExhaustiveSearch) -> Result | SearchStopped:
+    """Let the exhaustive search take turns with one that treats the object as additive."""
+    additive = AdditiveSearch(exhaustive.problem, exhaustive.lowered)
+    try:
+        return take_turns([Entry(exhaustive, is_complete=True), Entry(additive, 2)])
+    except LimitReached as why:
+        return SearchStopped(str(why), max(exhaustive.reached, additive.reached))
 
 
 def _search_texts(

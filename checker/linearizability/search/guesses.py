@@ -4,18 +4,12 @@ A guess only narrows the search. An order that is found is replayed against the 
 costs time but cannot change a verdict. If no order is found, nothing has been proved.
 """
 
-from gong.checker.budget import Meter
+from collections.abc import Iterator
+
 from gong.checker.errors import ModelError
 from gong.checker.limits import watched
 from gong.checker.linearizability.search.guessed_declarations import Guesser
-from gong.checker.linearizability.search.lowering import (
-    OBSERVER,
-    Lowered,
-    NativeResult,
-    NativeSearch,
-    Step,
-    run,
-)
+from gong.checker.linearizability.search.lowering import OBSERVER, NativeRun, NativeSearch
 from gong.checker.linearizability.search.prepare import Problem
 from gong.checker.linearizability.search.table import IMPOSSIBLE
 from gong.checker.linearizability.search.wing_gong import SearchAccepted
@@ -30,28 +24,24 @@ class GuessedSearch:
 
     def __init__(self, native: NativeSearch, problem: Problem, guesser: Guesser) -> None:
         self._native, self._problem, self._guesser = native, problem, guesser
-        self._declared: tuple[Lowered, Step] | None = None
         self.reached = 0
         """The last response that the search got to. A violation is often near it."""
         self.is_refuted = False
         """Whether the history has no order if the guesses are true."""
-        self.is_over = False
-        """Whether more time would not help."""
 
-    def run(self, meter: Meter) -> SearchAccepted | None:
-        """Search from the start until the meter runs out."""
-        while not self.is_over:
+    def slices(self) -> Iterator[SearchAccepted | None]:
+        """Search, and begin anew whenever a guess turns out to be wrong."""
+        while True:
             try:
-                return self._search(meter)
+                yield from self._search()
             except _NoObserver:
-                # The loop ends, because one more family is now known to change states.
-                self._declared = None
+                continue  # the loop ends, because one more family is now known to change states
             except ModelError:
-                self.is_over = True  # the exhaustive search reports it if it gets there
-        return None
+                pass  # the exhaustive search reports it if it gets there
+            return
 
-    def _search(self, meter: Meter) -> SearchAccepted | None:
-        self._declared = lowered, step = self._declared or self._guesser.declared()
+    def _search(self) -> Iterator[SearchAccepted | None]:
+        lowered, step = self._guesser.declared()
 
         def checked_step(state: int, kind: int) -> int:
             after = step(state, kind)
@@ -60,13 +50,15 @@ class GuessedSearch:
                 raise _NoObserver
             return after
 
-        answer = run(self._native, self._guesser.table, lowered, meter, step=checked_step)
-        if isinstance(answer, NativeResult):
-            self.is_over, self.is_refuted = True, answer.status == "stuck"
-            if answer.status == "found":
-                return replayed(self._problem, answer.order)
-        self.reached = max(self.reached, answer.event)
-        return None
+        run = NativeRun(self._native, self._guesser.table, lowered, step=checked_step)
+        while (answer := run.advance()) is None:
+            self.reached = max(self.reached, run.reached)
+            yield None
+        self.is_refuted = answer.status == "stuck"
+        if self.is_refuted:
+            self.reached = max(self.reached, answer.event)
+        else:
+            yield replayed(self._problem, answer.order)
 
 
 def replayed(problem: Problem, order: list[int]) -> SearchAccepted | None:

@@ -9,7 +9,7 @@ The model declares nothing for this: the amounts are measured by calling `step`.
 can only hide an order, because the search replays each step against the model.
 """
 
-from collections.abc import Callable
+from collections.abc import Iterator
 from functools import lru_cache
 from hashlib import blake2b
 from statistics import median
@@ -18,11 +18,11 @@ from typing import Final
 from msgspec import Struct
 
 from gong.checker.errors import ModelError
-from gong.checker.limits import LimitReached, Watch, watched
-from gong.checker.linearizability.search.lowering import OBSERVER, Lowered
+from gong.checker.limits import Watch, spend, watched
+from gong.checker.linearizability.search.lowering import OBSERVER, SLICE, Lowered
 from gong.checker.linearizability.search.prepare import Problem
 from gong.checker.linearizability.search.table import IMPOSSIBLE, TransitionTable
-from gong.checker.linearizability.search.wing_gong import SearchAccepted, SearchStopped
+from gong.checker.linearizability.search.wing_gong import SearchAccepted
 from gong.checker.model import State
 from gong.checker.support.native_part import native_part
 from gong.checker.support.records import field_names, fields_of
@@ -56,13 +56,36 @@ class Guide(Struct, frozen=True):
     """The fingerprint of that state."""
 
 
-def search_if_additive(problem: Problem, lowered: Lowered) -> SearchAccepted | SearchStopped | int:
-    """Like `search_guided`, but this makes the guide, and returns 0 if the object is not additive."""
-    try:
-        guide = guide_of(problem.table, lowered)
-    except LimitReached as why:
-        return SearchStopped(str(why), 0)
-    return 0 if guide is None else search_guided(problem, lowered, guide)
+class AdditiveSearch:
+    """The guided search of one object. It gives up at once if the object is not additive."""
+
+    def __init__(self, problem: Problem, lowered: Lowered) -> None:
+        self._problem, self._lowered = problem, lowered
+        self.reached = 0
+        """The first response that the search did not get past."""
+
+    def slices(self) -> Iterator[SearchAccepted | None]:
+        """Measure the amounts, and search until the patience runs out."""
+        problem, lowered = self._problem, self._lowered
+        if not lowered.live_count or (guide := guide_of(problem.table, lowered)) is None:
+            return
+        live = lowered.live_count
+        patience = min(_PATIENCE_MAX, _PATIENCE * live * (1 + len(lowered.classes) - live))
+        search = native_part("GuidedSearch")(
+            live, lowered.classes, lowered.arrivals, guide.changes, guide.is_anchor, guide.wanted,
+            _times(problem), fingerprint(problem.table.states[0]), patience,
+        )  # fmt: skip
+        has_ended = False
+        while not has_ended:
+            yield None
+            try:
+                with Watch(counts_steps=False) as watch:
+                    has_ended, work_ns = search.advance(watch, 1000 * SLICE, problem.table.step)
+            finally:
+                self.reached = search.reached
+            spend(work_ns // 1000 + 1)
+        if self.reached == live:
+            yield SearchAccepted(search.order())
 
 
 def guide_of(table: TransitionTable, lowered: Lowered) -> Guide | None:
@@ -94,34 +117,6 @@ def guide_of(table: TransitionTable, lowered: Lowered) -> Guide | None:
         changes.append(change)
     wanted = [fingerprint(table.states[state]) if state >= 0 else 0 for state in watched(revealed)]
     return Guide(changes, [int(state >= 0) for state in revealed], wanted)
-
-
-def search_guided(
-    problem: Problem, lowered: Lowered, guide: Guide
-) -> SearchAccepted | SearchStopped | int:
-    """Return an order, or else the number of the first response that the search did not get past."""
-
-    def step(state: int, kind: int) -> int:
-        try:
-            return problem.table.step(state, kind)
-        except LimitReached as why:
-            watch.stop(why)
-            return IMPOSSIBLE
-
-    native: Callable[..., tuple[int, list[int]]] = native_part("search_guided")
-    live, event = lowered.live_count, 0
-    unknown = len(lowered.classes) - live
-    patience = min(_PATIENCE_MAX, _PATIENCE * live * (1 + unknown))
-    try:
-        times = _times(problem)
-        with Watch() as watch:
-            event, order = native(
-                live, lowered.classes, lowered.arrivals, guide.changes, guide.is_anchor,
-                guide.wanted, times, fingerprint(problem.table.states[0]), patience, step, watch,
-            )  # fmt: skip
-    except LimitReached as why:
-        return SearchStopped(str(why), event)
-    return SearchAccepted(order) if event == live else event
 
 
 def _times(problem: Problem) -> list[float]:

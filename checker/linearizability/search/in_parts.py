@@ -2,7 +2,8 @@
 
 Operations with unknown outcome make a search hard because any set of them may have taken effect. Few of them touch any
 one part, so the search of a part is easy. The greedy search only says which parts to try. The proof rests on what
-`gong.checker.models.source` has derived from the source of `step`, and on an exhaustive search.
+`gong.checker.models.source` has derived from the source of `step`, and on an exhaustive search. It counts only if
+the verifier confirms it (`gong.checker.linearizability.confirmation`).
 """
 
 from bisect import bisect_left, bisect_right
@@ -10,9 +11,8 @@ from collections import deque
 from collections.abc import Hashable, Iterable, Iterator, Sequence
 from dataclasses import replace
 from itertools import chain, islice, repeat, zip_longest
-from typing import Final
+from typing import Final, TypeVar
 
-from gong.checker.budget import Meter
 from gong.checker.explain.diagnosis.own_models import difference_in_part
 from gong.checker.explain.findings import mentions_in
 from gong.checker.limits import current_meter, watched
@@ -23,15 +23,14 @@ from gong.checker.linearizability.search.few_states import with_proven_effects
 from gong.checker.linearizability.search.greedy.search import GreedySearch
 from gong.checker.linearizability.search.lowering import (
     Lowered,
-    NativeResult,
+    NativeRun,
     NativeSearch,
     lower,
-    run,
 )
 from gong.checker.linearizability.search.prepare import Problem, prepare
-from gong.checker.linearizability.search.rounds import Round
-from gong.checker.linearizability.search.windows import stuck_near
+from gong.checker.linearizability.search.windows import search_windows
 from gong.checker.model import State
+from gong.checker.models.source.agreement import disagreement
 from gong.checker.models.source.projection import (
     Projection,
     Traces,
@@ -45,6 +44,8 @@ from gong.checker.models.source.tracing import UntraceableError
 from gong.checker.support.records import fields_of
 from gong.checker.support.shrink_steps import Part, PartKind, Rule, Step
 from gong.checker.values import Value, scalars
+
+T = TypeVar("T")
 
 Parts = tuple[Part, ...]
 
@@ -60,17 +61,18 @@ _LATER_MAX: Final = 10
 _AHEAD: Final = 200
 """The number of responses after the suspect that the search of a part includes."""
 
-_PROVING_S: Final = 0.01
-"""The CPU time for trying every transition of a part, which usually has two states or very many."""
+_PROVING_WORK: Final = 10_000
+"""The work of trying every transition of a part, which usually has two states or very many."""
+
+_FIRST_WORK: Final = 100_000
+"""The work that each search of a part does before the next part is tried."""
 
 
 def with_proven_part(problem: Problem, lowered: Lowered) -> Lowered:
     """Add what trying every transition proves, if a part has very few states."""
     if lowered.needs_are_known or problem.table.model.nondeterministic:
         return lowered
-    return (
-        with_proven_effects(problem.table, lowered, Round(current_meter(), _PROVING_S)) or lowered
-    )
+    return with_proven_effects(problem.table, lowered, _PROVING_WORK) or lowered
 
 
 class InParts:
@@ -86,7 +88,7 @@ class InParts:
         """Trace the model. `suspects` are further responses, each with the elements that may explain it."""
         self._native, self._problem, self._greedy = native, problem, greedy
         self.obstacle: str | None = None
-        """Why the model cannot be traced, in which case nothing is searched."""
+        """Why the model cannot be traced, or why its trace is wrong. Nothing is searched then."""
         try:
             self._traces = Traces(problem.table.model, problem.operations)
         except UntraceableError as why:
@@ -100,32 +102,31 @@ class InParts:
         )
         self._general = self._general_candidates()
         self._suspect, self._closest = -1, greedy.path[-1]
-        self._untried: Iterator[tuple[Parts, int]] = iter(())
-        self._unfinished = deque[tuple[Projection, int]]()
 
-    def run(self, meter: Meter, seconds: float) -> Refuted | None:
-        """Search one part after another, each for this long, until the meter runs out."""
-        if self.obstacle is not None:
-            return None
-        if self._suspect != self._greedy.event:
-            self._suspect = self._greedy.event
-            self._closest = self._greedy.prefixes.closest(self._greedy.path[-1])
-            self._untried = chain(
-                self._hinted, zip(self._candidates(), repeat(self._suspect)), self._general
-            )
-            self._unfinished.clear()
-        untried = ((Projection(self._traces, parts), event) for parts, event in self._untried)
-        again = (self._unfinished.popleft() for _ in range(len(self._unfinished)))
-        for projection, suspect in chain(untried, again):
-            if (event := self._search(projection, suspect, seconds)) is not None:
-                return self._refuted(projection, event)
-            if meter.exhausted() is not None:
-                break
-        return None
+    def slices(self) -> Iterator[Refuted | None]:
+        """Search the parts for the response at which the greedy search is now, each new one first.
 
-    def _search(self, projection: Projection, suspect: int, seconds: float) -> int | None:
-        """Return a response that no order of this part gets past, if one is found."""
-        whole, native, meter = self._problem, self._native, current_meter()
+        This must not be called if there is an `obstacle`.
+        """
+        self._suspect = self._greedy.event
+        self._closest = self._greedy.prefixes.closest(self._greedy.path[-1])
+        parts = chain(self._hinted, zip(self._candidates(), repeat(self._suspect)), self._general)
+        untried = (search for one, event in parts for search in self._searches(one, event))
+        unfinished, meter = deque[Iterator[Refuted | None]](), current_meter()
+        for search in chain(untried, _emptying(unfinished)):
+            end = meter.spent + _FIRST_WORK
+            for found in search:
+                yield found
+                if meter.spent > end:
+                    unfinished.append(search)
+                    break
+            if self.obstacle is not None:
+                return
+            yield None
+
+    def _searches(self, parts: Parts, suspect: int) -> Iterator[Iterator[Refuted | None]]:
+        """Yield the search of the windows of one part, and that of its whole history."""
+        whole, native, projection = self._problem, self._native, Projection(self._traces, parts)
         near, last = (
             whole.operations[min(event, whole.live_count - 1)].return_ or 0
             for event in (suspect, suspect + _AHEAD)
@@ -136,25 +137,34 @@ class InParts:
         problem = prepare(relevant, projection)
         returns = [o.return_ or 0 for o in problem.operations[: problem.live_count]]
         if not (end := bisect_right(returns, last)):
-            return None
+            yield iter(())
+            return
         lowered = with_proven_part(problem, lower(problem))
-        event = min(bisect_left(returns, near), end - 1)
-        if (
-            stuck := stuck_near(native, problem, lowered, event, Round(meter, seconds))
-        ) is not None:
-            return whole.operations.index(problem.operations[stuck.event])
-        answer = run(native, problem.table, lowered, Round(meter, seconds), end=end)
-        if not isinstance(answer, NativeResult):
-            self._unfinished.append((projection, suspect))
-        elif answer.status == "stuck":
-            event, _ = first_failure(native, problem, lowered, answer.event, Round(meter, seconds))
-            return whole.operations.index(problem.operations[event])
-        return None
 
-    def _refuted(self, projection: Projection, event: int) -> Refuted:
+        def refuted_at(event: int) -> Refuted | None:
+            return self._refuted(projection, whole.operations.index(problem.operations[event]))
+
+        def search() -> Iterator[Refuted | None]:
+            answer = yield from NativeRun(native, problem.table, lowered, end=end).slices()
+            if answer.status == "stuck":
+                share = current_meter().allowing(_FIRST_WORK)
+                yield refuted_at(first_failure(native, problem, lowered, answer.event, share)[0])
+
+        windows = search_windows(native, problem, lowered, min(bisect_left(returns, near), end - 1))
+        yield (None if stuck is None else refuted_at(stuck.event) for stuck in windows)
+        yield search()
+
+    def _refuted(self, projection: Projection, event: int) -> Refuted | None:
         problem, greedy = self._problem, self._greedy
-        wrong = projection.first_ruled_out(problem.operations[one] for one in greedy.order())
-        assert wrong is None, f"the part {projection.parts} rules out a valid order at {wrong}"
+        order = [problem.operations[one] for one in greedy.order()]
+        try:
+            wrong = disagreement(self._traces, projection, order, [problem.operations[event]])
+        except UntraceableError as why:
+            self.obstacle = str(why)
+            return None
+        if wrong is not None:
+            self.obstacle = f"what it derives for {wrong.f} differs from what `step` does"
+            return None
         is_next = event in greedy.path[-1].pending and greedy.prefixes.mismatch(
             self._closest, event
         )
@@ -256,6 +266,11 @@ class InParts:
                     yield tuple(sorted({value, other}, key=repr))
             if len(three := {value, *ends[:2]}) == 3:
                 yield tuple(sorted(three, key=repr))
+
+
+def _emptying(queue: deque[T]) -> Iterator[T]:
+    while queue:
+        yield queue.popleft()
 
 
 def _places_in(paths: Iterable[Path]) -> list[Parts]:

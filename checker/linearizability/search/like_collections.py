@@ -4,6 +4,7 @@ The result of a removal may depend on an insertion long before it, which is hard
 for the built-in collections take polynomial time. Their order is replayed against the user's model.
 """
 
+from collections.abc import Iterator
 from typing import Final
 
 from msgspec.structs import replace
@@ -12,7 +13,6 @@ from gong.checker.limits import LimitReached, check_limits, current_meter, limit
 from gong.checker.linearizability.key_engine import Accepted, Declined, KeyEngine, Refuted
 from gong.checker.linearizability.search.guesses import replayed
 from gong.checker.linearizability.search.prepare import Problem
-from gong.checker.linearizability.search.rounds import Round
 from gong.checker.linearizability.search.wing_gong import SearchAccepted
 from gong.checker.model import UNKNOWN, Model
 from gong.checker.models.built_in import load
@@ -27,12 +27,14 @@ _COLLECTIONS: Final = (
 )
 """The model, its engine, its insertion and its removal. The sign -1 stands for removing the least number."""
 
-_EXACT_S: Final = 0.5
-"""The CPU time for the exact search of a collection, if the polynomial engine declines the history."""
+_EXACT_WORK: Final = 500_000
+"""The work of the exact search of a collection, if the polynomial engine declines the history."""
 
 
 class AsCollection:
     """The guess for one object."""
+
+    reached: Final = 0
 
     def __init__(self, problem: Problem, observers: list[bool]) -> None:
         """`observers` guesses for each class whether it never changes the state."""
@@ -45,10 +47,10 @@ class AsCollection:
         self.suspects: Final[list[tuple[int, list[Value]]]] = []
         """The violation that each engine has found: its response, and the items that it is about."""
 
-    def order(self) -> SearchAccepted | None:
-        """Return the first order of an engine that the user's model allows too."""
+    def slices(self) -> Iterator[SearchAccepted | None]:
+        """Try one engine after another, until the user's model allows the order of one."""
         if len(self._inserting) != 1 or len(self._updates - self._inserting) != 1:
-            return None
+            return
         actions = [self._problem.table.actions[kind] for kind in self._problem.classes]
         items = [one.value if one.f in self._inserting else one.output for one in actions]
         items = [None if one is UNKNOWN else one for one in items]
@@ -59,14 +61,14 @@ class AsCollection:
             signed = items if sign > 0 else [one and -one for one in items]
             found = _check_as(self._renamed(signed, insertion, removal), model, engine)
             if isinstance(found, Accepted) and (order := replayed(self._problem, [*found.order])):
-                return order
+                yield order
             if isinstance(found, Refuted):
                 about = [items[one] for one in found.counterexample.operations]
                 last = max(
                     one for one in found.counterexample.operations if one < self._problem.live_count
                 )
                 self.suspects.append((last, [one for one in about if one is not None]))
-        return None
+            yield None
 
     def _renamed(self, items: list[Value], insertion: str, removal: str) -> list[Operation]:
         """Return the operations with their numbers as indices, in the order of their calls."""
@@ -93,7 +95,7 @@ def _check_as(
         "linearizability.specialized.collections.exact_search:ExactCollectionSearch"
     )()
     try:
-        with limited(Round(current_meter(), _EXACT_S)):
+        with limited(current_meter().allowing(_EXACT_WORK)):
             return exact.decide(part, model)
     except LimitReached:
         check_limits()  # those of the whole check

@@ -6,21 +6,24 @@ and calls back for each transition that it does not know. The model's declaratio
 far as is cheap: each is tested in the initial state, and every witness is replayed.
 """
 
-from collections.abc import Callable
+from collections.abc import Callable, Generator
 from functools import cache
-from typing import Final, Literal, NamedTuple
+from typing import TYPE_CHECKING, Final, Literal, NamedTuple
 
 from msgspec import Struct, structs
 
 from gong.checker.budget import Meter
 from gong.checker.errors import ModelError
-from gong.checker.limits import LimitReached, Watch, limited, watched
+from gong.checker.limits import LimitReached, Watch, current_meter, limited, spend, watched
 from gong.checker.linearizability.search.prepare import Problem
 from gong.checker.linearizability.search.reachability import Reachability, reachability_of
 from gong.checker.linearizability.search.table import IMPOSSIBLE, TransitionTable
 from gong.checker.linearizability.search.wing_gong import SearchStopped
 from gong.checker.model import ANYWHERE
 from gong.checker.support.native_part import native_part, unexpected_status
+
+if TYPE_CHECKING:
+    from gong.checker._native import GeneralSearch
 
 OTHER: Final = 0
 OBSERVER: Final = 1
@@ -41,24 +44,11 @@ Step = Callable[[int, int], int]
 MayBecome = Callable[[int, int], bool]
 """The callback that says whether a state can grow into a state that an operation needs."""
 
-NativeSearch = Callable[
-    [
-        int,
-        list[int],
-        list[int],
-        list[int],
-        list[int],
-        list[int],
-        int,
-        bool,
-        Step,
-        Watch,
-        list[int],
-        MayBecome | None,
-    ],
-    tuple[str, list[int], int, list[int], list[int], bool, int],
-]
-"""The type of `gong.checker._native.search`. `Lowered`, `run` and `NativeResult` explain the numbers."""
+NativeSearch = Callable[..., "GeneralSearch"]
+"""The type of `gong.checker._native.search`. `Lowered`, `NativeRun` and `NativeResult` explain its numbers."""
+
+SLICE: Final = 5_000
+"""The work after which a native search returns to Python. Doing so costs about ten units."""
 
 
 @cache
@@ -159,6 +149,88 @@ class NativeResult(Struct, frozen=True):
     configurations: int
 
 
+class NativeRun:
+    """A search for a linearization of the first `end` responses, or by default of all. It can be continued.
+
+    `step` replaces the transitions of the table.
+    """
+
+    def __init__(
+        self,
+        native: NativeSearch,
+        table: TransitionTable,
+        lowered: Lowered,
+        *,
+        end: int | None = None,
+        look_ahead: bool = True,
+        step: Step | None = None,
+    ) -> None:
+        rows, reachability = table.rows, lowered.reachability
+
+        def ask(state: int, kind: int) -> int:
+            successor = rows[state][kind] if step is None else step(state, kind)
+            if reachability is not None:
+                reachability.saw(state, kind, successor)
+            return successor
+
+        self._table, self._ask = table, ask
+        self._may_become = None if reachability is None else reachability.may_become
+        self._search = native(
+            lowered.live_count, lowered.classes, lowered.arrivals, lowered.kinds, lowered.only_in,
+            lowered.targets, lowered.grows, lowered.live_count if end is None else end, look_ahead,
+        )  # fmt: skip
+        self._set_up = len(lowered.classes) // 4
+        """The work of building the native problem, which the first call of `advance` does."""
+
+    @property
+    def reached(self) -> int:
+        """The last response that the search got to."""
+        return self._search.reached
+
+    def advance(self, work: int = SLICE) -> NativeResult | None:
+        """Continue for about this much work, and return the result if there is one.
+
+        Raises:
+            LimitReached: see `gong.checker.limits`. The search cannot be continued after an exception.
+            ModelError: the model's declarations contradict its `step`.
+        """
+        with Watch(counts_steps=False) as watch:
+            has_ended, work_ns = self._search.advance(
+                watch, 1000 * work, self._ask, self._may_become
+            )
+        work, self._set_up = self._set_up + work_ns // 1000 + 1, 0
+        if not has_ended:
+            spend(work)
+            return None
+        current_meter().spend(work)
+        status, *found = self._search.result()
+        match status:
+            case "found" | "stuck":
+                return NativeResult(status, *found)  # type: ignore[arg-type]
+            case "contradicted":
+                raise contradicted(self._table)
+            case _:
+                raise unexpected_status(status)
+
+    def slices(self, work: int = SLICE) -> Generator[None, None, NativeResult]:
+        """Yield after each call of `advance`, and return the result."""
+        while (answer := self.advance(work)) is None:
+            yield None
+        return answer
+
+    def finish(self, meter: Meter) -> NativeResult | SearchStopped:
+        """Continue until there is a result or the meter runs out."""
+        try:
+            with limited(meter):
+                while (answer := self.advance()) is None:
+                    pass
+        except LimitReached as why:
+            if meter.is_allowance and meter.is_late():  # so there is memory to list the states
+                return SearchStopped(str(why), self.reached, self._search.result()[3])
+            return SearchStopped(str(why), self.reached)
+        return answer
+
+
 def run(
     native: NativeSearch,
     table: TransitionTable,
@@ -167,63 +239,9 @@ def run(
     *,
     end: int | None = None,
     look_ahead: bool = True,
-    step: Step | None = None,
 ) -> NativeResult | SearchStopped:
-    """Search for a linearization of the first `end` responses, or by default of all.
-
-    `step` replaces the transitions of the table.
-
-    Raises:
-        ModelError: the model's declarations contradict its `step`.
-    """
-    rows, reachability = table.rows, lowered.reachability
-
-    # When no time is left to call the model, these callbacks stop the search and return a dummy
-    # value. The search's result is then discarded.
-    def ask(state: int, kind: int) -> int:
-        try:
-            successor = rows[state][kind] if step is None else step(state, kind)
-            if reachability is not None:
-                reachability.saw(state, kind, successor)
-        except LimitReached as why:
-            watch.stop(why)
-            return IMPOSSIBLE
-        return successor
-
-    def may_become(state: int, wanted: int) -> bool:
-        assert reachability is not None
-        try:
-            return reachability.may_become(state, wanted)
-        except LimitReached as why:
-            watch.stop(why)
-            return True
-
-    event, states = 0, list[int]()
-    try:
-        with limited(meter), Watch() as watch:
-            status, order, event, states, reached, looked_ahead, configurations = native(
-                lowered.live_count,
-                lowered.classes,
-                lowered.arrivals,
-                lowered.kinds,
-                lowered.only_in,
-                lowered.targets,
-                lowered.live_count if end is None else end,
-                look_ahead,
-                ask,
-                watch,
-                lowered.grows,
-                None if reachability is None else may_become,
-            )
-    except LimitReached as why:
-        return SearchStopped(str(why), event, states)
-    match status:
-        case "found" | "stuck":
-            return NativeResult(status, order, event, states, reached, looked_ahead, configurations)
-        case "contradicted":
-            raise contradicted(table)
-        case _:
-            raise unexpected_status(status)
+    """Do all of a `NativeRun`."""
+    return NativeRun(native, table, lowered, end=end, look_ahead=look_ahead).finish(meter)
 
 
 def contradicted(table: TransitionTable, said: str = "`grows` and `may_become`") -> ModelError:

@@ -12,16 +12,14 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from gong.checker.budget import Meter
 from gong.checker.errors import ModelError
-from gong.checker.limits import watched
-from gong.checker.linearizability.search.culprit import first_failure
+from gong.checker.limits import current_meter, watched
+from gong.checker.linearizability.search.culprit import EXTRA_WORK, first_failure
 from gong.checker.linearizability.search.lowering import (
     Lowered,
-    NativeResult,
+    NativeRun,
     NativeSearch,
     lower,
-    run,
 )
 from gong.checker.linearizability.search.prepare import Problem, prepare
 from gong.checker.linearizability.search.wing_gong import SearchStuck
@@ -32,24 +30,23 @@ _MARGINS: Final = (1, 4, 16)
 """The numbers of anchors that successive windows include on each side of the suspected place."""
 
 
-def stuck_near(
-    native: NativeSearch, problem: Problem, lowered: Lowered, event: int, meter: Meter
-) -> SearchStuck | None:
-    """Return a response near `event` that no order gets past, or None if no window shows one."""
+def search_windows(
+    native: NativeSearch, problem: Problem, lowered: Lowered, event: int
+) -> Iterator[SearchStuck | None]:
+    """Yield None now and then, and at last a response near `event` that no order gets past, if there is one."""
     try:
         for window in _windows(problem, lowered, event):
             declared = lower(window)
-            answer = run(native, window.table, declared, meter)
-            if not isinstance(answer, NativeResult):
-                return None
+            answer = yield from NativeRun(native, window.table, declared).slices()
             if answer.status == "stuck":
-                failure, _ = first_failure(native, window, declared, answer.event, meter)
+                share = current_meter().allowing(EXTRA_WORK)
+                failure, _ = first_failure(native, window, declared, answer.event, share)
                 culprit = problem.operations.index(window.operations[failure])
                 # The history before the window may have a violation of its own.
-                return SearchStuck(culprit, [], is_first=False, are_all=False, is_explored=False)
+                yield SearchStuck(culprit, [], is_first=False, are_all=False, is_explored=False)
+                return
     except ModelError:
-        return None  # a window allows states that the history may not reach
-    return None
+        return  # a window allows states that the history may not reach
 
 
 def _windows(problem: Problem, lowered: Lowered, event: int) -> Iterator[Problem]:

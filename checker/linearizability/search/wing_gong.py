@@ -42,7 +42,7 @@ from msgspec import Struct
 
 from gong.checker.budget import Meter
 from gong.checker.explain.hard_keys import Suspicion
-from gong.checker.limits import LimitReached, limited
+from gong.checker.limits import STEP_WORK, LimitReached, limited, spend
 from gong.checker.linearizability.search.prepare import Problem
 
 _POLL_EVERY: Final = 512
@@ -106,14 +106,12 @@ def search(problem: Problem, meter: Meter) -> SearchAccepted | SearchStuck | Sea
     furthest = _Furthest()
     try:
         with limited(meter):
-            return _search(problem, meter, furthest)
+            return _search(problem, furthest)
     except LimitReached as why:
         return SearchStopped(str(why), furthest.event)
 
 
-def _search(
-    problem: Problem, meter: Meter, furthest: _Furthest
-) -> SearchAccepted | SearchStuck | SearchStopped:
+def _search(problem: Problem, furthest: _Furthest) -> SearchAccepted | SearchStuck:
     order: list[int] = []
     failures: Failures = {}
     pending = _settle(problem, order, 0, 0, [])
@@ -124,8 +122,8 @@ def _search(
     polls = 0
     while stack:
         polls += 1
-        if polls % _POLL_EVERY == 0 and (why := meter.exhausted()) is not None:
-            return SearchStopped(why, furthest.event)
+        if polls % _POLL_EVERY == 0:
+            spend(STEP_WORK * _POLL_EVERY)
         frame = stack[-1]
         move = next(frame.moves, None)
         if move is None:

@@ -2,5 +2,5 @@
 
 `comparisons` runs `step` to see what it compares, which only guides and explains. The other modules prove
 facts about it: `tracing` runs it on a symbolic state and returns `terms`, `views` reduces those to one part of
-the state, and `projection` is the model of that part. Both ways of running it rest on `rewriting`.
+the state, and `projection` is the model of that part. `agreement` compares that model with `step`. Both ways of running it rest on `rewriting`.
 """

@@ -7,6 +7,7 @@ from itertools import islice
 from typing import Any, Final, Protocol
 
 from gong.checker.models.source import terms
+from gong.checker.models.source.constructs import may_call, unlisted_value
 from gong.checker.models.source.plain_data import is_concrete, is_record
 from gong.checker.models.source.symbols import Context, Lazy, Symbol, UnsupportedConstruct, kind_of
 from gong.checker.models.source.terms import Data
@@ -35,7 +36,7 @@ def call_library(tracer: Tracer, function: Any, *arguments: Data, **options: Dat
     """Call a function whose source is not rewritten."""
     owner = getattr(function, "__self__", None)
     if is_concrete((owner, arguments, options)):
-        return function(*arguments, **options)
+        return _call_on_known(function, arguments, options)
     is_open = bool(arguments) and type(arguments[0]) in (Symbol, Lazy)
     handlers = _ALWAYS | _OPEN if is_open else _ALWAYS
     if is_concrete(owner) and function in handlers:
@@ -43,7 +44,7 @@ def call_library(tracer: Tracer, function: Any, *arguments: Data, **options: Dat
     if type(function) is operator.itemgetter:
         return function(*arguments)
     if type(owner) is frozenset and function.__name__ == "union":
-        return Symbol(tracer, tracer.term(owner)).attribute("union")(*arguments)
+        return Symbol(tracer, tracer.term(owner)).method("union")(*arguments)
     if _only_moves_values(function, owner):
         if function in (sorted, min, max) or type(owner) is list:
             options |= {"key": tracer.callee(options["key"])} if options.get("key") else {}
@@ -51,11 +52,25 @@ def call_library(tracer: Tracer, function: Any, *arguments: Data, **options: Dat
     # A function that knows nothing of symbols may only see an iterator that yields none.
     lists = [_listed(one) for one in arguments]
     if not is_concrete((owner, lists, options)):
-        raise UnsupportedConstruct(
-            f"a call of {getattr(function, '__name__', type(function).__name__)}"
-        )
+        raise _unsupported(function)
     pairs = zip(arguments, lists, strict=True)
-    return function(*(one if one is found else iter(found) for one, found in pairs), **options)
+    known = tuple(one if one is found else iter(found) for one, found in pairs)
+    return _call_on_known(function, known, options)
+
+
+def _call_on_known(function: Any, arguments: tuple[Data, ...], options: dict[str, Data]) -> Data:  # noqa: ANN401
+    if not may_call(function, (*arguments, *options.values())):
+        raise _unsupported(function)
+    result = function(*arguments, **options)
+    if (what := unlisted_value(result, allows_iterators=True)) is not None:
+        raise UnsupportedConstruct(what)
+    return result
+
+
+def _unsupported(function: Data) -> UnsupportedConstruct:
+    return UnsupportedConstruct(
+        f"a call of {getattr(function, '__name__', type(function).__name__)}"
+    )
 
 
 def _listed(value: Data) -> Data:
@@ -143,8 +158,14 @@ def _filter(tracer: Tracer, function: Data, source: Data, *, truth: bool = True)
 
 def _lazily(function: Callable[..., Data]) -> Callable[..., Lazy]:
     def make(tracer: Tracer, source: Data, *others: Data) -> Lazy:
-        state = tracer.state
-        return Lazy(lambda: state.call(function, state.iterable(source), *others))
+        state, before = tracer.state, getattr(source, "term", None)
+
+        def elements() -> Symbol:
+            if getattr(source, "term", None) is not before:
+                raise UnsupportedConstruct("a change of a container during an iteration over it")
+            return state.call(function, state.iterable(source), *others)
+
+        return Lazy(elements)
 
     return make
 

@@ -7,6 +7,7 @@ import ast
 import copy
 from typing import Final
 
+from gong.checker.models.source.constructs import EXPRESSIONS, STATEMENTS
 from gong.checker.models.source.rewriting import ADDED, hook, hook_value
 
 Shape = tuple["Shape | str", ...] | None
@@ -14,12 +15,23 @@ Shape = tuple["Shape | str", ...] | None
 
 STAR: Final = "*"
 
-_UNFAMILIAR: Final = {
+_NAMES: Final[dict[type, str]] = {
     ast.Try: "a try statement",
     ast.TryStar: "a try statement",
     ast.With: "a with statement",
     ast.Global: "a global variable",
+    ast.Nonlocal: "a nonlocal variable",
+    ast.ClassDef: "a class definition",
+    ast.Import: "an import",
+    ast.ImportFrom: "an import",
+    ast.Yield: "a generator function",
+    ast.YieldFrom: "a generator function",
 }
+"""How messages call some of the syntax that is not listed."""
+
+
+def _refusal(node: ast.AST) -> ast.expr:
+    return _unfamiliar(_NAMES.get(type(node), f"the syntax {type(node).__name__}"))
 
 
 def _unfamiliar(what: str) -> ast.expr:
@@ -51,27 +63,49 @@ class Instrumenter(ast.NodeTransformer):
     """The methods have the names that `ast.NodeTransformer` looks for."""
 
     def visit(self, node: ast.AST) -> ast.AST | list[ast.AST]:
-        """Put a refusal before each statement whose meaning a trace would miss."""
-        if type(node) in _UNFAMILIAR:
-            refusal = ast.copy_location(ast.Expr(_unfamiliar(_UNFAMILIAR[type(node)])), node)
-            return [refusal, self.generic_visit(node)]
+        """Put a refusal before all syntax that is not listed. The node stays, because it may define functions."""
+        if isinstance(node, ast.stmt) and not isinstance(node, STATEMENTS):
+            self.generic_visit(node)
+            refusal = ast.copy_location(ast.Expr(_refusal(node)), node)
+            # The compiler wants some imports and all declarations first.
+            is_first = isinstance(node, ast.ImportFrom | ast.Global | ast.Nonlocal)
+            if getattr(node, "module", None) == "__future__":
+                return node
+            return [node, refusal] if is_first else [refusal, node]
+        if isinstance(node, ast.expr) and not isinstance(node, EXPRESSIONS):
+            return ast.BoolOp(ast.Or(), [_refusal(node), self.generic_visit(node)])  # type: ignore[list-item]
         visited: ast.AST | list[ast.AST] = super().visit(node)
         return visited
 
+    def visit_Name(self, node: ast.Name) -> ast.expr:
+        return hook("listed", node) if isinstance(node.ctx, ast.Load) else node
+
     def visit_Call(self, node: ast.Call) -> ast.expr:
+        function, node.func = node.func, ast.Constant(None)
         self.generic_visit(node)
-        node.func = hook("callee", node.func)
+        if isinstance(function, ast.Attribute) and not function.attr.startswith("__"):
+            function = hook("method", self._owner(function), ast.Constant(function.attr))
+        elif not isinstance(function, ast.Name):
+            function = self.visit(function)  # type: ignore[assignment]
+        node.func = hook("callee", function)
         return node
 
+    def _owner(self, node: ast.Attribute) -> ast.expr:
+        """Any object may be asked for an attribute, such as a helper that the model holds."""
+        owner = node.value
+        if isinstance(owner, ast.Attribute) and not owner.attr.startswith("__"):
+            return hook("member", self._owner(owner), ast.Constant(owner.attr))
+        return owner if isinstance(owner, ast.Name) else self.visit(owner)  # type: ignore[return-value]
+
     def visit_Attribute(self, node: ast.Attribute) -> ast.expr:
-        self.generic_visit(node)
         if not isinstance(node.ctx, ast.Load):
+            self.generic_visit(node)
             node.value = _unfamiliar("an assignment to an attribute")
-        elif node.attr.startswith("__"):  # the compiler may change such a name
-            node.value = hook("concrete", node.value)
-        else:
-            return hook("attribute", node.value, ast.Constant(node.attr))
-        return node
+            return node
+        if node.attr.startswith("__"):  # the compiler may change such a name
+            node.value = hook("concrete", self._owner(node))
+            return hook("listed", node)
+        return hook("attribute", self._owner(node), ast.Constant(node.attr))
 
     def visit_Subscript(self, node: ast.Subscript) -> ast.expr:
         self.generic_visit(node)
@@ -93,9 +127,6 @@ class Instrumenter(ast.NodeTransformer):
         self.generic_visit(node)
         node.value = hook("augmenting", self.visit(changed), node.value)  # type: ignore[arg-type]
         return node
-
-    def visit_Nonlocal(self, node: ast.Nonlocal) -> list[ast.AST]:
-        return [node, ast.copy_location(ast.Expr(_unfamiliar("a nonlocal variable")), node)]
 
     def visit_Assign(self, node: ast.Assign) -> ast.stmt:
         self.generic_visit(node)
@@ -163,7 +194,9 @@ class Instrumenter(ast.NodeTransformer):
         if not isinstance(node, ast.Set) and (is_plain or not isinstance(node.ctx, ast.Load)):
             return node
         parts = [
-            one.value if isinstance(one, ast.Starred) else ast.List([one], ast.Load())
+            hook("spread", one.value)
+            if isinstance(one, ast.Starred)
+            else ast.List([one], ast.Load())
             for one in node.elts
         ]
         return hook("display", ast.Constant(type(node).__name__.lower()), *parts)
@@ -176,7 +209,11 @@ class Instrumenter(ast.NodeTransformer):
             return node
         parts = zip(node.keys, node.values, strict=True)
         return hook(
-            "merge", *(one if key is None else ast.Dict([key], [one]) for key, one in parts)
+            "merge",
+            *(
+                hook("entries", one) if key is None else ast.Dict([key], [one])
+                for key, one in parts
+            ),
         )
 
     def _comprehension(

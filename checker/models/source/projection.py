@@ -5,7 +5,7 @@ from collections.abc import Callable, Hashable, Iterable, Sequence
 from itertools import combinations
 from typing import Final
 
-from gong.checker.limits import watched
+from gong.checker.limits import current_meter, spend, watched
 from gong.checker.model import ANYWHERE, UNKNOWN, Action, Model, State, several
 from gong.checker.models.source import terms
 from gong.checker.models.source.element_view import Elements, cut_ends
@@ -33,6 +33,9 @@ _CHOOSING: Final = (cut_ends, size_of_union, size_of_difference)
 
 _STATES_MAX: Final = 50
 """Following more possible parts than this through one order would take long."""
+
+_PATH_WORK: Final = 20
+"""The work of projecting or evaluating one path."""
 
 _NOTHING: Final = (Path((), STATE),)
 
@@ -83,6 +86,7 @@ def _frozen(key: State) -> State:
 def project(paths: Paths, views: Iterable[View]) -> Paths:
     """Return the paths of an action in a chain of views."""
     for view in views:
+        spend(_PATH_WORK * len(paths))
         paths = view.project(paths)
     return paths
 
@@ -95,6 +99,7 @@ def part_of(state: State, views: Iterable[View]) -> State:
 
 def successors(paths: Paths, state: State) -> set[Hashable]:
     """Return the parts that may follow this one."""
+    current_meter().spend(_PATH_WORK // 2 * len(paths))
     values = {STATE: state}
     results = (evaluate(one.result, values) for one in paths if may_hold(one.conditions, values))
     return {_hashable(one) for result in results for one in options(result)}

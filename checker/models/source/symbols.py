@@ -112,16 +112,22 @@ class Symbol:
         return Symbol(self.context, self.context.term(value, is_nested=True))
 
     def attribute(self, name: str) -> Data:
-        """Return a field or a method."""
+        """Return an attribute that is not called at once. It is a field, unless the type of this value is known."""
+        if self.kind is not None:
+            return self.method(name)
+        if any(hasattr(kind, name) for kind in _BUILT_IN):
+            raise UnsupportedConstruct(f"`{name}`, which may be a field or a built-in method")
         self.context.use(name)
-        function = _METHODS[self.kind].get(name)
-        if function is not None:
+        return self.call(getattr, self, name)
+
+    def method(self, name: str) -> "SymbolicMethod":
+        """Return a method of a built-in type."""
+        self.context.use(name)
+        if (function := _METHODS[self.kind].get(name)) is not None:
             return SymbolicMethod(function, self)
         if name in _PURE_METHODS:
             return SymbolicMethod(partial(self.call, terms.method, name), self)
-        if self.kind is not None or any(hasattr(kind, name) for kind in _BUILT_IN):
-            raise UnsupportedConstruct(f"the method {name}")
-        return self.call(getattr, self, name)
+        raise UnsupportedConstruct(f"the method {name}")
 
     def __bool__(self) -> bool:
         return self.context.decide(self.term)
@@ -153,7 +159,7 @@ class Symbol:
         self.become(self.call(terms.merged, self, entry))
 
     def __delitem__(self, key: Data) -> None:
-        self.attribute("pop")(key)
+        self.method("pop")(key)
 
     def __neg__(self) -> "Symbol":
         return self.call(operator.neg, self)
@@ -191,7 +197,9 @@ class Lazy:
 
 
 class SymbolicMethod(partial[Any]):
-    """A method of a symbol."""
+    """A method of a symbol. It can only be called."""
+
+    __bool__ = __eq__ = __ne__ = __hash__ = _reject("a method as a value")
 
 
 def kind_of(value: Data) -> Kind:
@@ -278,9 +286,9 @@ _METHODS: Final[dict[Kind, dict[str, Callable[..., Any]]]] = {
     set: _CONTAINER_METHODS
     | _SET_METHODS
     | {
-        "add": lambda self, element: self.attribute("update")([element]),
-        "discard": lambda self, element: self.attribute("difference_update")([element]),
-        "remove": lambda self, element: self.attribute("difference_update")([element]),
+        "add": lambda self, element: self.method("update")([element]),
+        "discard": lambda self, element: self.method("difference_update")([element]),
+        "remove": lambda self, element: self.method("difference_update")([element]),
         "update": _set_operation(operator.or_, is_in_place=True),
         "difference_update": _set_operation(operator.sub, is_in_place=True),
     },

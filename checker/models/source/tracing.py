@@ -1,7 +1,8 @@
 """Run a user's `step` on an unknown state, once for each way through it (symbolic execution).
 
 The action is known, so most tests in `step` are too. A test of the state is answered both ways, in separate runs.
-The result is exact or there is none: whatever is not understood raises `UntraceableError`.
+Whatever `constructs` does not list raises `UntraceableError`. The result is meant to be exact, and `agreement`
+tests that before a verdict rests on it.
 
 The paths hold for every state that the traced actions can reach, which induction shows: the initial
 state is plain data (`gong.checker.models.source.plain_data`) of a certain shape, and so is the result
@@ -16,10 +17,11 @@ from functools import partial
 from typing import Any, Final, NoReturn
 
 from gong.checker.errors import CheckerError
-from gong.checker.limits import LimitReached, watched
+from gong.checker.limits import LimitReached, spend, watched
 from gong.checker.model import ILLEGAL, UNKNOWN, Action, Model
 from gong.checker.models.source import terms
 from gong.checker.models.source.calls import call_library
+from gong.checker.models.source.constructs import unlisted_value
 from gong.checker.models.source.instrumenting import STAR, Instrumenter, Shape
 from gong.checker.models.source.plain_data import CONTAINERS, is_atom, is_concrete, is_record
 from gong.checker.models.source.rewriting import Rewriter, is_users
@@ -48,6 +50,9 @@ from gong.checker.support.user_code import place_at
 
 _PATHS_MAX: Final = 200
 """The limit on the runs for one action. It also ends a loop that depends on the state."""
+
+_RUN_WORK: Final = 50
+"""The work of one run."""
 
 _MUTATORS: Final = frozenset({
     "add", "append", "clear", "difference_update", "discard", "extend", "insert",
@@ -188,6 +193,7 @@ class _Tracer:
         for _ in range(_PATHS_MAX):
             if not todo:
                 return tuple(paths)
+            spend(_RUN_WORK)
             conditions: list[Condition] = []
             self._branches.append((todo.pop(), conditions, todo))
             try:
@@ -304,7 +310,20 @@ class _Tracer:
             self.target(owner)
         return partial(call_library, self, function)
 
+    def listed(self, value: Data) -> Data:
+        if type(value) is not Symbol and type(value) not in ATOMS:
+            what = unlisted_value(value, allows_iterators=len(self._branches) == 1)
+            if what is not None:
+                raise UnsupportedConstruct(what)
+        return value
+
+    def method(self, value: Data, name: str) -> Data:
+        return value.method(name) if type(value) is Symbol else self.member(value, name)
+
     def attribute(self, value: Data, name: str) -> Data:
+        return self.listed(self.member(value, name))
+
+    def member(self, value: Data, name: str) -> Data:
         if type(value) is Symbol:
             return value.attribute(name)
         if type(value) is Lazy:
@@ -392,6 +411,16 @@ class _Tracer:
             *(listed[at] for at in range(-after, 0)),
         ]
 
+    def spread(self, value: Data) -> Data:
+        """Return the elements of `*value` at once, because the next element of the display may change it."""
+        return self.callee(list)(value)
+
+    def entries(self, value: Data) -> Data:
+        """Do the same for `**value`."""
+        if kind_of(value) is not dict:
+            raise UnsupportedConstruct("`**` with something other than a dictionary")
+        return self.method(value, "copy")()
+
     def display(self, name: str, *parts: Data) -> Data:
         """Return a container with the elements of all parts."""
         if name != "dict":
@@ -400,9 +429,7 @@ class _Tracer:
         return parts[0] if name == "list" else self.callee(getattr(builtins, name))(*parts)
 
     def merge(self, *parts: Data) -> Data:
-        if any(kind_of(part) is not dict for part in parts):
-            raise UnsupportedConstruct("`**` with something other than a dictionary")
-        result = parts[0].copy() if type(parts[0]) is dict else parts[0].attribute("copy")()
+        result = parts[0]
         for part in parts[1:]:
             result = result | part
         return result

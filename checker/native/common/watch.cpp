@@ -23,6 +23,7 @@ Watch::Watch(nb::handle watch)
       interval_(nb::cast<std::int64_t>(watch.attr("interval_ns"))),
       batch_(nb::cast<std::optional<std::size_t>>(watch.attr("batch_bytes")).value_or(UNLIMITED)),
       unasked_(batch_),
+      batch_steps_(nb::cast<std::optional<std::size_t>>(watch.attr("batch_steps")).value_or(UNLIMITED)),
       outer_(std::exchange(current, this)) {
   released_.emplace();
 }
@@ -34,6 +35,12 @@ bool Watch::ask_is_over() {
   is_over_ = nb::cast<bool>(watch_.attr("is_over")());
   last_ = now();
   return is_over_;
+}
+
+bool Watch::report_steps() {
+  steps_ = 0;
+  const nb::gil_scoped_acquire held;
+  return is_over_ = nb::cast<bool>(watch_.attr("is_spent")());
 }
 
 void Watch::ask_for_room(std::size_t bytes) {

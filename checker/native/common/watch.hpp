@@ -3,6 +3,8 @@
 // A search calls `is_over` at every step, and Python is asked a hundred times a second. That is enough for the time
 // limit, for Ctrl-C and for memory that fills gradually. It is not enough for a hash table or a vector that doubles,
 // so allocations are also counted, and `MemoryLimitReached` is thrown in place of one that would not fit.
+//
+// An allowance of work must end a search at the same step in every run, so the steps are counted too if there is one.
 #pragma once
 
 #include <nanobind/nanobind.h>
@@ -28,7 +30,11 @@ class Watch {
   ~Watch();
 
   // Once this has returned true, it always does.
-  bool is_over() { return is_over_ || now() - last_ < interval_ ? is_over_ : ask_is_over(); }
+  bool is_over() {
+    if (is_over_) return true;
+    if (++steps_ == batch_steps_ && report_steps()) return true;
+    return now() - last_ >= interval_ && ask_is_over();
+  }
 
   // `is_over` in the form that the searches take.
   std::function<bool()> poll() {
@@ -56,12 +62,15 @@ class Watch {
   }
 
   bool ask_is_over();
+  bool report_steps();
   void ask_for_room(std::size_t bytes);
 
   const nanobind::handle watch_;
   const std::chrono::nanoseconds interval_;
   const std::size_t batch_;  // bytes that may be allocated between two requests for room
   std::size_t unasked_;      // how many of those bytes are left
+  const std::size_t batch_steps_;
+  std::size_t steps_ = 0;  // since the last report
   std::chrono::nanoseconds last_ = now();
   bool is_over_ = false;
   Watch* outer_;

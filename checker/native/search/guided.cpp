@@ -33,6 +33,7 @@ constexpr double RECENT_AGE = 3;
 
 constexpr int SETBACKS = 60;          // how often the search for an order of one set may take an operation back
 constexpr std::uint64_t VISIT = 100;  // the work of a visit or a model call, in sets
+constexpr std::uint64_t SET_NS = 15;  // the rough cost of one set
 
 // The operations that have taken effect, and the state after them.
 struct Position {
@@ -188,36 +189,44 @@ class SubsetSums {
   std::vector<std::pair<Fingerprint, std::uint32_t>> sums_;
 };
 
-class GuidedSearch {
+class AnchorSearch final : public GuidedSearch {
  public:
-  GuidedSearch(const Problem& problem, const Guide& guide, const std::function<State(State, Class)>& step,
-               const std::function<bool()>& is_over)
-      : problem_(problem), guide_(guide), is_over_(is_over), arranger_(problem, guide, step) {
+  AnchorSearch(const Problem& problem, const Guide& guide, Ask step, Poll is_over)
+      : problem_(problem),
+        guide_(guide),
+        step_(std::move(step)),
+        is_over_(std::move(is_over)),
+        arranger_(problem, guide, step_) {
     double in_flight = 0;
     for (Op op = 0; op < problem.live_count; ++op) in_flight += op - problem.arrivals[op] + 1;
     width_ = std::max(8.0, in_flight / problem.live_count);
-  }
-
-  void run(Guided& result) {
     Node& root = nodes_.emplace_back();
     arranger_.arrive(root.at);
     root.used = std::make_shared<std::vector<bool>>(problem_.classes.size() - problem_.live_count);
     enqueue(0);
     give_up_at_ = guide_.patience;
+  }
+
+  bool advance(const Poll& should_pause) override {
     while (!queue_.empty() && !must_stop()) {
       const std::uint32_t id = queue_.top().second;
       queue_.pop();
       work_ += VISIT;
       if (!nodes_[id].used && !open(nodes_[id])) continue;
-      if (nodes_[id].at.event > result.event) {
-        if (nodes_[id].at.event == problem_.end) result.order = order(id);
-        result.event = nodes_[id].at.event;
+      if (nodes_[id].at.event > result_.event) {
+        if (nodes_[id].at.event == problem_.end) result_.order = order(id);
+        result_.event = nodes_[id].at.event;
         give_up_at_ = spent() + guide_.patience;
       }
-      if (result.event == problem_.end) break;
+      if (result_.event == problem_.end) break;
       if (visit(id)) enqueue(id);
+      if (should_pause()) return false;
     }
+    return true;
   }
+
+  [[nodiscard]] const Guided& result() const override { return result_; }
+  [[nodiscard]] std::uint64_t work() const override { return SET_NS * spent(); }
 
  private:
   struct Choice {
@@ -430,7 +439,9 @@ class GuidedSearch {
 
   const Problem& problem_;
   const Guide& guide_;
-  const std::function<bool()>& is_over_;
+  const Ask step_;
+  const Poll is_over_;
+  Guided result_;
   Arranger arranger_;
   double width_;  // the average number of live operations in flight
   std::deque<Node> nodes_;
@@ -452,11 +463,9 @@ class GuidedSearch {
 
 }  // namespace
 
-Guided search_guided(const Problem& problem, const Guide& guide, const std::function<State(State, Class)>& step,
-                     const std::function<bool()>& is_over) {
-  Guided result;
-  if (problem.end > 0) GuidedSearch(problem, guide, step, is_over).run(result);
-  return result;
+std::unique_ptr<GuidedSearch> guided_search(const Problem& problem, const Guide& guide, GuidedSearch::Ask step,
+                                            GuidedSearch::Poll is_over) {
+  return std::make_unique<AnchorSearch>(problem, guide, std::move(step), std::move(is_over));
 }
 
 }  // namespace gong::search

@@ -17,6 +17,7 @@
 #pragma once
 
 #include <functional>
+#include <memory>
 #include <vector>
 
 #include "search/problem.hpp"
@@ -39,7 +40,22 @@ struct Guided {
   std::vector<Op> order;  // complete if `event` is the end of the problem, and otherwise empty
 };
 
-Guided search_guided(const Problem& problem, const Guide& guide, const std::function<State(State, Class)>& step,
-                     const std::function<bool()>& is_over);
+class GuidedSearch {
+ public:
+  using Ask = std::function<State(State, Class)>;
+  using Poll = std::function<bool()>;
+
+  virtual ~GuidedSearch() = default;
+
+  // Returns false if the search has only paused. `should_pause` is called between visits.
+  virtual bool advance(const Poll& should_pause) = 0;
+  [[nodiscard]] virtual const Guided& result() const = 0;
+  // As `Search::work`.
+  [[nodiscard]] virtual std::uint64_t work() const = 0;
+};
+
+// `is_over` ends the search permanently. The problem must have a response.
+std::unique_ptr<GuidedSearch> guided_search(const Problem& problem, const Guide& guide, GuidedSearch::Ask step,
+                                            GuidedSearch::Poll is_over);
 
 }  // namespace gong::search

@@ -21,6 +21,9 @@ constexpr std::size_t JUMP = 32;
 // The most states that a stopped search reports. It has run out of time or memory, so reporting must be cheap.
 constexpr std::size_t STOPPED_STATES_MAX = 1'000;
 
+// Rough costs, of which `Search::work` is the sum.
+constexpr std::uint64_t EXPLORE_NS = 400, LIST_NS = 20, TRY_NS = 150, COMPARE_NS = 15;
+
 // Records the order while a path is replayed.
 class OrderRecorder : public Recorder {
  public:
@@ -75,23 +78,22 @@ Search::Search(const Problem& problem, Table::Ask ask, std::function<bool()> pol
       table_(problem, std::move(ask)),
       step_(problem, table_, used_, look_ahead, std::move(may_become)),
       store_(problem, used_),
-      poll_(std::move(poll)) {}
+      poll_(std::move(poll)),
+      deep_(problem),
+      shallow_(problem) {}
 
-Result Search::run() {
-  Window deep(problem_), shallow(problem_);
-  if (step_.first(config_, deep, nullptr) == Step::Progress::finished) {
-    found_ = true;
-    return finish(Status::found);
+Status Search::advance() {
+  if (store_.size() == 0) {
+    if (step_.first(config_, deep_, nullptr) == Step::Progress::finished) return Status::found;
+    store_.add(config_, deep_, NONE, 0);
   }
-  store_.add(config_, deep, NONE, 0);
-  while (true) {
+  do {
     const Event before = store_.furthest();
     const Id deepest = take_deepest();
-    if (deepest == NONE) return finish(Status::stuck);
+    if (deepest == NONE) return Status::stuck;
     newest_ = NONE;
-    explore(deepest, deep, false);
-    if (found_) return finish(Status::found);
-    if (poll_()) return finish(Status::stopped);
+    explore(deepest, deep_, false);
+    if (found_) return Status::found;
     if (store_.furthest() > before) {
       idle_ = 0;
       failures_ = jumps_ = 0;
@@ -99,12 +101,17 @@ Result Search::run() {
       continue;
     }
     advance_or_backtrack();
-    if (step_.is_infeasible() && ++idle_ > IDLE_TURNS_MAX) return finish(Status::stuck);
+    if (step_.is_infeasible() && ++idle_ > IDLE_TURNS_MAX) return Status::stuck;
     const Id shallowest = store_.take_shallowest();
-    if (shallowest == NONE) return finish(Status::stuck);
-    explore(shallowest, shallow, true);
-    if (found_) return finish(Status::found);
-  }
+    if (shallowest == NONE) return Status::stuck;
+    explore(shallowest, shallow_, true);
+    if (found_) return Status::found;
+  } while (!poll_());
+  return Status::stopped;
+}
+
+std::uint64_t Search::work() const {
+  return EXPLORE_NS * explored_ + LIST_NS * listed_ + TRY_NS * tried_ + COMPARE_NS * store_.comparisons();
 }
 
 Id Search::take_deepest() {
@@ -127,6 +134,8 @@ void Search::explore(Id id, Window& window, bool entirely) {
   store_.load(id, config_);
   window.move_to(config_.event);
   step_.moves(config_, window, moves_);
+  ++explored_;
+  listed_ += moves_.size();
   const std::size_t first = store_.was_begun(id) ? 1 : 0;
   std::size_t last = moves_.size();
   if (first == 0) {
@@ -140,6 +149,7 @@ void Search::explore(Id id, Window& window, bool entirely) {
 }
 
 void Search::try_move(Id parent, const Config& config, Move move, Window& window) {
+  ++tried_;
   window.move_to(config.event);
   switch (step_.apply(config, move, window, child_, nullptr)) {
     case Step::Progress::open:

@@ -29,7 +29,7 @@ namespace gong::search {
 enum class Status { found, stuck, stopped, contradicted };
 
 struct Result {
-  Status status;
+  Status status = Status::stopped;
   std::vector<Op> order;       // found: a linearization
   Event event = 0;             // otherwise: the last event that was reached
   std::vector<State> states;   // otherwise: the states at that event; only some of them if the search stopped
@@ -40,12 +40,18 @@ struct Result {
 
 class Search {
  public:
-  // `poll` is called after each turn of the deep end, and returns true to stop the search. `may_become` queries the
+  // `poll` is called after each turn of the two ends, and returns true to stop the search. `may_become` queries the
   // model (see reachability.hpp), and is used only with `look_ahead`.
   Search(const Problem& problem, Table::Ask ask, std::function<bool()> poll, bool look_ahead,
          Reachability::Ask may_become = nullptr);
 
-  Result run();
+  // Searches until there is a result or `poll` stops it. A stopped search continues with the next call.
+  Status advance();
+  // The result, given the status that `advance` has returned last.
+  Result finish(Status status);
+  Result run() { return finish(advance()); }
+  // An estimate of the time so far in nanoseconds, without that of the model. It depends only on the input.
+  [[nodiscard]] std::uint64_t work() const;
   // The last event that was reached. This is still valid after `run` has thrown.
   [[nodiscard]] Event furthest() const { return store_.furthest(); }
 
@@ -57,7 +63,6 @@ class Search {
   void explore(Id id, Window& window, bool entirely);
   void try_move(Id parent, const Config& config, Move move, Window& window);
   std::vector<Op> witness(Id parent, std::uint32_t last_move);
-  Result finish(Status status);
 
   const Problem& problem_;
   Table table_;
@@ -65,6 +70,7 @@ class Search {
   Step step_;
   Store store_;
   std::function<bool()> poll_;
+  Window deep_, shallow_;
   Config config_, child_;
   std::vector<Move> moves_;
   std::uint32_t idle_ = 0;                // turns without progress, once the search is known to fail
@@ -74,6 +80,7 @@ class Search {
   Id goal_parent_ = NONE;
   std::uint32_t goal_move_ = 0;
   bool found_ = false;
+  std::uint64_t explored_ = 0, listed_ = 0, tried_ = 0;  // configurations and moves
 };
 
 }  // namespace gong::search

@@ -45,6 +45,7 @@ bool Store::add(const Config& config, const Window& window, Id parent, std::uint
   std::copy(config.excused.begin(), config.excused.end(), probe_.begin() + static_cast<std::ptrdiff_t>(HEADER + sets_));
   Id& head = head_of(probe_.data(), window);
   for (Id* link = &head; *link != NONE;) {
+    ++comparisons_;
     const Id known = *link;
     const Word* words = words_[known];
     if (dominates(words, probe_.data(), window)) return false;

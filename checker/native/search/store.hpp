@@ -75,6 +75,8 @@ class Store {
   [[nodiscard]] std::uint32_t move(Id id) { return notes_[id]->move; }
   [[nodiscard]] std::size_t size() const { return notes_.size(); }
   [[nodiscard]] Event furthest() const { return furthest_; }
+  // How often `add` has compared two configurations.
+  [[nodiscard]] std::uint64_t comparisons() const { return comparisons_; }
   // The states of all configurations kept, or of those at one event; sorted.
   std::vector<State> states();
   std::vector<State> states_at(Event event);
@@ -119,6 +121,7 @@ class Store {
   std::vector<List> lists_;  // by event
   std::vector<Word> probe_;
   Event furthest_ = 0;
+  std::uint64_t comparisons_ = 0;
   std::int64_t deepest_ = -1;
   Event shallowest_ = 0;
 };

@@ -10,9 +10,7 @@ import re
 from collections import Counter
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
-from itertools import count
 from math import inf
-from types import SimpleNamespace
 from typing import get_args
 
 import pytest
@@ -129,33 +127,6 @@ def test_the_search_explains_a_history_correctly(name: str, engine: str) -> None
     assert len(claims) > 1
 
 
-def test_a_pause_of_the_process_changes_no_explanation(monkeypatch: pytest.MonkeyPatch) -> None:
-    model = KINDS["fifo-queue"].model
-
-    def told(part: list[Operation], *, pause_at: float) -> tuple[str, int]:
-        """Where a second passes before that look at the clock, and none before all others."""
-        looks = count()
-        clock = SimpleNamespace(monotonic=lambda: float(next(looks) >= pause_at))
-        monkeypatch.setattr(culprit, "time", clock)
-        verdict = check(part, model, engine="native", shrink=False)
-        words = verdict.counterexample.explanation if isinstance(verdict, NotLinearizable) else ""
-        return words, next(looks)
-
-    paused = 0
-    for part in histories("fifo-queue", 20, seed=21):
-        words, looks = told(part, pause_at=inf)
-        paused += looks
-        for look in range(looks):
-            assert told(part, pause_at=look)[0] == words
-    assert paused
-
-
-def test_only_one_pause_does_not_count(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(culprit, "time", SimpleNamespace(monotonic=count().__next__))
-    share = culprit.SubMeter(Meter(Budget()), 0.5)
-    assert [share.is_late(), share.is_late()] == [False, True]
-
-
 @pytest.mark.parametrize("name", KINDS)
 def test_the_explanation_of_a_core_is_true(name: str, monkeypatch: pytest.MonkeyPatch) -> None:
     """The words of the search again, about the few operations that were left."""
@@ -254,11 +225,11 @@ def test_engine_findings_are_true() -> None:
 
 
 @pytest.mark.skipif(native_search() is None, reason="no native engine in this build")
-@pytest.mark.parametrize("timeout_s", [0.3, -1.0])
-def test_search_findings_are_true(timeout_s: float, monkeypatch: pytest.MonkeyPatch) -> None:
+@pytest.mark.parametrize("work", [300_000, -1])
+def test_search_findings_are_true(work: int, monkeypatch: pytest.MonkeyPatch) -> None:
     """Also where it has no time to look for the first operation without a place."""
-    monkeypatch.setattr(culprit, "_PLAIN_S", -1.0)
-    monkeypatch.setattr(culprit, "_EXTRA_S", timeout_s)
+    monkeypatch.setattr(culprit, "_PLAIN_WORK", -1)
+    monkeypatch.setattr(culprit, "EXTRA_WORK", work)
     found = Counter[type]()
     for name, kind in KINDS.items():
         for part in histories(name, 60 * BUDGET, seed=31):
@@ -267,7 +238,7 @@ def test_search_findings_are_true(timeout_s: float, monkeypatch: pytest.MonkeyPa
                 hold(answer.finding, part, kind.model, answer.counterexample.operations)
                 found[type(answer.finding)] += 1
     assert set(found) == (
-        {NoLinearizationPoint} if timeout_s > 0 else {NoLinearizationPoint, InvalidPrefix}
+        {NoLinearizationPoint} if work > 0 else {NoLinearizationPoint, InvalidPrefix}
     )
 
 

@@ -129,9 +129,7 @@ def machine(monkeypatch: pytest.MonkeyPatch) -> Machine:
     clock = SimpleNamespace(monotonic=fake.monotonic)
     for name, value in {
         "budget.time": clock,
-        "linearizability.search.culprit.time": clock,
         "limits.monotonic": fake.monotonic,
-        "sequential.decide.monotonic": fake.monotonic,
         "budget.resident_bound_mb": lambda: math.inf,
         "budget.resident_mb": fake.resident_mb,
         "budget._MEMORY_EVERY_S": 0.0,

@@ -15,8 +15,6 @@ from gong.history.ranks import with_distinct_ranks
 from tests.support.checker.generators import KINDS, SPECIAL, histories
 from tests.support.strategies import operation
 
-pytestmark = pytest.mark.usefixtures("patient_weaker_orders")
-
 CLOCKS: dict[str, Callable[[int], Any]] = {
     "nanoseconds below 2**31": lambda rank: rank * 50_000_000,
     "nanoseconds since 1970": lambda rank: 1_800_000_000 * 10**9 + rank * 10**9,

@@ -18,7 +18,7 @@ def decide(
 ) -> bool | None:
     """Whether there is an order; what is found is replayed. None: not decided in time."""
     meter = Meter(Budget(time_limit_s=limit_s))
-    found = search_history(operations, model, order, meter, engine=engine, explain_s=0.0)
+    found = search_history(operations, model, order, meter, engine=engine, explain_work=0)
     match found:
         case Accepted(placed):
             assert validate_order(operations, model, placed, order) is None, operations

@@ -5,7 +5,6 @@ from collections.abc import Iterator
 from typing import Final
 
 from gong.checker.errors import ModelError
-from gong.checker.limits import current_meter
 from gong.checker.linearizability.search.greedy.prefixes import Prefix, PrefixTree
 from gong.checker.linearizability.search.lowering import (
     NO_STATE,
@@ -13,16 +12,14 @@ from gong.checker.linearizability.search.lowering import (
     OBSERVER,
     OTHER,
     Lowered,
-    NativeResult,
+    NativeRun,
     native_search,
-    run,
 )
-from gong.checker.linearizability.search.rounds import Round
 from gong.checker.linearizability.search.table import TransitionTable
 from gong.checker.models.starting import starting_in
 
-_FIRST_S: Final = 0.002
-"""The CPU time of the first try. The native search cannot be continued, so each try gets twice as much."""
+_SLICE: Final = 1_000
+"""The work between two yields."""
 
 
 def search_window(
@@ -59,17 +56,11 @@ def search_window(
         targets=[NOT_ASKED] * len(classes),
         grows=[0] * len(classes),
     )
-    seconds = _FIRST_S
-    while True:
-        try:
-            meter = Round(current_meter(), seconds)
-            answer = run(native, table, lowered, meter, end=live.index(goal) + 1)
-        except ModelError:
-            return  # an observer has changed the state; the other searches deal with the model's exceptions
-        if isinstance(answer, NativeResult):
-            break
-        seconds *= 2
-        yield None
+    try:
+        run = NativeRun(native, table, lowered, end=live.index(goal) + 1)
+        answer = yield from run.slices(_SLICE)
+    except ModelError:
+        return  # an observer has changed the state; the other searches deal with the model's exceptions
     chain = prefixes.replay(start, [numbers[one] for one in answer.order])
     if chain and prefixes.event(chain[-1]) > goal:
         yield chain[-1]

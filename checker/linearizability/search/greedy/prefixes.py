@@ -5,12 +5,15 @@ from collections.abc import Collection, Hashable, Iterable
 from typing import Final
 
 from gong.checker.errors import StepError
-from gong.checker.limits import check_time, watched
+from gong.checker.limits import check_time, current_meter, watched
 from gong.checker.linearizability.search.guessed_declarations import family_of
 from gong.checker.linearizability.search.prepare import Problem
 from gong.checker.model import State
 from gong.checker.models.source.comparisons import Comparisons, FailedComparison
 from gong.checker.support.distance import Distance
+
+_GAP_WORK: Final = 20
+"""The work of measuring a gap, and of the hints that use it."""
 
 
 class Prefix:
@@ -156,6 +159,7 @@ class PrefixTree:
             found = self.mismatch(prefix, number)
             gap = 0 if found is None else 1 + self._distances[self.families[number]](*found)
             prefix.gaps[number] = gap
+            current_meter().spend(_GAP_WORK)
         return gap
 
     def _settle(self, prefix: Prefix, pending: list[int], event: int) -> None:

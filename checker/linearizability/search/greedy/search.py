@@ -2,13 +2,12 @@
 
 import copy
 import heapq
-import time
 from collections import Counter
 from collections.abc import Iterator, Sequence
 from math import inf
 from typing import Final
 
-from gong.checker.budget import Meter
+from gong.checker.limits import STEP_WORK, current_meter
 from gong.checker.linearizability.search.greedy.hints import Hints
 from gong.checker.linearizability.search.greedy.mentions import Mentions
 from gong.checker.linearizability.search.greedy.neighbourhoods import (
@@ -19,22 +18,23 @@ from gong.checker.linearizability.search.greedy.neighbourhoods import (
 )
 from gong.checker.linearizability.search.greedy.prefixes import Prefix, PrefixTree
 from gong.checker.linearizability.search.prepare import Problem
+from gong.checker.linearizability.search.wing_gong import SearchAccepted
 
-_TURN_S: Final = 0.001
-"""The CPU time of one turn of a search for a repair. The one that goes back twice as far begins a turn later."""
+_TURN: Final = 1_000
+"""The work of one turn of a search for a repair. The one that goes back twice as far begins a turn later."""
 
-_DOUBT_S: Final = 0.05
-"""The time for finding a better repair than one that contradicts the order which results suggest."""
+_DOUBT: Final = 50_000
+"""The work for finding a better repair than one that contradicts the order which results suggest."""
 
 _FURTHER_BACK: Final = 1.5
-"""A search that goes back twice as far gets this much less of the time."""
+"""A search that goes back twice as far gets this much less of the work."""
 
 _PRIOR: Final = 3
-"""Time is divided among the neighbourhoods by their successes, to each of which this is added."""
+"""Work is divided among the neighbourhoods by their successes, to each of which this is added."""
 
 
 class GreedySearch:
-    """The greedy search of one object. It can be interrupted and continued."""
+    """The greedy search of one object."""
 
     def __init__(self, problem: Problem, observers: list[bool]) -> None:
         """`observers` guesses for each class whether it never changes the state."""
@@ -45,7 +45,6 @@ class GreedySearch:
         self.path = [self.prefixes.root()]
         """The prefixes of the best order."""
         self._successes = Counter[Neighbourhood]()
-        self._steps = self._search()
 
     @property
     def event(self) -> int:
@@ -56,16 +55,14 @@ class GreedySearch:
         """Return the best order, which is valid up to `event`."""
         return [one for prefix in self.path for one in (prefix.move, *prefix.observed) if one >= 0]
 
-    def run(self, meter: Meter) -> bool:
-        """Continue until the meter runs out, and return whether the order is complete.
-
-        Raises:
-            LimitReached: the check has reached one of its limits. The search cannot be continued after that.
-        """
-        for _ in self._steps:
-            if meter.exhausted() is not None:
-                break
-        return self.event == self.prefixes.end
+    def slices(self) -> Iterator[SearchAccepted | None]:
+        """Yield None after each move, and at last the order, unless no repair is left to try."""
+        meter = current_meter()
+        for _ in self._search():
+            meter.spend(STEP_WORK)
+            yield None
+        if self.event == self.prefixes.end:
+            yield SearchAccepted(self.order())
 
     def _search(self) -> Iterator[None]:
         while self.event < self.prefixes.end:
@@ -103,26 +100,27 @@ class GreedySearch:
         repairs = Repairs(self.prefixes, self.mentions, self._hints, path)
         searches: dict[tuple[int, int], Iterator[Prefix | None] | None] = {}
         costs = [1 / (_PRIOR + self._successes[one]) for one in neighbourhoods]
-        heap = sorted((_TURN_S * cost, which, 0) for which, cost in enumerate(costs))
-        doubtful, until = None, inf
-        while heap and time.thread_time() < until:
+        heap = sorted((_TURN * cost, which, 0) for which, cost in enumerate(costs))
+        doubtful, until, meter = None, inf, current_meter()
+        while heap and meter.spent < until:
             spent, which, level = heapq.heappop(heap)
-            cost, started = costs[which] * _FURTHER_BACK**level, time.thread_time()
+            cost, started = costs[which] * _FURTHER_BACK**level, meter.spent
             if (which, level) not in searches:
                 one = neighbourhoods[which]
                 search = self._rewind(path, level) if one is REWIND else repairs.search(one, level)
                 searches[which, level] = search
                 if search is not None:
-                    heapq.heappush(heap, (spent + _TURN_S * cost, which, level + 1))
+                    heapq.heappush(heap, (spent + _TURN * cost, which, level + 1))
             for found in searches[which, level] or ():
-                took_s = time.thread_time() - started
+                meter.spend(STEP_WORK)
+                took = meter.spent - started
                 if found is not None and self._is_out_of_order(_added(path, found)):
-                    doubtful, until = doubtful or found, min(until, started + _DOUBT_S)
+                    doubtful, until = doubtful or found, min(until, started + _DOUBT)
                 elif found is not None:
                     self._successes[neighbourhoods[which]] += 1
                     yield found
-                elif took_s > _TURN_S:
-                    heapq.heappush(heap, (spent + cost * took_s, which, level))
+                elif took > _TURN:
+                    heapq.heappush(heap, (spent + cost * took, which, level))
                     break
             yield None
         yield doubtful

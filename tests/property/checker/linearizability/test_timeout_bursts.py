@@ -14,7 +14,7 @@ from benchmarks import shapes
 from benchmarks.grid_histories import Cell
 from gong.checker import UNKNOWN, Action, Budget, Model, check, find_model
 from gong.checker.linearizability.key_engine import Accepted, Declined
-from gong.checker.linearizability.search.guided import guide_of, search_guided
+from gong.checker.linearizability.search.guided import AdditiveSearch, guide_of
 from gong.checker.linearizability.search.lowering import lower, native_search
 from gong.checker.linearizability.search.prepare import prepare
 from gong.checker.linearizability.search.wing_gong import SearchAccepted
@@ -119,7 +119,8 @@ def test_the_guided_search_finds_nearly_all_orders_and_only_valid_ones() -> None
         guide = guide_of(problem.table, lowered)
         if guide is None:  # nothing was read
             continue
-        answer = search_guided(problem, lowered, guide)
+        search = AdditiveSearch(problem, lowered)
+        answer = next(filter(None, search.slices()), None)
         if isinstance(answer, SearchAccepted):
             order = [problem.operations[number].index for number in answer.order]
             assert validate_order(part, model, order) is None, part
@@ -127,7 +128,7 @@ def test_the_guided_search_finds_nearly_all_orders_and_only_valid_ones() -> None
             continue
         missed += exhaustive(part, model)
         # An undecided verdict says that the operations before this response have an order.
-        assert exhaustive(cut_at(part, problem.operations[answer].return_), model), part
+        assert exhaustive(cut_at(part, problem.operations[search.reached].return_), model), part
     assert found > 100 * BUDGET
     assert missed < found / 5
 

@@ -29,7 +29,7 @@ from gong.checker.explain.wording import explanation_text
 from gong.checker.linearizability.key_engine import Refuted
 from gong.checker.linearizability.search.lowering import native_search
 from gong.checker.sequential import Consistency, validate_order
-from gong.checker.sequential.decide import search_history
+from gong.checker.sequential.decide import EXPLAIN_WORK, search_history
 from gong.history import Operation, Outcome
 from tests.support.checker.brute_force import is_legal, subsets
 from tests.support.checker.brute_force_sequential import (
@@ -111,9 +111,9 @@ def why_there_is_none(
     operations: list[Operation], model: Model, order: Consistency
 ) -> Iterator[Finding]:
     """What each of the searches finds, where there is no order."""
-    for engine, seconds in (("auto", 0.0), ("auto", 1.0), ("reference", 1.0)):
+    for engine, work in (("auto", 0), ("auto", EXPLAIN_WORK), ("reference", EXPLAIN_WORK)):
         meter = Meter(Budget())
-        answer = search_history(operations, model, order, meter, engine=engine, explain_s=seconds)
+        answer = search_history(operations, model, order, meter, engine=engine, explain_work=work)
         if isinstance(answer, Refuted):
             assert answer.finding is not None
             yield answer.finding

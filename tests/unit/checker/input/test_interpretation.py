@@ -21,8 +21,6 @@ from gong.history.event import KINDS
 from gong.history.files import columnar
 from gong.history.formats import operations
 
-pytestmark = pytest.mark.usefixtures("patient_weaker_orders")
-
 Step = tuple[str, Any, dict[str, Any]]
 """An operation's name, its argument, and the fields of its response."""
 

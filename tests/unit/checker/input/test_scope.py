@@ -22,8 +22,6 @@ from gong.checker import (
 from gong.history import History, Info, Invocation, Ok, Operation, Outcome, load
 from tests.support.strategies import operation
 
-pytestmark = pytest.mark.usefixtures("patient_weaker_orders")
-
 REGISTER = find_model("register")
 FAILED = operation(0, "write", 1, call=0, return_=1, outcome=Outcome.FAILED)
 UNANSWERED = operation(1, "write", 1, call=2, return_=None)

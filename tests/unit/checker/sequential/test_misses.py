@@ -41,7 +41,7 @@ def refuted(operations: list[Operation]) -> str:
     order = Consistency.SEQUENTIAL
     reference = search_history(operations, CAS, order, Meter(Budget()), engine="reference")
     assert isinstance(reference, Refuted)
-    found = search_history(operations, CAS, order, Meter(Budget()), explain_s=0.0)
+    found = search_history(operations, CAS, order, Meter(Budget()), explain_work=0)
     assert isinstance(found, Refuted)
     return found.counterexample.explanation
 

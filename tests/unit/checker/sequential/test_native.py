@@ -151,7 +151,7 @@ def test_a_cycle_of_distinct_values_is_refuted_with_the_cycle() -> None:
     assert "must come before step 2, because process 0 issued them in that order." in words
     assert found.counterexample.operations == (0, 1, 2, 3)
     quick = search_history(
-        operations, REGISTER, Consistency.SEQUENTIAL, Meter(Budget()), explain_s=0.0
+        operations, REGISTER, Consistency.SEQUENTIAL, Meter(Budget()), explain_work=0
     )
     assert isinstance(quick, Refuted)
     assert quick.counterexample.explanation == words

@@ -23,8 +23,6 @@ from tests.support.paths import TESTS
 from tests.support.strategies import operation, timeline
 from tests.support.time_limits import SLACK_S
 
-pytestmark = pytest.mark.usefixtures("patient_weaker_orders")
-
 REGISTER = find_model("register")
 
 STALE = str(TESTS / "data" / "histories" / "bad" / "register-stale-read.jsonl")

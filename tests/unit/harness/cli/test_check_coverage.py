@@ -157,7 +157,6 @@ def test_keys_with_violations_are_counted(
     gong: Gong, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, rounds: int
 ) -> None:
     monkeypatch.setattr(other_keys, "_ROUNDS_MAX", rounds)
-    monkeypatch.setattr(other_keys, "ALLOWANCE_S", 60.0)
     arguments = "check", stale_keys(tmp_path), "--model", "register"
     assert "3 of 5 keys have violations." in gong(*arguments).out
     assert json.loads(gong(*arguments, "--json").out)["violated_keys"] == {
@@ -169,8 +168,8 @@ def test_keys_with_violations_are_counted(
 def test_keys_that_were_not_checked_are_not_counted_as_valid(
     gong: Gong, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(other_keys, "ALLOWANCE_S", 0.0)
-    monkeypatch.setattr(other_keys, "monotonic", lambda: 0.0)  # the deadline is long past
+    monkeypatch.setattr(other_keys, "ALLOWED_WORK", -1)
+    monkeypatch.setattr(other_keys, "_PER_OPERATION", -1)
     result = gong("check", stale_keys(tmp_path), "--model", "register")
     assert "At least 1 of 5 keys has a violation; 4 could not be checked" in result.out
 

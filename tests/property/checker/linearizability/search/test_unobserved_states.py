@@ -13,7 +13,6 @@ from msgspec import structs
 
 from gong.checker import Budget, NotLinearizable, VerdictKind, check, find_model
 from gong.checker.budget import Meter
-from gong.checker.linearizability.search import culprit
 from gong.checker.linearizability.search.lowering import (
     NO_STATE,
     NativeResult,
@@ -111,8 +110,7 @@ def test_unobserved_writes_with_unknown_outcome_do_not_multiply_the_work() -> No
 
 
 @pytest.mark.slow
-def test_a_violation_is_explained_as_without_the_reduction(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(culprit, "_EXTRA_S", 60.0)  # with any explanation, on a slow machine too
+def test_a_violation_is_explained_as_without_the_reduction() -> None:
     verdict = check(broken_history(), find_model("cas-register"), engine="native", shrink=False)
     assert isinstance(verdict, NotLinearizable)
     assert "returned" in verdict.counterexample.explanation

@@ -11,17 +11,14 @@ from benchmarks import plain_models
 from benchmarks.plain_histories import WORKLOADS, Workload, history_of, stalls
 from gong.checker import ILLEGAL, Budget, Linearizable, Model, NotLinearizable, check
 from gong.checker.budget import Meter
-from gong.checker.linearizability.search import attempts
 from gong.checker.linearizability.search.few_states import with_proven_effects
 from gong.checker.linearizability.search.greedy.search import GreedySearch
 from gong.checker.linearizability.search.guessed_declarations import Guesser
 from gong.checker.linearizability.search.guesses import GuessedSearch
 from gong.checker.linearizability.search.like_collections import AsCollection
-from gong.checker.linearizability.search.lowering import lower, native_search, run
+from gong.checker.linearizability.search.lowering import NativeRun, lower, native_search, run
 from gong.checker.linearizability.search.prepare import prepare
-from gong.checker.linearizability.search.rounds import FirstLook
-from gong.checker.linearizability.search.windows import stuck_near
-from gong.checker.linearizability.search.wing_gong import SearchAccepted
+from gong.checker.linearizability.search.windows import search_windows
 from gong.checker.linearizability.shrink import shrinker
 from gong.checker.linearizability.shrink.recheck import find_violation
 from gong.checker.linearizability.witness import validate_order
@@ -30,6 +27,7 @@ from gong.history import Outcome
 from tests.support.checker.brute_force import brute_force
 from tests.support.checker.generated_models import generate
 from tests.support.checker.styled_models import TRACEABLE
+from tests.support.checker.turns import hold_back_exhaustive_search
 from tests.support.strategies import operation
 
 NATIVE = native_search()
@@ -69,6 +67,10 @@ def small_history(workload, seed, *, operations=8, clients=4):
     return history
 
 
+def result_of(slices):
+    return next(filter(None, slices), None)
+
+
 def indices(problem, order):
     return [problem.operations[number].index for number in order]
 
@@ -78,16 +80,15 @@ def indices(problem, order):
 def test_an_order_from_guesses_is_a_linearization(name, seeds):
     model, found_count = ALL[name].model, 0
     for seed in seeds:
-        history, meter = small_history(ALL[name], seed), Meter(Budget())
+        history = small_history(ALL[name], seed)
         problem = prepare(history, model)
         lowered = lower(problem)
-        run(NATIVE, problem.table, lowered, FirstLook(meter, problem.table, steps=seed % 12))
+        NativeRun(NATIVE, problem.table, lowered).advance(10 * (seed % 12))
         guesser = Guesser(problem.table, lowered)
-        greedy = GreedySearch(problem, guesser.observers())
         results = (
-            GuessedSearch(NATIVE, problem, guesser).run(meter),
-            AsCollection(problem, guesser.observers()).order(),
-            SearchAccepted(greedy.order()) if greedy.run(meter) else None,
+            result_of(GuessedSearch(NATIVE, problem, guesser).slices()),
+            result_of(AsCollection(problem, guesser.observers()).slices()),
+            result_of(GreedySearch(problem, guesser.observers()).slices()),
         )
         for found in filter(None, results):
             assert validate_order(history, model, indices(problem, found.order)) is None, seed
@@ -97,14 +98,7 @@ def test_an_order_from_guesses_is_a_linearization(name, seeds):
 
 @pytest.fixture
 def without_exhaustive_turns(monkeypatch):
-    """Let the other searches decide short histories too. The exhaustive one still has the last word."""
-    search = attempts.Attempts._exhaustively
-    monkeypatch.setattr(attempts, "_ROUNDS_S", (0.02,))
-    monkeypatch.setattr(
-        attempts.Attempts,
-        "_exhaustively",
-        lambda self, meter: search(self, meter) if meter is self._meter else None,
-    )
+    hold_back_exhaustive_search(monkeypatch, turns=30)
 
 
 def has_part(verdict):
@@ -146,7 +140,7 @@ def test_proven_declarations_change_no_verdict(name, seeds):
     for seed in seeds:
         history = small_history(ALL[name], seed)
         problem = prepare(history, model)
-        proven = with_proven_effects(problem.table, lower(problem), Meter(Budget()))
+        proven = with_proven_effects(problem.table, lower(problem), 10**9)
         answer = run(NATIVE, problem.table, proven, Meter(Budget()))
         if answer.status == "found":
             assert validate_order(history, model, indices(problem, answer.order)) is None, seed
@@ -164,7 +158,7 @@ def test_a_violation_in_a_window_is_one_in_the_history_up_to_its_culprit(seeds):
         history = small_history(Workload(model, draw), seed, operations=8, clients=2)
         problem = prepare(history, model)
         for event in range(problem.live_count):
-            stuck = stuck_near(NATIVE, problem, lower(problem), event, Meter(Budget()))
+            stuck = result_of(search_windows(NATIVE, problem, lower(problem), event))
             if stuck is not None:
                 end = problem.operations[stuck.event].return_
                 until = [
@@ -191,7 +185,7 @@ def test_a_window_keeps_the_results_of_the_operations_that_overlap_its_anchor():
         operation(2, "read", None, ["a"], call=4, return_=5),
     ]
     problem = prepare(history, Strict())
-    assert stuck_near(NATIVE, problem, lower(problem), 2, Meter(Budget())) is None
+    assert result_of(search_windows(NATIVE, problem, lower(problem), 2)) is None
 
 
 class Log(Model):

@@ -12,15 +12,12 @@ from benchmarks.crash_histories import WORKLOADS, with_crashes
 from benchmarks.plain_histories import stalls
 from gong import ILLEGAL, UNKNOWN, Model
 from gong.checker import Action, Budget, Linearizable, Undecided, check
-from gong.checker.budget import Meter
 from gong.checker.errors import StepError
-from gong.checker.linearizability.search import attempts
 from gong.checker.linearizability.search.greedy.search import GreedySearch
 from gong.checker.linearizability.search.guessed_declarations import Guesser
 from gong.checker.linearizability.search.guesses import GuessedSearch
-from gong.checker.linearizability.search.lowering import lower, native_search, run
+from gong.checker.linearizability.search.lowering import NativeRun, lower, native_search
 from gong.checker.linearizability.search.prepare import prepare
-from gong.checker.linearizability.search.rounds import FirstLook
 from gong.checker.linearizability.search.suspicions import suspicion_of
 from gong.checker.models.source.tracing import UntraceableError, trace
 from gong.checker.support.shrink_steps import Part, PartKind, Rule
@@ -28,6 +25,7 @@ from gong.checker.support.user_code import module_from_file
 from gong.checker.verifier.certificate import certify, read, sealed, write
 from gong.checker.verifier.verify import verify
 from gong.harness.formatting.verdict_json import as_json
+from tests.support.checker.turns import hold_back_exhaustive_search
 from tests.support.strategies import operation
 
 pytestmark = pytest.mark.skipif(native_search() is None, reason="no native engine in this build")
@@ -116,12 +114,7 @@ class Versions(gong.Model):
 def test_an_undecided_check_names_the_suspect_and_declarations_that_decide_it(
     tmp_path, monkeypatch
 ):
-    def stop_at_last(self, meter):
-        return None if meter is self._meter else search(self, meter)
-
-    search = attempts.Attempts._exhaustively
-    monkeypatch.setattr(attempts, "_ROUNDS_S", (0.1, 0.3))
-    monkeypatch.setattr(attempts.Attempts, "_exhaustively", stop_at_last)
+    hold_back_exhaustive_search(monkeypatch, turns=40, then_stops=True)
     history = stalls(150, every=30, is_stale=True)
     (tmp_path / "looping.py").write_text(LOOPING)
     verdict = check(history, module_from_file(tmp_path / "looping.py").Versions(), budget=BUDGET)
@@ -158,12 +151,12 @@ class Latest(Model):
 
 
 def greedy_search(history, model):
-    problem, meter = prepare(history, model), Meter(Budget())
+    problem = prepare(history, model)
     lowered = lower(problem)
-    run(native_search(), problem.table, lowered, FirstLook(meter, problem.table, 3))
+    NativeRun(native_search(), problem.table, lowered).advance(20)
     guesser = Guesser(problem.table, lowered)
     greedy = GreedySearch(problem, guesser.observers())
-    greedy.run(meter)
+    list(greedy.slices())
     return guesser, greedy
 
 
@@ -181,7 +174,7 @@ def test_a_guess_that_a_valid_order_contradicts_makes_no_violation_probable():
         requests += [("post", number, None), ("latest", None, [*range(number, -1, -1)][:5])]
     guesser, greedy = greedy_search(in_turn(*requests, ("latest", None, [9])), Latest())
     guessed = GuessedSearch(native_search(), greedy.prefixes.problem, guesser)
-    guessed.run(Meter(Budget()))
+    list(guessed.slices())
     assert guessed.is_refuted
     suspicion = suspicion_of(greedy, guesser, guessed, None)
     assert suspicion.assumption is None

@@ -20,8 +20,6 @@ from gong.checker.verifier.verify import verify
 from gong.history import Invocation, Ok, Operation, record
 from tests.support.strategies import timeline
 
-pytestmark = pytest.mark.usefixtures("patient_weaker_orders")
-
 Row = tuple[str, Any, Any, int, int | None]
 
 SET = find_model("set")

@@ -1,0 +1,92 @@
+"""Let several searches of one object take turns, until one of them has a result.
+
+Turns are measured in counted work (`gong.checker.budget`), so the same search wins in every run. The search with the
+least *debt* goes next. Work adds to its debt, and progress through the history pays it off.
+"""
+
+from collections.abc import Iterator, Sequence
+from typing import Final, NamedTuple, Protocol
+
+from gong.checker.limits import current_meter, spend
+from gong.checker.linearizability.key_engine import Refuted
+from gong.checker.linearizability.search.wing_gong import SearchAccepted, SearchStuck
+
+TURN: Final = 10_000
+"""The work of one turn."""
+
+_PER_RESPONSE: Final = 1_000
+"""The debt that getting past one more response pays off. A search that needs less work than that keeps its turn."""
+
+_CREDIT_MAX: Final = 50_000
+"""The most work that a search can save up by its progress, and spend when it is stuck."""
+
+_PATIENCE: Final = 5_000_000
+"""With each multiple of this work, a search that may never decide gets a smaller share."""
+
+Result = SearchAccepted | SearchStuck | Refuted
+
+Slices = Iterator[Result | None]
+
+
+class Search(Protocol):
+    """One way to decide an object."""
+
+    @property
+    def reached(self) -> int:
+        """The last response that the search got to, or 0 if it does not look for an order."""
+
+    def slices(self) -> Slices:
+        """Yield None after at most about a turn of work, and at last the result. End without one to give up.
+
+        The work is what `gong.checker.limits` counts. A search that waits for another yields without any.
+        """
+
+
+class Entry(NamedTuple):
+    """A search, and how much it may work compared with the others."""
+
+    search: Search
+    share: float = 1.0
+    is_complete: bool = False
+    """Whether it decides every history in the end."""
+
+
+def take_turns(entries: Sequence[Entry]) -> Result:
+    """Return the first result. Of searches with equal debts, the first in the list goes first.
+
+    Raises:
+        LimitReached: see `gong.checker.limits`.
+    """
+    assert any(entry.is_complete for entry in entries)
+    running, now = [_Running(entry) for entry in entries], 0.0
+    while True:
+        one = min(running, key=lambda one: one.debt)
+        now = max(now, one.debt)
+        try:
+            if (found := one.take_turn()) is not None:
+                return found
+        except StopIteration:
+            running.remove(one)
+        one.debt = max(one.debt, now - _CREDIT_MAX)
+        spend(0)
+
+
+class _Running:
+    def __init__(self, entry: Entry) -> None:
+        self._entry, self._slices = entry, entry.search.slices()
+        self._spent = self._reached = 0
+        self.debt = 0.0
+
+    def take_turn(self) -> Result | None:
+        meter, entry = current_meter(), self._entry
+        start, before = meter.spent, -1
+        while before < meter.spent < start + TURN:
+            before = meter.spent
+            if (found := next(self._slices)) is not None:
+                return found
+        self._spent += meter.spent - start
+        price = 1 if entry.is_complete else 1 + self._spent / _PATIENCE
+        progress = max(0, entry.search.reached - self._reached)
+        self._reached += progress
+        self.debt += max(TURN, meter.spent - start) * price / entry.share - _PER_RESPONSE * progress
+        return None

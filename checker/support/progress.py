@@ -1,0 +1,47 @@
+"""Tell the caller of a check what the check suspects, while it goes on."""
+
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+from contextvars import ContextVar
+from time import monotonic
+from typing import Final
+
+_FIRST_WAIT_S: Final = 3.0
+"""How long a suspicion must last before it is shown. Most are proved or dispelled sooner."""
+
+
+class _Listener:
+    """Shows each suspicion that lasts. The wait doubles each time, which bounds the output of a long check."""
+
+    def __init__(self, show: Callable[[str], None]) -> None:
+        self._show, self._wait_s = show, _FIRST_WAIT_S
+        self._operation, self._since = -1, 0.0
+        self._shown: set[int] = set()
+
+    def note(self, operation: int, explanation: object) -> None:
+        now = monotonic()
+        if operation != self._operation:
+            self._operation, self._since = operation, now
+        if operation not in self._shown and now - self._since >= self._wait_s:
+            self._shown.add(operation)
+            self._wait_s *= 2
+            self._show(str(explanation))
+
+
+_listener: Final[ContextVar[_Listener | None]] = ContextVar("listener", default=None)
+
+
+@contextmanager
+def showing_suspicions(show: Callable[[str], None]) -> Iterator[None]:
+    """Within this block, call `show` with the explanation of a violation that a check has suspected for a while."""
+    token = _listener.set(_Listener(show))
+    try:
+        yield
+    finally:
+        _listener.reset(token)
+
+
+def suspect(operation: int, explanation: object) -> None:
+    """Say that the result of this operation is still suspected. A search calls this again and again."""
+    if (listener := _listener.get()) is not None:
+        listener.note(operation, explanation)
