@@ -12,7 +12,6 @@ import shlex
 from collections.abc import Callable, Hashable, Iterable, Sequence
 from heapq import nsmallest
 from itertools import combinations
-from time import monotonic
 from typing import Any, Final
 
 from msgspec.structs import replace
@@ -28,9 +27,9 @@ from gong.history.schema.fields import IGNORED, Record, describe_fields, plain
 Recheck = Callable[[list[Operation], Meter], Verdict]
 """Checks other operations in the same way as the history was checked."""
 
-_SECONDS: Final = 5.0
-_SECONDS_PER_OPERATION: Final = 20e-6
-"""The time allowed if the caller's limit is not shorter; enough to read the file again and check it."""
+_WORK: Final = 5_000_000
+_WORK_PER_OPERATION: Final = 20
+"""The work allowed, which is enough to read the file again and check it."""
 
 _PREFIX: Final = 2_000
 """A field is tried on this many of the earliest operations first, which rules out most fields at once."""
@@ -55,10 +54,7 @@ def caveat(
     Raises:
         OperationError: a field explains the violation and behaves like part of a key.
     """
-    seconds = _SECONDS + _SECONDS_PER_OPERATION * len(history.operations)
-    if meter.deadline is not None:
-        seconds = min(seconds, meter.deadline - monotonic())
-    own = Meter(Budget(time_limit_s=seconds, memory_limit_mb=meter.budget.memory_limit_mb))
+    own = meter.rest().allowing(_WORK + _WORK_PER_OPERATION * len(history.operations))
     trial = _Trial(history, own, recheck)
     try:
         with limited(own):

@@ -15,8 +15,7 @@ from typing import Final
 
 from msgspec import structs
 
-from gong.checker.budget import Budget, Meter
-from gong.checker.limits import LimitReached, current_meter, limited, watched
+from gong.checker.limits import LimitReached, current_meter, limited, spend, watched
 from gong.checker.models.isolation import IsolationClaim
 from gong.checker.transactions.found import Analysis, BadRow, Proof, ReadAnomaly
 from gong.checker.transactions.graph import NOBODY
@@ -25,8 +24,9 @@ from gong.checker.transactions.survey import Survey
 from gong.history import History, Operation, Outcome
 
 _MEMBERS_MAX: Final = 3
-_ALLOWANCE_S: Final = 2.0
-"""The time for this search. It gets as long as the check took if that is longer."""
+_WORK: Final = 2_000_000
+_WORK_PER_TRANSACTION: Final = 20
+"""The work for this search, and that of analysing one transaction. A long history adds one whole analysis."""
 
 
 def prefer_early_example(
@@ -34,8 +34,6 @@ def prefer_early_example(
     history: History,
     claim: IsolationClaim,
     analyse: Callable[[History], Analysis],
-    *,
-    spent_s: float,
 ) -> None:
     """Replace the example that will be the counterexample with the earliest one of its anomaly."""
     examples = examples_of(survey, claim)
@@ -49,9 +47,12 @@ def prefer_early_example(
     # The history up to the end of the transaction `shown` has the anomaly.
     absent, shown = min(members_of(example)) - 1, _last_cited(example)
     stride = 1
-    with suppress(LimitReached), limited(_meter(spent_s)):
+    half = current_meter().part(2)  # the example must still be explained
+    work = _WORK + _WORK_PER_TRANSACTION * len(operations)
+    with suppress(LimitReached), limited(half.allowing(work)):
         while shown - absent > 1:
             last = min(absent + stride, (absent + shown) // 2)
+            spend(_WORK_PER_TRANSACTION * last)
             beginning = replace(history, operations=_until(operations, last), columns=None)
             same = [each for other, each in _examples(beginning, claim, analyse) if other == name]
             if not same:
@@ -76,13 +77,6 @@ def _last_cited(example: ReadAnomaly | BadRow | Proof) -> int:
     cycles = example.cycles if isinstance(example, Proof) else []
     readers = (edge.reader for cycle in cycles for edge in cycle if edge.reader != NOBODY)
     return max((*members_of(example), *readers))
-
-
-def _meter(spent_s: float) -> Meter:
-    whole, seconds = current_meter(), max(_ALLOWANCE_S, spent_s)
-    if (left_s := whole.left_s()) is not None:
-        seconds = min(seconds, left_s / 2)  # the example must still be explained
-    return Meter(Budget(time_limit_s=seconds, memory_limit_mb=whole.budget.memory_limit_mb))
 
 
 def _until(operations: Sequence[Operation], last: int) -> list[Operation]:

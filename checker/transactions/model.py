@@ -2,7 +2,6 @@
 
 from collections.abc import Sequence
 from functools import partial
-from time import monotonic
 
 from gong.checker.errors import UnsupportedError
 from gong.checker.guarantee import GuaranteeModel
@@ -51,7 +50,7 @@ class TransactionModel(GuaranteeModel):
     @without_gc()  # the reference keeps most objects that it creates, and each pass would scan them
     def decide(self, history: History, guarantee: str, engine: str) -> Valid | Invalid | Undecided:
         """Check the history at the levels in `guarantee`. A violation names the first that fails."""
-        claim, started = claim_named(guarantee), monotonic()
+        claim = claim_named(guarantee)
         if not history.has_invocations:
             _reject_real_time(claim)
         analysis = self.analyse(history, engine, claim.needed_rules)
@@ -65,7 +64,7 @@ class TransactionModel(GuaranteeModel):
         survey = Survey(analysis, claim.levels, has_real_time=history.has_invocations)
         if self.name == LIST_APPEND:
             analyse = partial(self.analyse, engine=engine)
-            prefer_early_example(survey, history, claim, analyse, spent_s=monotonic() - started)
+            prefer_early_example(survey, history, claim, analyse)
         findings = isolation_of(survey, claim, self.name)
         if findings.anomalies:
             worst = findings.anomalies[0]

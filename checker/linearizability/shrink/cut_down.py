@@ -6,7 +6,7 @@ from typing import Final
 
 from msgspec import structs
 
-from gong.checker.budget import Budget, Meter, with_memory_limit
+from gong.checker.budget import Budget, Meter, meter_since
 from gong.checker.errors import StepError, VariantError
 from gong.checker.input.interpretation import interpreted
 from gong.checker.input.scope import without_annotations
@@ -22,8 +22,8 @@ from gong.checker.verdict import Counterexample, NotLinearizable
 from gong.history import Operation, Outcome
 from gong.history.ranks import with_distinct_ranks
 
-SHRINKING_S_MAX: Final = 10.0
-"""The time limit for shrinking, even if the budget allows more: a small core is only a convenience.
+SHRINKING_WORK_MAX: Final = 10_000_000
+"""The most work for shrinking, even if the budget allows more: a small core is only a convenience.
 """
 
 _RECHECK_MAX: Final = 5_000
@@ -46,10 +46,7 @@ def cut_down(
     `operations` and `model`, including its initial state, must be those that were checked.
     `started` is the `time.monotonic()` at which the budget began to run; the default is now.
     """
-    budget = with_memory_limit(budget)
-    limit = budget.time_limit_s
-    deadline = None if limit is None or started is None else started + limit
-    return cut_down_within(Meter(budget, deadline=deadline), operations, verdict, model)
+    return cut_down_within(meter_since(budget, started), operations, verdict, model)
 
 
 def cut_down_within(
@@ -63,11 +60,9 @@ def cut_down_within(
 
     `taken` lists the steps that have already reduced one object's history to `operations`.
     """
-    left = check_meter.rest().left_s()
-    left = SHRINKING_S_MAX if left is None else min(left, SHRINKING_S_MAX)
-    if left <= 0:
+    meter = check_meter.rest().allowing(SHRINKING_WORK_MAX)
+    if meter.is_late():
         return verdict
-    meter = Meter(Budget(time_limit_s=left, memory_limit_mb=check_meter.budget.memory_limit_mb))
     try:
         with limited(meter):
             return _cut_down(operations, verdict, model, meter, taken)

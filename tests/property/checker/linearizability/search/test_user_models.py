@@ -1,7 +1,6 @@
 """Guesses, proven declarations and windows agree with trying every order, on models that users write."""
 
 import random
-from importlib import import_module
 from itertools import product
 
 import pytest
@@ -228,9 +227,6 @@ def test_a_stale_read_shrinks_to_one_burst_even_if_each_recheck_uses_up_its_time
         return found
 
     monkeypatch.setattr(shrinker, "find_violation", slow_recheck)
-    monkeypatch.setattr(
-        import_module("gong.checker.linearizability.shrink.cut_down"), "SHRINKING_S_MAX", 120
-    )
     verdict = check(stalls(420, every=30, is_stale=True), plain_models.DeclaredVersions())
     assert verdict.counterexample.core == tuple(range(360, 390))
 
