@@ -120,7 +120,7 @@ def run(
     is_of_other_order = (
         isinstance(verdict, NotLinearizable)
         and options.consistency != "linearizable"
-        and not verdict.counterexample.steps
+        and not (verdict.counterexample.steps or verdict.counterexample.window)
     )
     if options.distrusts_model and not (is_built_in(model) or is_of_other_order):
         verdict = _confirmed(verdict, decision, names.history, model, meter)

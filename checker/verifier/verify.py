@@ -13,22 +13,21 @@ For linearizability, the verifier trusts:
 - the model, including its declarations of which actions are observers, are legal in only one state,
   or overwrite the state;
 - the independence of the objects that the model's `partition` defines;
-- for the rule `PART`, what `gong.checker.models.source` derives from the source of a user's `step`, which is tested
-  against `step` on one order;
+- for the rule `PART`, what `gong.checker.models.source` derives from the source of a user's `step`, which is compared
+  with `step` for the operations of the core and a sample of the others;
 - the soundness arguments in `gong.checker.linearizability.shrink.deletions`.
 """
 
 from collections.abc import Hashable, Iterable, Sequence
-from contextlib import suppress
 from typing import Final
 
 from msgspec import Struct
 
 from gong.checker.budget import Meter, with_memory_limit
-from gong.checker.errors import StepError
 from gong.checker.input.scope import without_annotations
-from gong.checker.limits import LimitReached, limited, watched
-from gong.checker.model import ILLEGAL, Model, Running
+from gong.checker.limits import LimitReached, limited
+from gong.checker.model import Model, Running
+from gong.checker.models.source.agreement import disagreement
 from gong.checker.models.source.projection import Projection, Traces
 from gong.checker.models.source.tracing import UntraceableError
 from gong.checker.support.shrink_steps import Part, Rule
@@ -170,7 +169,7 @@ def flaw_of_core(
     steps = list(enumerate(core.steps, start=1))[1:]
     if steps and steps[0][1].rule is Rule.PART:
         happened = [o for o in on_it if o.outcome is not Outcome.FAILED]
-        projection = _projected(happened, model, steps.pop(0)[1].parts or ())
+        projection = _projected(happened, model, steps.pop(0)[1].parts or (), core.operations)
         if isinstance(projection, Flaw):
             return projection
         rest = RemainingHistory(happened, projection)
@@ -184,20 +183,18 @@ def flaw_of_core(
 
 
 def _projected(
-    operations: list[Operation], model: Model, parts: Sequence[Part]
+    operations: list[Operation], model: Model, parts: Sequence[Part], core: Sequence[int]
 ) -> Projection | Flaw:
-    """Derive the model of a part of the state, and compare it with `step` itself on one long order."""
+    """Derive the model of a part of the state, and compare it with `step` itself."""
+    kept = set(core)
     try:
-        projection = Projection(Traces(model, operations), parts)
+        projection = Projection(traces := Traces(model, operations), parts)
+        wrong = disagreement(
+            traces, projection, operations, [o for o in operations if o.index in kept]
+        )
     except UntraceableError as why:
         return Flaw(f"step 2 needs the source of the model's `step`, but {why}", is_undecided=True)
-    state, legal = model.initial, []
-    for operation in watched(operations):
-        with suppress(StepError):  # this order is not the real one
-            if (after := model.after(state, model.action(operation))) is not ILLEGAL:
-                state = after
-                legal.append(operation)
-    if (wrong := projection.first_ruled_out(legal)) is not None:
+    if wrong is not None:
         return Flaw(
             f"step 2 is not sound: it rules out operation {wrong.index}, which `step` allows"
         )
