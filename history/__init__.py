@@ -34,6 +34,7 @@ if TYPE_CHECKING:
         tickets as tickets,
     )
     from gong.history.recording.recorder import Recorder as Recorder
+    from gong.history.recording.stamps import set_stamp as set_stamp
     from gong.history.rich_values import Instance as Instance
 else:
     __getattr__, __dir__, __all__ = names_of(
@@ -48,5 +49,6 @@ else:
             "operation": "MISMATCH Operation Outcome",
             "pairing": "Paired Pairing pair",
             "recording.recorder": "Recorder",
+            "recording.stamps": "set_stamp",
         },
     )

@@ -32,6 +32,7 @@ from gong.history.history import Completion
 from gong.history.marks import Marks, marks_of
 from gong.history.operation import is_log_transaction
 from gong.history.schema.fields import describe_fields as listed, plain
+from gong.history.schema.header import DEADLINE, facts_in
 from gong.history.values import check_value
 
 _TARGETS: Final = (gong.FORMAT, finished.NAME, jepsen_edn.NAME, cbor.NAME)
@@ -145,12 +146,12 @@ def _write(file: BinaryIO, name: str, history: History, marks: Marks) -> None:
         case cbor.NAME:
             write(file, history, cbor.NAME, marks=marks)
         case finished.NAME:
-            finished.write(file, _in_json(history), marks)
+            finished.write(file, _in_json(history), marks, facts_in(history.header))
         case _:
             # Jepsen pairs events by process alone. Once the sessions are removed, the writer gives
             # overlapping operations separate process numbers.
             operations = [replace(o, session=None, seq=None) for o in _in_json(history)]
-            jepsen_edn.write(file, operations, marks)
+            jepsen_edn.write(file, operations, marks, facts_in(history.header))
 
 
 def _in_json(history: History) -> Sequence[Operation]:
@@ -177,6 +178,9 @@ def _decisive_losses(history: History, name: str) -> Iterator[str]:
         yield f"the history has no invocations, so {name} would give it a real-time order"
     if name not in _WITH_ANNOTATIONS and history.header.get("initial") is not None:
         yield f"{name} has no header for the initial state"
+    has_deadline = DEADLINE in history.header and name == finished.NAME
+    if has_deadline and not finished.times_determine_order(history.operations):
+        yield f"{name} cannot keep the times for the deadline, which contradict the line order"
     if _may_lose_completions(history):
         yield "rebalances, and the results of operations that did not succeed, are not kept"
     if name == cbor.NAME:
@@ -253,8 +257,9 @@ def _losses(history: History, name: str, marks: Marks) -> Iterator[str]:
         yield f"{listed(ignored)}; pass --key-fields if one of them is part of the key"
     if history.annotations and not (name in _WITH_ANNOTATIONS and history.has_times):
         yield f"{len(history.annotations)} annotations (such as faults)"
-    if name not in _WITH_ANNOTATIONS and len(history.header) > 1:
-        yield f"the header: {', '.join(key for key in history.header if key != 'history')}"
+    fields = [key for key in history.header if key not in ("history", *facts_in(history.header))]
+    if name not in _WITH_ANNOTATIONS and fields:
+        yield f"the header: {', '.join(fields)}"
     failed = [o for o in history.operations if finished.is_dropped(o)]
     if name == finished.NAME and failed:
         yield f"operations that failed ({_places(failed)}), which had no effect"
@@ -264,9 +269,6 @@ def _losses(history: History, name: str, marks: Marks) -> Iterator[str]:
     nodes = [o for o in history.operations if o.node is not None]
     if name == jepsen_edn.NAME and nodes:
         yield f"nodes ({_places(nodes)})"
-    stamps = [o for o in history.operations if o.stamp is not None]
-    if name == jepsen_edn.NAME and stamps:
-        yield f"stamps ({_places(stamps)}), which let the checker skip a search"
 
 
 def _ignored_fields(history: History) -> list[str]:

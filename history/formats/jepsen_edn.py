@@ -10,10 +10,11 @@ result. Transactions without a `:process`, as in Elle's examples, all belong to 
 """
 
 import json
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import suppress
 from dataclasses import replace
 from functools import lru_cache
+from itertools import islice
 from typing import TYPE_CHECKING, Any, BinaryIO, Final
 
 from msgspec import UNSET, structs
@@ -36,6 +37,7 @@ from gong.history.schema.fields import (
     VALUE,
     plain,
 )
+from gong.history.schema.header import DEADLINE, DECLARED
 from gong.history.schema.keyed import has_keys, split
 from gong.history.schema.ordering import rejoined
 from gong.history.schema.unknown_fields import IgnoredFields
@@ -51,9 +53,14 @@ _OBJECT: Final = frozenset({*KEY, *AROUND_KEYS}) - {"key", "keyspace"}
 _VALUE: Final = frozenset({*VALUE, *ARGUMENT, *ANSWER}) - {"value"}
 """Other recorders' names for the argument or the result."""
 
+_FACTS: Final = {DEADLINE: ":effect-within-s", DECLARED: ":declared-facts"}
+"""The fields of a header that the first map may have."""
+_OWN: Final = frozenset({"stamp", *map(plain, _FACTS.values())})
+"""The fields that gong adds to Jepsen's. The native reader does not know them."""
+
 _IGNORED: Final = IGNORED | {"exception", "node", "debug", "clockoffsets", "final"}
 """Fields that are safe to ignore, including those that Jepsen's own tests add."""
-_KNOWN: Final = _IGNORED | _OBJECT | _VALUE | {
+_KNOWN: Final = _IGNORED | _OBJECT | _VALUE | _OWN | {
     "process", "type", "f", "value", "key", "keyspace", "index", "time", "error", "session"
 }  # fmt: skip
 
@@ -104,7 +111,7 @@ def _read_natively(file: BinaryIO, source: str | None, unread: IgnoredFields) ->
     if not feed_all(reader, file) or not reader.feed(b"\n") or not reader.finish():
         return None
     others = set(map(plain, reader.others))
-    if not others.isdisjoint(_OBJECT | _VALUE):
+    if not others.isdisjoint(_OBJECT | _VALUE | _OWN):
         return None
     if others - _IGNORED:
         file.seek(start)
@@ -169,18 +176,39 @@ def _read(file: BinaryIO, source: str | None, unread: IgnoredFields, through: _F
     text = decoded(read_rest(file, source), source)
     warnings: list[str] = []
     maps = edn.read_all(text, source=source, unwrap=True, doubles=True, warnings=warnings)
-    events = rejoined(list(_events(through(maps), source=source, unread=unread)), warnings=warnings)
+    header: dict[str, Any] = {}
+    found = _events(_noting_facts(through(maps), header), source=source, unread=unread)
+    events = rejoined(list(found), warnings=warnings)
     events = jepsen.with_written_values(events, warnings)
-    return history_of(events, source=source, format=NAME, warnings=warnings, ranked_by_time=False)
+    return history_of(
+        events, source=source, format=NAME, warnings=warnings, header=header, ranked_by_time=False
+    )
 
 
-def write(file: BinaryIO, operations: Iterable[Operation], marks: Marks | None = None) -> None:
+def _noting_facts(
+    maps: Iterator[tuple[int, Any]], header: dict[str, Any]
+) -> Iterator[tuple[int, Any]]:
+    """Pass the maps through, and copy the facts of the first one to `header`."""
+    for line, first in islice(maps, 1):
+        if isinstance(first, dict):
+            header.update({name: first[word] for name, word in _FACTS.items() if word in first})
+        yield line, first
+    yield from maps
+
+
+def write(
+    file: BinaryIO,
+    operations: Iterable[Operation],
+    marks: Marks | None = None,
+    facts: Mapping[str, Any] | None = None,
+) -> None:
     """Write a stream of maps, one per line, in rank order.
 
     If an operation has a key, its values are written as `[key value]` pairs, to be read with
     `keyed`. A cas mismatch is a `:fail` with the error `:mismatch`. Jepsen cannot express that a
     read found nothing, so such a read has an unknown result when it is read back. The result of a
-    write is omitted if it would be mistaken for the value that was written.
+    write is omitted if it would be mistaken for the value that was written. The first map
+    also has the `facts` of a header, as `gong.history.schema.header.facts_in` returns them.
     """
     operations = list(operations)
     # A reader could not tell the pairs of these operations from their ordinary values.
@@ -191,11 +219,10 @@ def write(file: BinaryIO, operations: Iterable[Operation], marks: Marks | None =
         else o
         for o in operations
     )
-    lines = [
-        f"{edn.write_one(_as_map(event, as_pairs=as_pairs))}\n"
-        for event in events_of(told, marks=marks)
-    ]
-    file.write("".join(lines).encode())
+    maps = [_as_map(event, as_pairs=as_pairs) for event in events_of(told, marks=marks)]
+    for first in maps[:1]:
+        first.update({_FACTS[name]: value for name, value in (facts or {}).items()})
+    file.write("".join(f"{edn.write_one(each)}\n" for each in maps).encode())
 
 
 def _as_map(event: Event, *, as_pairs: bool) -> dict[str, Any]:
@@ -211,6 +238,8 @@ def _as_map(event: Event, *, as_pairs: bool) -> dict[str, Any]:
         fields |= {":key": event.key, ":value": value}
     if event.error is not None:
         fields[":error"] = ":mismatch" if event.error == MISMATCH else event.error
+    if event.stamp is not None:
+        fields[":stamp"] = list(event.stamp)
     for flag in FLAGS.values():
         if getattr(event, flag, None):
             fields[f":{flag.replace('_', '-')}?"] = True
@@ -255,6 +284,7 @@ def _events(
                 value=fields.get(":value", UNSET),
                 session=jepsen.name(session) if isinstance(session, str) else session,
                 error=jepsen.error(fields.get(":error")),
+                stamp=fields.get(":stamp"),
             ),
         )
 

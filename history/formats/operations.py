@@ -6,13 +6,13 @@ A `return` of null means that the outcome is unknown. At equal times a call come
 Processes are only labels: operations of one process may overlap, because other recorders allow it.
 """
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
 from itertools import pairwise
 from typing import Any, BinaryIO, Final
 
 import msgspec
 
-from gong.history.formats.jsonl import Writer, read as read_lines
+from gong.history.formats.jsonl import Writer, header_line, read as read_lines
 from gong.history.history import History
 from gong.history.marks import Marks
 from gong.history.operation import Operation, Outcome, is_transaction, reports_empty
@@ -44,15 +44,24 @@ def read(file: BinaryIO, *, source: str | None = None) -> History:
     return read_lines(file, source=source, format=NAME)
 
 
-def write(file: BinaryIO, operations: Iterable[Operation], marks: Marks | None = None) -> None:
+def write(
+    file: BinaryIO,
+    operations: Iterable[Operation],
+    marks: Marks | None = None,
+    facts: Mapping[str, Any] | None = None,
+) -> None:
     """Write operations in the given order, leaving out those for which `is_dropped` is true.
 
     Their own times are written if those reproduce the order of the ranks. Otherwise the ranks are
-    written as times, because some formats order events by their position in the file.
+    written as times, because some formats order events by their position in the file. The file
+    has a header only if there are `facts`, as `gong.history.schema.header.facts_in` returns them.
     """
     operations = list(operations)
-    use_ranks = not _times_determine_order(operations)
-    Writer(file).append_all(
+    use_ranks = not times_determine_order(operations)
+    writer = Writer(file)
+    if facts:
+        writer.append(header_line(facts))
+    writer.append_all(
         _as_line(operation, use_ranks=use_ranks)
         | ({marks[operation.index]: True} if marks and operation.index in marks else {})
         for operation in operations
@@ -71,7 +80,7 @@ def is_dropped(operation: Operation) -> bool:
     )
 
 
-def _times_determine_order(operations: list[Operation]) -> bool:
+def times_determine_order(operations: Iterable[Operation]) -> bool:
     """Return whether ranking the times again would reproduce the order of the ranks."""
     points: list[tuple[int, float, bool]] = []
     for operation in operations:

@@ -39,6 +39,7 @@ from gong.history.pairing import NEMESIS
 from gong.history.ranks import ranks_of
 from gong.history.recording import multiprocess
 from gong.history.recording.recorder import Recorder
+from gong.history.recording.stamps import Stamping, StampSlot
 from gong.history.rich_values import is_mutable_record, snapshot_of
 from gong.methods import public_methods
 
@@ -86,12 +87,13 @@ class Call(Struct, frozen=True):
     """
 
 
-class _Entry:
+class _Entry(StampSlot):
     """One recorded call. Only its own thread writes to it, and `end` is assigned atomically."""
 
     __slots__ = ("begin", "call", "end", "free", "invocation", "key", "node", "process", "value")
 
     def __init__(self, call: Call, process: int, value: Value, key: Value, free: list[int]) -> None:
+        super().__init__()
         self.call = call
         self.process = process
         self.value = value
@@ -211,6 +213,7 @@ class Recording(Generic[T]):
                 return_time=time_,
                 node=entry.node,
                 error=error,
+                stamp=entry.stamp if outcome is Outcome.OK else None,
             )
             for index, (entry, (time_, outcome, output, error)) in enumerate(entries)
         ]
@@ -222,12 +225,17 @@ class Recording(Generic[T]):
         return sorted([*self._marks, *others], key=lambda event: event.time or 0)
 
     @property
+    def header(self) -> dict[str, Any]:
+        """The header of the history, which describes the clock."""
+        return dict(described(self._clock))
+
+    @property
     def history(self) -> History:
         """The history so far, as `gong.load` would return it."""
         return History(
             operations=self.operations,
             annotations=self.annotations,
-            header=described(self._clock),
+            header=self.header,
             source=self._saved_as,
         )
 
@@ -293,7 +301,8 @@ class Recording(Generic[T]):
         def around(_: object, *args: Any, **kwargs: Any) -> Any:  # noqa: ANN401
             entry = self._begin(call, names, args, kwargs)
             try:
-                found = method(*args, **kwargs)
+                with Stamping(entry):
+                    found = method(*args, **kwargs)
             except BaseException as error:
                 self._raised(entry, error)
                 raise
@@ -309,7 +318,8 @@ class Recording(Generic[T]):
 
     async def _awaited(self, entry: _Entry, coming: Awaitable[Any]) -> Any:  # noqa: ANN401
         try:
-            found = await coming
+            with Stamping(entry):
+                found = await coming
         except BaseException as error:
             self._raised(entry, error)
             raise
@@ -415,13 +425,13 @@ def _write_end(recorder: Recorder, entry: _Entry, invocation: Invocation) -> boo
         try:
             is_mismatch = entry.call.f == "cas" and _output(entry, output) is False
             if not is_mismatch:
-                recorder.ok(invocation, output, node=entry.node)
+                recorder.ok(invocation, output, node=entry.node, stamp=entry.stamp)
         except (ValueError, TypeError, HistoryError) as why:
             # The caller still receives its result.
             outcome, error = Outcome.UNKNOWN, f"its result was not recorded: {why}"
         else:
             if is_mismatch:
-                recorder.fail(invocation, MISMATCH, node=entry.node)
+                recorder.fail(invocation, MISMATCH, node=entry.node, stamp=entry.stamp)
             return True
     if outcome is Outcome.FAILED:
         recorder.fail(invocation, error, node=entry.node)

@@ -349,14 +349,14 @@ class RecordedOperation:
         self._invocation = invocation
         self._is_answered = False
 
-    def ok(self, value: Value | UnsetType = UNSET) -> None:
-        """Record that the operation took effect, with `value` as its result."""
-        self._recorder.ok(self._invocation, value)
+    def ok(self, value: Value | UnsetType = UNSET, *, stamp: Stamp | None = None) -> None:
+        """Record that the operation took effect, with its result and the server's position for it."""
+        self._recorder.ok(self._invocation, value, stamp=stamp)
         self._is_answered = True
 
-    def fail(self, error: Value = None) -> None:
+    def fail(self, error: Value = None, *, stamp: Stamp | None = None) -> None:
         """Record that the operation certainly did not take effect, or the `MISMATCH` of a cas."""
-        self._recorder.fail(self._invocation, error)
+        self._recorder.fail(self._invocation, error, stamp=stamp)
         self._is_answered = True
 
     def unknown(self, error: Value = None) -> None:

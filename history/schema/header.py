@@ -1,8 +1,8 @@
 """Read the header of a history: an optional first record that describes the whole file."""
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Mapping
 from itertools import chain
-from typing import Final
+from typing import Any, Final
 
 import msgspec
 
@@ -14,6 +14,17 @@ Records = Iterable[tuple[int, Record]]
 
 VERSION: Final = 1
 """The version of gong's history file format. A header declares it as `{"history": 1, …}`."""
+
+DEADLINE: Final = "effect_within_s"
+"""The field with the seconds within which an operation with an unknown outcome takes effect, or never."""
+
+DECLARED: Final = "declared_facts"
+"""The field that lists the facts on which a violation may rest: "stamps" and "deadline"."""
+
+
+def facts_in(header: Mapping[str, Any]) -> dict[str, Any]:
+    """Return the fields of a header that even the formats without a whole header keep."""
+    return {name: header[name] for name in (DEADLINE, DECLARED) if name in header}
 
 
 def take_header(

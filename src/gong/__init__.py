@@ -96,6 +96,7 @@ if TYPE_CHECKING:
         Recording as Recording,
         load as load,
         record as record,
+        set_stamp as set_stamp,
     )
     from gong.methods import read_only as read_only
     from gong.node.embedded import LogEntry as LogEntry, open_log as open_log
@@ -133,7 +134,8 @@ else:
             "harness.adapters.embedded": "Embedded",
             "harness.adapters.program_client": "ProgramClient",
             "node.embedded": "LogEntry open_log",
-            "history": "Call History HistoryError Operation Outcome Recorder Recording load record",
+            "history": "Call History HistoryError Operation Outcome Recorder Recording load record "
+            "set_stamp",
         },
     )
 

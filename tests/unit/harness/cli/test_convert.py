@@ -142,8 +142,7 @@ def test_losing_sessions_or_missing_keys_requires_the_lossy_flag(
     assert "no sessions" in convert(begin, tmp_path / "h.edn").err
     lossy = convert("--lossy", begin, tmp_path / "h.edn")
     assert lossy.code == ExitCode.VALID
-    assert "lost: stamps (line 1)" in lossy.err
-    assert len(load(tmp_path / "h.edn").operations) == 2
+    assert [each.stamp for each in load(tmp_path / "h.edn").operations] == [(0, 7), None]
     mixed = [
         operation(0, "write", 1, call=0, return_=1, key="x"),
         operation(1, "write", 1, call=2, return_=3),
