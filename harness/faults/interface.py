@@ -250,6 +250,8 @@ class Target:
     """The wall clock of each of the `hosts`, if the run has clock faults."""
     maintenance: Sequence[str] = ()
     """The methods from the adapter's `varied_maintenance` that the run has drawn."""
+    left_out: Sequence[str] = ()
+    """The kinds that `--faults` leaves out. No other fault may inject them either."""
     at_full_minutes: bool = False
     """Whether planned faults start only around full minutes of the wall clock."""
     active: list[ActiveFault] = field(default_factory=list)

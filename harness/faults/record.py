@@ -46,6 +46,10 @@ class FaultRecord:
         """Whether no other fault is in place."""
         return all(fault is self._state for fault in self._run.active)
 
+    def leaves_out(self, kind: str) -> bool:
+        """Return whether `--faults` leaves this kind out by name."""
+        return kind in self._run.left_out
+
     def name_of(self, node: int) -> str:
         """Return the name of the node's end of a link."""
         return str(self._cluster.named(node).get("node", f"n{node}"))

@@ -6,6 +6,7 @@ from typing import Final, get_args
 from gong.checker.support.spelling import closest
 from gong.harness.cluster.network.interface import Ability
 from gong.harness.errors import InputError
+from gong.harness.faults.exclusions import DISK_ERRORS
 from gong.harness.faults.fault import Fault, Kind, Need, Role, Strategy, instance_of, variant
 from gong.harness.faults.interface import FaultStats
 from gong.harness.faults.kinds import KINDS, action_of
@@ -80,7 +81,8 @@ def _validated(kind: Kind) -> type[Fault]:
 
 
 def _excluded(names: Iterable[str]) -> list[str]:
-    return [name[1:] for name in names if name.startswith("-")]
+    excluded = [name[1:] for name in names if name.startswith("-")]
+    return [*excluded, "disk-error"] if {*DISK_ERRORS} <= {*excluded} else excluded
 
 
 def is_left_out(kind: Kind, names: Iterable[str]) -> bool:

@@ -1,96 +1,81 @@
-"""Choose the recipe of a run, so that a search tries each recipe early and then keeps their shares.
+"""Choose the recipe of a run, so that a search goes broad first and then keeps the recipes' shares.
 
-A search has three stages. It opens with a few short runs in a fixed order. Then two of three runs go
-to recipes that it has not tried, because the first run of a recipe finds more than any later one. All
-other runs go to the tried recipes, by their shares. These are shares of CPU time, so a costly run
-uses up several turns of its recipe, and a cheap one, as on a single node, only a part of one.
+The faults that the user has named come first, and then the opening. After that there is one rule: the
+next run goes to the recipe that has had the least CPU time for its weight. A costly run therefore makes
+its recipe wait, and a cheap recipe gets many runs.
 
-Independent draws would let the shares drift. A strict rotation would give the same recipe to all jobs
-that start together, because they know the same earlier runs. The choice is therefore random, but a
-fixed share comes first if it is a whole run behind, and waits while it is ahead. The recipes that
-divide the rest become much less likely while they are ahead of each other.
+The choice has no randomness. Jobs that start together still differ, because each first repeats the
+choices of the runs that are in progress, and counts those at their estimated cost.
 """
 
+from collections import Counter
 from collections.abc import Mapping, Sequence
+from typing import Final
 
-from gong.harness.planning.memory import RECIPE, Memory, in_rotation
-from gong.harness.planning.recipe import Fixed, OfTheRest, Recipe, Repertoire
+from gong.harness.planning.memory import NAMED, RECIPE, Spent
+from gong.harness.planning.recipe import Recipe, Repertoire
 from gong.harness.planning.situation import Situation
+
+_HEAD_START: Final = 0.25
+"""Each recipe begins as if it had had this part of an average run. With 0, every recipe would precede
+the second run of the most important one. With 1, a short search would never reach the rare ones."""
 
 
 def choose(repertoire: Repertoire, situation: Situation) -> Recipe:
     """Return one of the recipes that suit the situation, and note the choice."""
-    choices = situation.choices
-    suitable = [recipe for recipe in repertoire.recipes if recipe.suits(situation)]
-    chosen = _next_of_opening(repertoire.opening, situation) or _draw(suitable, situation)
-    choices.note(RECIPE, [recipe.name for recipe in (*suitable, chosen)], chosen.name)
+    choices, memory = situation.choices, situation.choices.memory
+    weights = {r: each.of(situation) for r, each in repertoire.table.items() if r.suits(situation)}
+    if situation.named and not situation.spreads_named:
+        weights = {r: w for r, w in weights.items() if r.named(situation) == situation.named}
+    opening = [*repertoire.opening]
+    if situation.has_leader:
+        opening += repertoire.opening_with_leader
+    opening = [recipe for recipe in opening if recipe in weights]
+
+    if memory.number is None:
+        (chosen,) = choices.random.choices(list(weights), list(weights.values()))
+    else:
+        spent = dict(memory.spent)
+        chosen = _owing(weights, situation) or _next(opening, weights, spent, situation)
+        for _ in range(memory.runs_in_progress):
+            before = spent.get(chosen.name, Spent())
+            spent[chosen.name] = before.plus(before.mean_s or _average_s(spent))
+            chosen = _next(opening, weights, spent, situation)
+    by_importance = (*opening, *sorted(weights, key=weights.__getitem__, reverse=True))
+    choices.note(RECIPE, [recipe.name for recipe in by_importance], chosen.name)
     return chosen
 
 
-def _next_of_opening(opening: Sequence[Recipe], situation: Situation) -> Recipe | None:
-    """Return the first recipe of the opening that neither a finished run nor a current one has."""
-    memory = situation.choices.memory
-    if not memory.is_opening:
-        return None
-    tries = memory.tries(RECIPE)
-    left = [recipe for recipe in opening if not tries[recipe.name] and recipe.suits(situation)]
-    return next(iter(left[memory.runs_in_progress :]), None)
+def _owing(weights: Mapping[Recipe, float], situation: Situation) -> Recipe | None:
+    """Return the first recipe that can inject a named fault which no run has had."""
+    tries = situation.choices.memory.tries(NAMED)
+    owing = (r for r in weights if any(not tries[kind.name] for kind in r.named(situation)))
+    return next(owing, None)
 
 
-def _draw(suitable: Sequence[Recipe], situation: Situation) -> Recipe:
-    memory = situation.choices.memory
-    ready = {recipe.name: recipe for recipe in suitable if recipe.after_runs <= memory.runs}
-    shares = {name: recipe.share(situation) for name, recipe in ready.items()}
-    fractions = _fractions(shares)
-    weights = _untried(fractions, memory) or _by_share(shares, fractions, memory)
-    (chosen,) = situation.choices.random.choices(list(weights), list(weights.values()))
-    return ready[chosen]
+def _next(
+    opening: Sequence[Recipe],
+    weights: Mapping[Recipe, float],
+    spent: Mapping[str, Spent],
+    situation: Situation,
+) -> Recipe:
+    """Return the next recipe of the opening, one that earlier searches have left over, or one behind."""
+    due = Counter[Recipe]()
+    for recipe in opening:
+        due[recipe] += 1
+        if spent.get(recipe.name, Spent()).runs < due[recipe]:
+            return recipe
+    memory, head_start_s = situation.choices.memory, _HEAD_START * _average_s(spent)
+
+    def rank(recipe: Recipe) -> tuple[bool, float]:
+        is_left_over = recipe.name not in spent and memory.is_left_over(RECIPE, recipe.name)
+        had_s = head_start_s + spent.get(recipe.name, Spent()).cpu_s
+        return not is_left_over, had_s / weights[recipe]
+
+    return min((recipe for recipe, weight in weights.items() if weight), key=rank)
 
 
-def _fractions(shares: Mapping[str, Fixed | OfTheRest]) -> dict[str, float]:
-    """Return the fraction of the search that each recipe should get.
-
-    Many small fixed shares must not starve the recipes that find most bugs. Those therefore get at
-    least half of what the largest fixed share leaves, and the fixed shares shrink to make room.
-    """
-    fixed = {name: share.fraction for name, share in shares.items() if isinstance(share, Fixed)}
-    parts = {name: share.weight for name, share in shares.items() if isinstance(share, OfTheRest)}
-    assert parts, "no recipe takes the rest of the runs"
-
-    rest_min = (1 - max(fixed.values(), default=0)) / 2
-    rest = max(rest_min, 1 - sum(fixed.values()))
-    excess = max(1.0, sum(fixed.values()) / (1 - rest_min))
-    fractions = {name: fraction / excess for name, fraction in fixed.items()}
-    return fractions | {name: rest * weight / sum(parts.values()) for name, weight in parts.items()}
-
-
-def _untried(fractions: Mapping[str, float], memory: Memory) -> dict[str, float]:
-    """Return the chances of the recipes that have had no run, if this run is for one of them."""
-    if memory.number is None or memory.number % 3 == 0:
-        return {}
-    untried = {name: fractions[name] for name in memory.untried(RECIPE, fractions)}
-    if untried and not memory.runs_in_progress:  # no other job can have made the same choice
-        return {max(untried, key=untried.__getitem__): 1.0}
-    return untried
-
-
-def _by_share(
-    shares: Mapping[str, Fixed | OfTheRest], fractions: Mapping[str, float], memory: Memory
-) -> dict[str, float]:
-    """Return the relative chance of each recipe for the next run."""
-    tries = memory.tries(RECIPE)
-    tried = {name: share for name, share in shares.items() if tries[name]}
-    if memory.number is not None and any(isinstance(each, OfTheRest) for each in tried.values()):
-        shares = tried  # the untried recipes have turns of their own
-    fixed = {name: fractions[name] for name, share in shares.items() if isinstance(share, Fixed)}
-    parts = {name: share.weight for name, share in shares.items() if isinstance(share, OfTheRest)}
-
-    turns = memory.turns_of_recipes()
-    owed = {name: fraction * memory.runs - turns[name] for name, fraction in fixed.items()}
-    if overdue := {name: runs for name, runs in owed.items() if runs >= 1}:
-        return overdue
-
-    not_ahead = {name: fraction for name, fraction in fixed.items() if owed[name] + fraction > 0}
-    rest = max(0.0, 1 - sum(not_ahead.values()))
-    due = in_rotation(parts, turns)
-    return not_ahead | {name: rest * weight / sum(due.values()) for name, weight in due.items()}
+def _average_s(spent: Mapping[str, Spent]) -> float:
+    """Return the CPU time of an average run. Before the first has finished, any unit will do."""
+    runs = sum(each.runs for each in spent.values())
+    return sum(each.cpu_s for each in spent.values()) / runs if runs else 1.0

@@ -35,6 +35,12 @@ class Draft:
     choices: Choices
 
     @property
+    def sizes(self) -> Sequence[int]:
+        """The numbers of nodes among which the run may choose."""
+        is_drawn = "replicas" in self.chosen and "replicas" not in self.given
+        return self.system.cluster_sizes if is_drawn else ()
+
+    @property
     def workloads(self) -> Sequence[str]:
         """The workloads among which the run may choose."""
         # A guarantee or a number of keys was chosen with one workload in mind.
@@ -116,11 +122,13 @@ def draw_settings(draft: Draft) -> PartialOptions:
 
 def fit_size(draft: Draft) -> PartialOptions:
     """Replace a drawn size of one node if the test presumes that other nodes take over."""
-    if "replicas" in draft.given or "replicas" not in draft.chosen:
+    if not (sizes := draft.sizes):
         return {}
     options = draft.system.configure(draft.chosen)
-    sizes = draft.system.cluster_sizes
-    if options.named_faults or options.max_unavailable_s or "network" in draft.given:
+    # In a search, a fault beside `all` just stays out of the runs with one node.
+    is_optional = options.mixes_faults and draft.choices.memory.number is not None
+    has_named = options.named_faults and not is_optional
+    if has_named or options.max_unavailable_s or "network" in draft.given:
         sizes = [size for size in sizes if size > 1] or sizes
     size = options.replicas if options.replicas in sizes else min(sizes)
     draft.choices.note("nodes", sizes, size)

@@ -1,9 +1,9 @@
 """Find out which faults a system and its machines support, and choose a run's plan and network."""
 
 import platform
-from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
-from typing import Final, TypeAlias
+from typing import Final
 
 from gong.harness.cluster.clocks import why_not as why_no_clocks
 from gong.harness.cluster.disk.mount import why_not as why_no_disks
@@ -19,15 +19,10 @@ from gong.harness.faults.selection import ALL, SWARM
 from gong.harness.faults.strategies.old_plans import upgraded
 from gong.harness.faults.traits import why_not as why_not_kind
 from gong.harness.faults.when import standing_plan, with_moments, with_parsed
-from gong.harness.planning.episodes.plans import Settings
+from gong.harness.planning.episodes.plans import Planner, Settings
 from gong.harness.planning.episodes.replicas import make_plan
-from gong.harness.planning.episodes.sequences import (
-    plan_repeated_outage,
-    plan_staggered_outages,
-    plan_within_background,
-)
 from gong.harness.planning.memory import FAULT, Memory
-from gong.harness.planning.options import FaultOrder, RunOptions
+from gong.harness.planning.options import RunOptions
 from gong.harness.planning.system import PlannedSystem, PlannedTopology
 from gong.harness.virtual.supervised import is_sandboxed
 
@@ -35,13 +30,6 @@ NO_MESSAGES: Final = "gong sees the messages only of Maelstrom nodes"
 NO_CALLS: Final = "gong sees calls only in its proxies, and this run has another network"
 OF_PACKETS: Final = (Ability.LOSE, Ability.DUPLICATE, Ability.REORDER)
 """Proxies handle TCP streams, so they cannot inject faults that affect single packets."""
-
-_Planner: TypeAlias = Callable[[Sequence[str], Settings, Mapping[str, fault.Kind]], Plan]
-_SEQUENCES: Final[Mapping[FaultOrder | None, _Planner]] = {
-    "staggered outages": plan_staggered_outages,
-    "within background": plan_within_background,
-    "repeated outage": plan_repeated_outage,
-}
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -63,10 +51,12 @@ def select_faults(
     network: Kind | None = None,
     plan: Plan | None = None,
     custom: Sequence[fault.Kind] = (),
+    schedule: Planner | None = None,
 ) -> Selection:
     """Choose the faults, and generate a plan unless one is given. Raises InputError.
 
     `network` is the one that the user has asked for, and `custom` has the user's own faults.
+    `schedule` is that of the run's recipe.
     """
     registry = registry_for(options, custom, system.topology)
     if plan is None:
@@ -106,7 +96,7 @@ def select_faults(
             names,
             timeout_s=system.operation_timeout_s,
             registry=registry,
-            planner=system.topology.plan,
+            planner=schedule or system.topology.plan,
         )
     if not options.hosts:
         chosen = _network_for(options, system, network, _needs(names, registry))
@@ -174,7 +164,7 @@ def plan_for(
     *,
     timeout_s: float = 5.0,
     registry: Mapping[str, fault.Kind] = KINDS,
-    planner: _Planner = make_plan,
+    planner: Planner = make_plan,
 ) -> Plan:
     """Generate the plan for these options and kinds of fault, and for this client timeout."""
     standing = standing_plan([registry[name] for name in kinds], options.seed)
@@ -189,21 +179,12 @@ def plan_for(
         is_dense=SWARM in options.nemesis or bool(options.drawn_faults),
         named=tuple(name for name in options.nemesis if name in kinds),
         overlaps=options.mixes_faults if options.overlap is None else options.overlap,
-        preceding=_preceding(options, kinds),
         is_paced=options.vary and options.nemesis_interval_s is None,
         may_end_early=not options.progress_within_s,
         trials=options.trials,
         tried=frozenset(Memory(options.already_tried).tries(FAULT)) if options.vary else None,
     )
-    planner = _SEQUENCES.get(options.fault_order, planner)
     return (*standing, *with_moments(planner(kinds, settings, registry), registry))
-
-
-def _preceding(options: RunOptions, kinds: Sequence[str]) -> str | None:
-    """Return the kind that the run's recipe wants to be in place when each other fault begins."""
-    if options.fault_order != "first precedes each" or len(kinds) < 2:
-        return None
-    return next((name for name in options.drawn_faults[:1] if name in kinds), None)
 
 
 def _names_for(planned: Sequence[str], names: Sequence[str], *, has_all: bool) -> tuple[str, ...]:

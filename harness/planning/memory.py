@@ -8,7 +8,7 @@ from collections import Counter, defaultdict
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from random import Random
-from typing import Final, TypeVar
+from typing import Final, NamedTuple, TypeVar
 
 from gong.harness.planning.costs import Costs
 
@@ -16,6 +16,8 @@ FAULT: Final = "fault"
 """The subject for the kinds of fault that a run has injected."""
 DRAWN: Final = "drawn"
 """The kinds of fault that a run has drawn. One that never finds its moment has still had its turn."""
+NAMED: Final = "named fault"
+"""The faults that the user has named, and that a search spreads over its runs."""
 RECIPE: Final = "focus"
 """The subject for recipes, under the name that stored runs and the JSON output have for it."""
 _LINKS: Final = "links between nodes"
@@ -24,9 +26,26 @@ _FATIGUE: Final = 1 / 30
 would give the same value to all runs that start at the same time."""
 _ROUNDS_MAX: Final = 10
 """A value that is further ahead loses no more weight, so that no weight underflows to zero."""
-_OPENING_RUNS: Final = 2
+_OPENING_RUNS: Final = 6
+"""The longest opening, with a run for named faults before it."""
 
 _T = TypeVar("_T")
+
+
+class Spent(NamedTuple):
+    """What one recipe has had of a search."""
+
+    runs: int = 0
+    cpu_s: float = 0.0
+
+    @property
+    def mean_s(self) -> float:
+        """The CPU time of one run, or 0 before the first."""
+        return self.cpu_s / self.runs if self.runs else 0.0
+
+    def plus(self, cpu_s: float) -> "Spent":
+        """Add a run. If its CPU time is unknown, it still takes a turn."""
+        return Spent(self.runs + 1, self.cpu_s + (cpu_s or self.mean_s or 1.0))
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -36,8 +55,8 @@ class Experience:
     number: int
     """How many new runs the search has started before this one."""
     costs: Costs
-    cpu_s_of_recipes: Mapping[str, float] = field(default_factory=dict)
-    """The mean CPU time of the finished runs of each recipe."""
+    spent: Mapping[str, Spent] = field(default_factory=dict)
+    """The finished runs of each recipe."""
     earlier_choices: frozenset[str] = frozenset()
     """The choices of the searches that this one continues."""
 
@@ -51,7 +70,7 @@ class Memory:
         self.number = experience.number if experience else None
         """The place of this run in its search, from 0, or None for a single varied run."""
         self.costs = experience.costs if experience else None
-        self._cpu_s_of_recipes = experience.cpu_s_of_recipes if experience else {}
+        self.spent = experience.spent if experience else {}
         self._earlier = experience.earlier_choices if experience else frozenset()
         self._tries = defaultdict[str, Counter[str]](Counter)
         for choice, runs in Counter(already_tried).items():
@@ -72,25 +91,10 @@ class Memory:
         untried = [value for value in values if not self.tries(subject)[value]]
         return [value for value in untried if self.is_left_over(subject, value)] or untried
 
-    def turns_of_recipes(self) -> Mapping[str, float]:
-        """Return how much each recipe has had of the search, in runs of average cost."""
-        tries, cpu_s = self.tries(RECIPE), self._cpu_s_of_recipes
-        turns = defaultdict[str, float](float, tries)
-        spent_s = {name: runs * cpu_s[name] for name, runs in tries.items() if cpu_s.get(name)}
-        if spent_s:
-            average_s = sum(spent_s.values()) / sum(tries[name] for name in spent_s)
-            turns |= {name: seconds / average_s for name, seconds in spent_s.items()}
-        return turns
-
-    @property
-    def runs(self) -> int:
-        """The number of varied runs that have finished."""
-        return self.tries(RECIPE).total()
-
     @property
     def runs_in_progress(self) -> int:
         """The number of earlier runs whose choices are not known yet."""
-        return max(0, (self.number or 0) - self.runs)
+        return max(0, (self.number or 0) - sum(each.runs for each in self.spent.values()))
 
     @property
     def is_opening(self) -> bool:
@@ -202,5 +206,8 @@ def untried_note(made: Mapping[str, bool]) -> str | None:
     """Name the choices that no run of a search has made."""
     if not (untried := untried_values(made)):
         return None
-    lines = [f"{subject}: {', '.join(values)}" for subject, values in untried.items()]
+    lines = [
+        f"{'kind of run' if subject == RECIPE else subject}: {', '.join(values)}"
+        for subject, values in untried.items()
+    ]
     return "\n    ".join(("The search has not yet tried:", *lines))

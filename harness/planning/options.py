@@ -27,7 +27,7 @@ FaultOrder: TypeAlias = Literal[
     "within background",
     "repeated outage",
 ]
-"""Only the stored runs of older versions have "second crashes"."""
+"""New runs have only "full minutes" and "repeated outage". The others are now schedules of recipes."""
 Stage: TypeAlias = Literal["nothing", "migrations", "set-up"]
 """How much of an application's start a run takes over from an earlier one, in rising order."""
 _TIME_OF_DAY: Final = re.compile(r"([01][0-9]|2[0-3])(:[0-5][0-9]){1,2}")
@@ -358,7 +358,7 @@ class RunOptions(Options):
     drawn_faults: tuple[str, ...] = ()
     """The kinds that a varied run injects in addition to the named ones, instead of a whole mix."""
     fault_order: FaultOrder | None = None
-    """The special order or timing of a varied run's faults, if its recipe has one."""
+    """What the faults of a varied run wait for, in addition to their times in the plan."""
     trials: int | None = None
     """How often a varied run repeats its drill. The load then ends, even before the time limit."""
     drill_writes: int | None = None
@@ -396,6 +396,11 @@ class RunOptions(Options):
     def named_faults(self) -> tuple[str, ...]:
         """The faults that were requested by name. A run proves little unless it injects each."""
         return tuple(n for n in self.nemesis if n not in {ALL, SWARM} and not n.startswith("-"))
+
+    @property
+    def exclusions(self) -> tuple[str, ...]:
+        """The entries of `nemesis` that leave a kind out, each with its minus sign."""
+        return tuple(name for name in self.nemesis if name.startswith("-"))
 
     @property
     def mixes_faults(self) -> bool:

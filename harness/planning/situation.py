@@ -2,11 +2,13 @@
 
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, replace
+from math import inf
 
 from gong.harness.cluster.network.interface import Ability
-from gong.harness.faults.fault import Kind, Need, Placement
+from gong.harness.faults.fault import Kind, Need, Placement, Role, is_built_in
 from gong.harness.faults.selection import is_left_out, requested
 from gong.harness.faults.traits import separates_nodes
+from gong.harness.faults.when import When
 from gong.harness.planning.draft import Draft
 from gong.harness.planning.faults import available_kinds, registry_for
 from gong.harness.planning.memory import FAULT, Choices, Memory
@@ -22,11 +24,13 @@ class Situation:
     """The options of the draft, with defaults for everything else."""
     registry: Mapping[str, Kind]
     named: Sequence[Kind]
-    """The kinds that the run injects in any case."""
+    """The kinds that the test names, and that suit a run of this size."""
     mix: Sequence[Kind]
-    """The further kinds that `all` or `swarm` would inject on this machine."""
+    """The kinds that `all` or `swarm` would inject on this machine. No named fault changes them."""
     allowed: Sequence[Kind]
-    """The same with the named kinds, and with those that only a search injects unasked."""
+    """The same with the kinds that only a search injects unasked."""
+    required: Sequence[Kind] = ()
+    """The named kinds that the run injects in any case. They are known once it has its recipe."""
 
     @property
     def choices(self) -> Choices:
@@ -34,12 +38,26 @@ class Situation:
         return self.draft.choices
 
     @property
-    def is_open(self) -> bool:
-        """Whether the test leaves room for a run with unusual faults and another length."""
-        options = self.options
-        if options.named_faults or options.nemesis_interval_s or options.max_unavailable_s:
-            return False
-        return "time_limit_s" not in self.draft.chosen
+    def names_all_faults(self) -> bool:
+        """Whether the test allows only the faults that it names."""
+        return bool(self.options.named_faults) and not self.options.mixes_faults
+
+    @property
+    def spreads_named(self) -> bool:
+        """Whether other runs share the named faults with this one."""
+        # If an adapter recommends some faults, they are meant for one run.
+        is_for_all_runs = "nemesis" in self.draft.given or self.options.mixes_faults
+        return is_for_all_runs and self.choices.memory.number is not None
+
+    @property
+    def length_max_s(self) -> float:
+        """The time limit, if the recipe cannot choose it."""
+        return self.options.time_limit_s if "time_limit_s" in self.draft.chosen else inf
+
+    @property
+    def has_leader(self) -> bool:
+        """Whether the run may aim faults at a leader."""
+        return any(kind.role is Role.LEADER for kind in self.mix)
 
     @property
     def has_transactions(self) -> bool:
@@ -56,22 +74,22 @@ class Situation:
     def with_nodes(self, wanted: int) -> "Situation":
         """Replace a drawn size with the closest declared one. A cluster keeps at least three nodes."""
         draft, options = self.draft, self.options
-        sizes = [size for size in draft.system.cluster_sizes or () if size >= min(wanted, 3)]
-        if not sizes or "replicas" in draft.given or "replicas" not in draft.chosen:
+        sizes = [size for size in draft.sizes if size >= min(wanted, 3)]
+        if not sizes:
             return self
         size, clients = min(sizes, key=lambda size: abs(size - wanted)), options.clients
-        draft.choices.note("nodes", draft.system.cluster_sizes, size)
+        draft.choices.note("nodes", draft.sizes, size)
         if "clients" in draft.chosen and "clients" not in draft.given:  # it was given for each node
             clients = clients // options.replicas * size
         return replace(self, options=replace(options, replicas=size, clients=clients))
 
-    def in_mix(self, belongs: Callable[[Kind], bool]) -> list[Kind]:
-        """Return the kinds of the mix that belong to a group."""
-        return [kind for kind in self.mix if belongs(kind)]
+    def in_mix(self, belongs: Callable[[Kind], bool]) -> list[str]:
+        """Return the names of the kinds of the mix that belong to a group."""
+        return [kind.name for kind in self.mix if belongs(kind)]
 
-    def first_allowed(self, belongs: Callable[[Kind], bool]) -> list[str]:
-        """Return the name of the first allowed kind that belongs to a group, or an empty list."""
-        return [kind.name for kind in self.allowed if belongs(kind)][:1]
+    def allows(self, *names: str) -> bool:
+        """Return whether the run may inject all of these kinds."""
+        return {*names} <= {kind.name for kind in self.allowed}
 
     def available(self, kinds: Sequence[Kind]) -> list[Kind]:
         """Return those of the kinds that the system and the machine support."""
@@ -88,28 +106,31 @@ def situation_of(draft: Draft, mix: str) -> Situation:
     system, memory = draft.system, draft.choices.memory
     options = system.configure(draft.chosen)
     registry = registry_for(options, system.test.own_faults, system.topology)
-    named = [registry[name] for name in requested(options.named_faults, registry)]
+    named = [registry[n] for n in dict.fromkeys(requested(options.named_faults, registry))]
     allowed: list[Kind] = []
     usual: list[Kind] = []
     if options.mixes_faults:
-        exclusions = [name for name in options.nemesis if name.startswith("-")]
+        exclusions = options.exclusions
         in_mix = requested([mix, *exclusions], registry)
         wanted = [
             kind
             for name, kind in registry.items()
             if name in in_mix or _is_for_searches(kind, exclusions)
+            if kind not in named or (is_built_in(kind) and not isinstance(kind, When))
         ]
         if draft.declared and draft.declared.is_embedded:
             wanted = [kind for kind in wanted if not _hits_connections(kind)] or wanted
         allowed = _available(wanted, draft, options)
         usual = [kind for kind in allowed if kind.name in in_mix]
         draft.choices.note(FAULT, [kind.name for kind in usual])
+        if options.replicas == 1 < max(draft.sizes, default=1):
+            named = []  # they may presume that other nodes take over
     return Situation(
         draft=draft,
         options=options,
         registry=registry,
         named=named,
-        mix=_useful([kind for kind in usual if kind not in named], memory),
+        mix=_useful(usual, memory),
         allowed=_useful(allowed, memory),
     )
 

@@ -26,7 +26,7 @@ from gong.harness.report.coverage_table import COVERAGE_COLUMNS, columns_for, co
 from gong.harness.report.remarks import remarks_of
 from gong.harness.run.observations import Progress
 from gong.harness.run.result import FindingKind, Latency, RunResult, Searched
-from gong.harness.run.untested import untested_line
+from gong.harness.run.untested import ruled_out_line, untested_line
 from gong.harness.timeline.client_errors import ErrorGroup
 from gong.harness.timeline.coverage import Coverage
 from gong.harness.timeline.fault_context import with_fewer_faults, without_faults
@@ -53,7 +53,7 @@ _REUSED: Final = {
     "migrations": "the dependencies' files from an earlier start, with its migrations",
     "set-up": "the files of a whole set-up; what it left only in memory is lost",
 }
-_PROSE: Final = ("system", "differences", "reused", "faults", _UNTESTED)
+_PROSE: Final = ("system", "differences", "reused", "faults", _UNTESTED, "ruled out")
 """The labels of the rows that may be broken between words. Paths and commands stay whole."""
 
 
@@ -303,6 +303,8 @@ def _about_search(
         yield from _totals(result, search, is_verbose=is_verbose)
     elif search.runs > 1 and search.operations and has_figures:
         yield "all runs", _in_all(search)
+    if search.ruled_out and (is_verbose or result.outcome != "failed"):
+        yield "ruled out", ruled_out_line(search.ruled_out, is_whole=is_verbose)
     yield from _failures(search)
 
 

@@ -97,7 +97,12 @@ def decide(job: Job, system: SystemFactory, given: PartialOptions) -> RunSpec:
             "--start-time: gong sets the clock only in virtual time; pass --virtual-time"
         )
     faults = select_faults(
-        options, system, network=given.get("network"), plan=job.plan, custom=system.test.own_faults
+        options,
+        system,
+        network=given.get("network"),
+        plan=job.plan,
+        custom=system.test.own_faults,
+        schedule=system.repertoire.schedule_of(options),
     )
     return RunSpec(
         options=faults.options,

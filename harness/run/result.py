@@ -269,6 +269,8 @@ class Searched(Struct, frozen=True, kw_only=True):
     """The paths of the search's record and of the page that shows it."""
     earlier_runs: int = 0
     """The number of runs of the earlier searches in that record."""
+    ruled_out: dict[str, str] = {}
+    """The kinds of run that the options have ruled out, each with the flags that are the cause."""
 
 
 class RunResult(Struct, frozen=True, kw_only=True):

@@ -200,6 +200,7 @@ class _Run:
             disks=testbed.disks,
             clocks=testbed.clocks,
             maintenance=context.options.maintenance,
+            left_out=[name.removeprefix("-") for name in context.options.exclusions],
             at_full_minutes=context.options.fault_order == "full minutes",
             secrets=run.secrets,
         )

@@ -9,11 +9,13 @@ from msgspec.structs import replace
 
 from gong.harness.adapters.catalogue import MAELSTROM
 from gong.harness.errors import InputError, as_input_error
+from gong.harness.faults.exclusions import effects_of
 from gong.harness.faults.selection import needs_virtual_time, requested
+from gong.harness.planning.constraints import ruled_out
 from gong.harness.planning.faults import registry_for
 from gong.harness.planning.options import OPTIONS, PartialOptions, RunOptions, flags_of
 from gong.harness.run.factories.configuration import fault_names, settings_of
-from gong.harness.run.factories.from_options import load_test
+from gong.harness.run.factories.from_options import load_system, load_test
 from gong.harness.run.job import Job
 from gong.harness.run.maelstrom.options import CLIENTS_PER_NODE
 from gong.harness.run.preparation import PreparedRun, prepare_job
@@ -45,6 +47,8 @@ class Trial:
     """Whether the length of the runs is fixed. Otherwise the search draws it."""
     origin: Origin
     image_ids: tuple[tuple[str, str], ...] = ()
+    ruled_out: dict[str, str] = field(default_factory=dict)
+    """The recipes that no run can have, each with the flags that are the cause."""
     retries: list[Retry] = field(default_factory=list)
     warnings: list[str] = field(default_factory=list)
 
@@ -71,11 +75,14 @@ def try_out(job: Job, stored: Mapping[Path, StoredFailure], test: Test | None = 
         has_time_limit="time_limit_s" in chosen or not chosen.get("vary"),
         origin=(origin := _origin(run, chosen)),
     )
+    system, given = load_system(job.options, test)
+    if chosen.get("vary"):
+        trial.ruled_out.update(ruled_out(given, system, is_virtual=trial.is_virtual))
     # A test that has no failures under its name may have been renamed, so it tries all that suit it.
     own = {path: failure for path, failure in stored.items() if failure.test == origin.test}
     for path, failure in (own or stored).items():
         try:
-            _require_suitable(failure, run, origin, has_workload="workload" in chosen)
+            _require_suitable(failure, run, origin, given)
             scenario = _fitted(failure, chosen, origin)
             usual = job.with_options(seed=trial.seed, virtual_time=trial.is_virtual)
             prepare_job(Attempt(scenario, 0).job(usual), test)
@@ -147,23 +154,28 @@ def _origin(run: PreparedRun, chosen: PartialOptions) -> Origin:
 
 
 def _require_suitable(
-    failure: StoredFailure, run: PreparedRun, origin: Origin, *, has_workload: bool
+    failure: StoredFailure, run: PreparedRun, origin: Origin, given: PartialOptions
 ) -> None:
     """Raise InputError if the steps could raise a false alarm, because the test rules them out."""
     is_own, options, system = failure.test == origin.test, run.options, run.system
     workload = failure.options.get("workload", options.workload)
-    if workload != options.workload and (has_workload or not is_own):
+    if workload != options.workload and ("workload" in given or not is_own):
         raise InputError(f"it is for the workload {workload} of {failure.test}")
     if is_own and origin.faults in {None, failure.faults}:
         return
+    # The run may have drawn only some of the faults, or none.
+    usual = system.recommended.get("nemesis", system.varied_faults)
+    if "nemesis" not in given and options.mixes_faults:
+        usual = options.nemesis
+    options = system.configure(given | {"nemesis": given.get("nemesis", usual)})
     registry = registry_for(options, run.test.own_faults, system.topology)
-    names = options.nemesis
-    if origin.faults is None and not options.mixes_faults:
-        names = fault_names(system.recommended.get("nemesis", system.varied_faults))
-    allowed = {*requested(names, registry), *run.kinds}
+    allowed = {*requested(options.nemesis, registry), *run.kinds}
+    left_out = [e[1:] for e in options.exclusions if e not in failure.options.get("nemesis", ())]
     for step in failure.steps:
         if step.kind not in allowed:
             raise InputError(f"it needs {step.kind}, which this search does not inject")
+        if needed := [name for name in left_out if name in effects_of(step)]:
+            raise InputError(f"it needs {needed[0]}, which this search leaves out")
 
 
 def _fitted(failure: StoredFailure, chosen: PartialOptions, origin: Origin) -> Scenario:

@@ -193,11 +193,11 @@ class Search:
             await trio.sleep(max(_CPU_POLL_S, rest_s / processors()))
 
     def _may_end(self) -> bool:
-        """Even a short search finishes one run for each stored failure, and one of its own."""
+        """Even a short search finishes one run for each stored failure and named fault, and a new one."""
         if self.checked:
             return self.checked.had_its_chance
         counts = [each.outcomes.total() for each in self.trial.retries]
-        return all(counts) and self.tally.runs > sum(counts)
+        return all(counts) and self.tally.runs > sum(counts) and self.tally.named.had_their_runs
 
     def _sign_for_real_time(self, result: RunResult) -> FindingKind | None:
         """Return the finding which suggests that the system cannot run in virtual time."""
@@ -250,6 +250,7 @@ class Search:
             result.search,
             failures=[self._stored(each, last) for each in self.tally.failures],
             reached=self.checked.times_reached if self.checked else None,
+            ruled_out=self.trial.ruled_out,
         )
         for retry in self.trial.retries if result.outcome != "failed" else ():
             if retry.times_reached:

@@ -6,7 +6,6 @@ from dataclasses import dataclass, field
 from itertools import count
 from math import inf
 from pathlib import Path
-from statistics import fmean
 from typing import Any, Final
 
 from msgspec.structs import replace
@@ -15,7 +14,8 @@ from gong.harness.cluster.log_excerpt import LastWords
 from gong.harness.formatting.plurals import count_of
 from gong.harness.formatting.terminal import first_that_fits
 from gong.harness.planning.costs import Usage, costs_of
-from gong.harness.planning.memory import Experience, recipe_of, untried_note, with_injected
+from gong.harness.planning.memory import Experience, Spent, recipe_of, untried_note, with_injected
+from gong.harness.planning.named_faults import NamedFaults
 from gong.harness.run.checks.application import untried_calls
 from gong.harness.run.checks.coverage import SPECIAL_FAULTS
 from gong.harness.run.checks.history import NOTHING_TO_CHECK
@@ -91,11 +91,10 @@ class Tally:
     tried: deque[str] = field(default_factory=lambda: deque(maxlen=_REMEMBERED_MAX))
     folder: Path | None = None
     """The directory of the runs that are in progress."""
+    named: NamedFaults = field(default_factory=NamedFaults)
     _cpu_s: defaultdict[str, float] = field(default_factory=lambda: defaultdict(float))
     _usages: deque[Usage] = field(default_factory=lambda: deque(maxlen=_MEASURED_MAX))
-    _cpu_s_of_recipes: defaultdict[str, deque[float]] = field(
-        default_factory=lambda: defaultdict(lambda: deque(maxlen=_MEASURED_MAX))
-    )
+    _spent: dict[str, Spent] = field(default_factory=dict)
     _new_runs: Iterator[int] = field(default_factory=count)
     _totals: Totals = field(default_factory=Totals)
     _empty_runs: int = 0
@@ -160,7 +159,7 @@ class Tally:
             )
         )
         if recipe := recipe_of(result.choices):
-            self._cpu_s_of_recipes[recipe].append(result.cpu_s)
+            self._spent[recipe] = self._spent.get(recipe, Spent()).plus(result.cpu_s)
         if result.virtual_time is not None:
             for part, seconds in result.virtual_time.cpu_s.items():
                 self._cpu_s[part] += seconds
@@ -172,7 +171,7 @@ class Tally:
         return Experience(
             number=next(self._new_runs),
             costs=costs_of(self._usages),
-            cpu_s_of_recipes={name: fmean(each) for name, each in self._cpu_s_of_recipes.items()},
+            spent=dict(self._spent),
         )
 
     def allowance(self, mark: Path, *, is_length_drawn: bool) -> Allowance:
@@ -200,8 +199,10 @@ class Tally:
         if retry is not None:
             retry.add(result)
             result = _as_retried(result, retry)
-        elif not _lacked_only_a_target(result):
-            self._votes[result.outcome] += 1
+        else:
+            self.named.add(result.choices, result.outcome)
+            if not _lacked_only_a_target(result):
+                self._votes[result.outcome] += 1
         self.faults.update(result.faults)
         self.virtual_s += result.virtual_time.seconds if result.virtual_time else 0.0
         made = [name for name, was_made in result.choices.items() if was_made]
@@ -359,7 +360,7 @@ class Tally:
         # The runs of a stored failure inject faults without choosing them.
         choices = with_injected(self._choices, self.faults)
         notes = [*filter(None, [untried_note(choices)])]
-        problem = self.problem or self._why_unchecked()
+        problem = self.problem or self._why_unchecked() or self.named.why_untested()
         sizes = count_of(passed.cluster_size, "node")
         if len(self._sizes) > 1:
             sizes = f"{min(self._sizes)} to {max(self._sizes)} nodes"

@@ -6,43 +6,18 @@ import pytest
 
 import gong
 from tests.support.harness.planned_searches import kinds_in_time, planned_search, recipe
-from tests.support.harness.varied_systems import Declaring, Server, capable_machine
+from tests.support.harness.varied_systems import (
+    STACK,
+    Cluster,
+    Harmless,
+    Leaderless,
+    Single,
+    capable_machine,
+)
 
 __all__ = ["capable_machine"]  # an automatic fixture
 
 
-class Cluster(Declaring):
-    cluster_sizes = (3, 3, 5)
-    varied_workloads = ("kv",)
-
-    def join_command(self, node):
-        return ["server"]
-
-    def add_node(self, node, members):
-        pass
-
-    def remove_node(self, node, members):
-        pass
-
-
-class Leaderless(Server):
-    leads = gong.System.leads
-
-
-class Single(Leaderless):
-    nodes = 1
-
-
-class Harmless(gong.Fault):
-    def inject(self, cluster, random):
-        pass
-
-
-STACK = gong.Stack(
-    db=gong.Service("db {port}"),
-    api=gong.Service("api {port} {db.url}"),
-    client=type("Client", (gong.StackClient,), {}),
-)
 NAMED = (
     *("thin-quorums", "kill-voters", "kill-new-leaders", "partition-new-leaders"),
     *("pause-leader", "kill-all", "partition-leader", "lag"),

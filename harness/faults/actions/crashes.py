@@ -29,6 +29,7 @@ async def crash(
     `survivors` is the seed for the unsynced data that a power cut keeps. By default, it keeps none.
     """
     point = cluster.event.text if cluster.event and cluster.event.source == FILE else ""
+    together &= not cluster.leaves_out("kill-all" if how == "kill" else "power-cut-all")
     nodes = await _gather(cluster, point, random, together=together) if point else cluster.targets
     cluster.targets = nodes = cluster.running(*cluster.colocated(*nodes))
     if not nodes:

@@ -17,7 +17,8 @@ from gong.harness.cluster.disk.volume import Loss
 from gong.harness.errors import StartError
 from gong.harness.faults.actions.process import KillAll, KillOne, NodeFault
 from gong.harness.faults.control import ClusterControl
-from gong.harness.faults.fault import Fault, Need, Needs, Placement, Role
+from gong.harness.faults.exclusions import DISK_ERRORS
+from gong.harness.faults.fault import Fault, Kind, Need, Needs, Placement, Role
 from gong.harness.faults.moments.watch import FILE
 
 _SYNC_DELAYS_S: Final = (0.02, 0.05, 0.15, 0.5)
@@ -126,12 +127,13 @@ class _Failure(NodeFault):
 
     async def inject(self, cluster: ClusterControl, random: Random) -> None:
         """Make the targets' disks return errors."""
+        errors = [each for each in self.errors if not cluster.leaves_out(f"disk-{each}")]
         if not (nodes := cluster.running(*cluster.targets)):
             return
         if is_at_point := cluster.event is not None and cluster.event.source == FILE:
             await trio.sleep(random.uniform(0, _QUEUE_MAX_S))
         cluster.allow_exit(*nodes)
-        error = random.choice(self.errors)
+        error = random.choice(errors or self.errors)  # a fault that was named is injected
         is_transient = random.random() < _TRANSIENT_SHARE
         is_read = error == "read-error"
         # A fault that looks for a write to cut short could let the aimed one pass.
@@ -178,6 +180,11 @@ class DiskErrors(_Failure):
 
     name = "disk-error"
     errors = ("write-error", "sync-error", "read-error")
+
+    @classmethod
+    def without(cls, kind: str) -> Kind | None:
+        """Accept that some of the errors are left out. `inject` chooses among the others."""
+        return cls if kind in DISK_ERRORS else None
 
 
 class DiskWriteError(_Failure):

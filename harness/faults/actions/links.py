@@ -88,7 +88,8 @@ class Partition(Links):
         if self.links:
             await self._cut_aimed_links(cluster, random)
             return
-        nodes, shape = cluster.nodes, random.choice(self.shapes)
+        shapes = [each for each in self.shapes if not cluster.leaves_out(f"partition-{each}")]
+        nodes, shape = cluster.nodes, random.choice(shapes or self.shapes)
         if len(nodes) == 2 and shape in {"ring", "bridge"}:  # these would cut no link
             shape = "one"
         if cluster.targets:

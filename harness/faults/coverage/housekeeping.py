@@ -96,7 +96,10 @@ def least_tried(
     if not (fitting := [fault for fault in faults if fault in possible]):
         return None
     is_recovery = all(point.endswith(IN_RECOVERY) for point in points)
-    fault = min(fitting, key=lambda each: (turns[each, is_recovery], random.random()))
+    had = {
+        fault for fault, _ in coverage.met_earlier
+    }  # an earlier run may have ended within a round
+    fault = min(fitting, key=lambda each: (turns[each, is_recovery], each in had, random.random()))
     turns[fault, is_recovery] += 2 if fault in _RESEMBLING else 1
 
     def rank(point: str) -> tuple[float, ...]:

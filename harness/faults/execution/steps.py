@@ -21,9 +21,9 @@ from gong.harness.concurrency.waiting import notify, until
 from gong.harness.errors import StartError
 from gong.harness.faults.control import ELECTION_TIMEOUT_S, ClusterControl
 from gong.harness.faults.execution.methods import Methods
-from gong.harness.faults.fault import Fault, Role, instance_of
+from gong.harness.faults.fault import Fault, Role, instance_of, is_built_in
 from gong.harness.faults.interface import ActiveFault, Target
-from gong.harness.faults.kinds import action_of
+from gong.harness.faults.kinds import KINDS, action_of
 from gong.harness.faults.moments.sources import SOURCES, watching
 from gong.harness.faults.moments.watch import Choice, Event, Watch, at_once
 from gong.harness.faults.plan import REPLAY_WAIT_S, Aim, Moment, Step
@@ -212,6 +212,12 @@ class Executor:
         cluster, random = self._cluster, stream(step.seed)
         action = action_of(self._entry.fault, step)
         cluster.length_s = step.length_s
+        if self._is_left_out(step):
+            cluster.stats.caveats[self._name] = (
+                f"{self._name} did not perform its step {step.kind}, which --faults leaves out"
+            )
+            await cluster.sleep(step.length_s)
+            return
         if isinstance(action, Fault | type):
             methods = Methods(instance_of(action), cluster, self._name)
             began = await self._inject(
@@ -223,6 +229,13 @@ class Executor:
             if has_targets:
                 await action(cluster, random, **step.options or {})
         self._undo_at = inf if step.stays else min(began + step.length_s, cluster.deadline)
+
+    def _is_left_out(self, step: Step) -> bool:
+        """Return whether a user's strategy has proposed a kind that the run must not inject."""
+        strategy, kind = self._entry.fault, KINDS.get(step.kind)
+        if kind is None or is_built_in(strategy) or step.kind in getattr(strategy, "actions", ()):
+            return False
+        return any(map(self._cluster.leaves_out, (kind.name, kind.variant_of)))
 
     async def _inject(
         self, methods: Methods, aim: Aim, random: Random, watch: Watch | None

@@ -160,6 +160,10 @@ class AtCall(Strategy):
         excluded = (*(_OF_CALLERS if is_spared else ()), *(() if has_statuses else _OF_HTTP))
         if source in self.never_killed:
             excluded += ("kill-caller",)
+        if not isinstance(self, _OneAction):
+            for kind in "kill", "pause":
+                if self._cluster.leaves_out(f"{kind}:{call.caller}"):
+                    excluded += _LEFT_OUT_WITH[kind]
         return [each for each in self.choices if each not in excluded]
 
     def _actions_at(self, event: Event) -> tuple[Call, Sequence[Action]]:

@@ -9,7 +9,7 @@ from dataclasses import dataclass
 from itertools import count, cycle, islice, takewhile
 from math import ceil
 from random import Random
-from typing import Final, TypeVar
+from typing import Final, TypeAlias, TypeVar
 
 from msgspec.structs import replace
 
@@ -63,6 +63,10 @@ class Settings:
     """How often a drill is repeated. By default, the time limit ends it."""
 
 
+Planner: TypeAlias = Callable[[Sequence[str], Settings, Mapping[str, Kind]], Plan]
+"""Returns the plan for some kinds of fault from a registry. Equal arguments give equal plans."""
+
+
 def plan_of(
     episodes: Callable[[], Iterator[list[PlannedFault]]],
     kinds: Sequence[str],
@@ -97,6 +101,18 @@ def plan_of(
             for f in episode
         )
     return tuple(plan)
+
+
+def schedule_of(
+    episodes: Callable[[Sequence[Kind], Settings], Iterator[list[PlannedFault]]],
+) -> Planner:
+    """Return the planner for a function that yields the endless episodes of some kinds."""
+
+    def plan(names: Sequence[str], settings: Settings, registry: Mapping[str, Kind]) -> Plan:
+        kinds = [registry[name] for name in names]
+        return plan_of(lambda: episodes(kinds, settings), names, settings, registry)
+
+    return plan
 
 
 def _continuous(kinds: Sequence[str], settings: Settings) -> Plan:
@@ -165,3 +181,13 @@ def log_uniform(bounds: tuple[float, float], random: Random) -> float:
     """Return a number that is uniform on a logarithmic scale."""
     low, high = bounds
     return float(low * (high / low) ** random.random())
+
+
+def seconds_between(bounds: tuple[float, float], random: Random) -> float:
+    """Return such a number as a time for a plan."""
+    return round(log_uniform(bounds, random), 2)
+
+
+def new_seed(random: Random) -> int:
+    """Return the seed of a planned fault."""
+    return random.randrange(1_000_000)

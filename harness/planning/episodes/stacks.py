@@ -19,8 +19,9 @@ from gong.harness.planning.episodes.plans import (
     MOMENT_S,
     Settings,
     is_basic,
-    log_uniform,
+    new_seed,
     plan_of,
+    seconds_between,
     shuffled,
 )
 from gong.harness.streams import stream
@@ -88,7 +89,7 @@ def _episodes(
             paid_off = at + 2 * length_s
         target = next(targets[kind.name]) if kind.name in targets else None
         fault = PlannedFault(
-            kind=kind.name, start_s=at, length_s=length_s, target=target, seed=_seed(random)
+            kind=kind.name, start_s=at, length_s=length_s, target=target, seed=new_seed(random)
         )
         if Placement.DURING_RECOVERY in kind.placement and settings.shuffles:
             fault = replace(fault, wait_s=WAIT_S)
@@ -96,13 +97,13 @@ def _episodes(
         episode = [fault]
         if slow and may_overlap and interval_s is None and random.random() < _SLOW_SHARE:
             before = PlannedFault(
-                kind=next(slowed).name, start_s=at, length_s=1.5, seed=_seed(random)
+                kind=next(slowed).name, start_s=at, length_s=1.5, seed=new_seed(random)
             )
             episode = [before, replace(fault, start_s=at + 1.0)]
         yield episode
         end_s = max(each.end_s for each in episode)
         gap_s = _FREQUENT_GAP_S if Placement.EVERY_ROUND in kind.placement else _GAP_S
-        at = end_s + _between(gap_s, random) if interval_s is None else at + interval_s
+        at = end_s + seconds_between(gap_s, random) if interval_s is None else at + interval_s
 
 
 def _long_share(kinds: Sequence[Kind], settings: Settings) -> float:
@@ -134,15 +135,7 @@ def _stalls(kind: Kind) -> bool:
 def _length(kind: Kind, random: Random, interval_s: float | None) -> float:
     if kind.is_momentary or (Ability.BREAK in kind.needs and not _stalls(kind)):
         return MOMENT_S
-    length_s = _between(_DOWN_S if Need.KILL in kind.needs else _SHORT_S, random)
+    length_s = seconds_between(_DOWN_S if Need.KILL in kind.needs else _SHORT_S, random)
     if interval_s is None:
         return length_s
     return min(length_s, interval_s / 2) if Need.KILL in kind.needs else interval_s / 2
-
-
-def _between(bounds: tuple[float, float], random: Random) -> float:
-    return round(log_uniform(bounds, random), 2)
-
-
-def _seed(random: Random) -> int:
-    return random.randrange(1_000_000)

@@ -5,5 +5,6 @@ repairs the logs. A bug in a store needs many, so that it rolls its log and comp
 follows one *recipe*, which decides its faults, its rate and its length. It then also pays for
 proxies or for gong's file system only if its own faults need them.
 
-To add a kind of run, derive a class from `Recipe`, and list it in `repertoires`.
+To add a kind of run, write a `Recipe`, give it a row in `repertoires`, and rewrite the golden files
+with `pytest -m "" tests/golden/test_searches.py --rewrite`.
 """

@@ -130,6 +130,8 @@ def _draw_load(
     if "rate" in fixed and options.rate is not None:
         rate = rate_min = options.rate
     if "time_limit_s" in fixed:
+        if "rate" not in fixed and not has_transactions:  # a long run cannot keep up a heavy load
+            rate_min = max(1, round(rate_min * min(1, length_s / options.time_limit_s)))
         length_s = length_min_s = options.time_limit_s
     return choices.memory.costs.fit(
         Load(rate, length_s),
@@ -140,7 +142,7 @@ def _draw_load(
 
 
 def _kinds_of(drawn: Drawn, situation: Situation) -> list[Kind]:
-    return [*situation.named, *(situation.registry[name] for name in drawn.drawn_faults)]
+    return [*situation.required, *(situation.registry[name] for name in drawn.drawn_faults)]
 
 
 def _between(bounds: tuple[float, float], random: Random) -> float:

@@ -102,7 +102,7 @@ class Exercise(Adapted):
         chosen["consistency"] = chosen["consistency"] or given.get("consistency")
         options = with_defaults(given | chosen, {}, without_range=_OWN_RANGES)
         refuse_isolation(options)
-        if options.mixes_faults:
+        if options.mixes_faults and not options.drawn_faults:
             names = dict.fromkeys((*options.nemesis, *(f"-{name}" for name in left_out(settings))))
             options = replace(options, nemesis=tuple(names))
         workload = WORKLOADS[settings.workload](settings).workload
@@ -112,7 +112,8 @@ class Exercise(Adapted):
         """Create the nodes' program and its network for the settings that the options have."""
         settings = as_settings(self._command, options.as_partial(), settings_of(options))
         if options.mixes_faults:
-            self.left_out = {name: why for name, why in left_out(settings).items() if why}
+            reasons = left_out(settings).items()
+            self.left_out = {n: why for n, why in reasons if why and f"-{n}" in options.nemesis}
         self.settings = settings
         self._binding = WORKLOADS[settings.workload](settings)
         self._journal = Journal(

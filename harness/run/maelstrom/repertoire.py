@@ -36,10 +36,15 @@ def _draw_messages(draft: Draft) -> PartialOptions:
     return drawn | {"settings": tuple(f"{name}={text}" for name, text in settings.items())}
 
 
+def _complete_faults(draft: Draft) -> PartialOptions:
+    """Add what Maelstrom leaves out. A named `kill` allows the other kills even in a run that lacks it."""
+    return {"nemesis": draft.system.configure(draft.chosen).nemesis}
+
+
 def _settings(draft: Draft) -> dict[str, str]:
     return settings_of(RunOptions(settings=draft.given.get("settings", ())))
 
 
 FOR_MAELSTROM: Final = replace(
-    FOR_PROTOCOLS, steps=(_draw_unnamed_size, _draw_messages, draw_mix, fit_size)
+    FOR_PROTOCOLS, steps=(_draw_unnamed_size, _draw_messages, draw_mix, fit_size, _complete_faults)
 )

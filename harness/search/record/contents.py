@@ -113,6 +113,8 @@ class Record(_Versioned, kw_only=True):
     warnings: list[str] = []
     faults_skipped: dict[str, str] = {}
     """The warnings of the last search, and the faults that it had to leave out, with the reasons."""
+    ruled_out: dict[str, str] = {}
+    """The kinds of run that its options have ruled out, each with the flags."""
     runs: list[RunEntry] = []
     last_new: RunEntry | None = None
     tables: dict[Subject, dict[str, Row]] = {}

@@ -66,6 +66,7 @@ class Recorder:
             )
         )
         self.record.warnings = [*map(self._text, self.warnings)]
+        self.record.ruled_out = trial.ruled_out
 
     def _read_or_set_aside(self, test: str) -> Record | None:
         file, page = self._folder / RECORD_FILE, self._folder / PAGE_FILE

@@ -99,6 +99,7 @@ class Run:
             interval_s=0,
             random=Random(),
             fault_stats=self.stats,
+            left_out=more.pop("left_out", ()),
         )
         self.schedule = Schedule(
             target,

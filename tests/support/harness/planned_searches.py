@@ -3,10 +3,11 @@
 from typing import NamedTuple
 
 import gong
+from gong.harness.planning import variation
 from gong.harness.planning.costs import Costs
-from gong.harness.planning.memory import recipe_of, with_injected
+from gong.harness.planning.memory import RECIPE, recipe_of, with_injected
 from gong.harness.run.job import Job
-from gong.harness.run.preparation import PreparedRun, prepare_job
+from gong.harness.run.preparation import PreparedRun, prepare, prepare_job
 from gong.harness.run.result import RunResult
 from gong.harness.search.tally import Tally
 
@@ -68,6 +69,22 @@ def _result_of(run, cpu_s, faults_max):
 def kinds_in_time(run):
     """Return the kind of each fault that is due within the time limit. A plan has some in reserve."""
     return [fault.kind for fault in run.plan if fault.start_s <= run.options.time_limit_s]
+
+
+def run_of(chosen, monkeypatch, test, **given):
+    """Prepare a run of one recipe, or return None if that does not suit."""
+
+    def choose(_, situation):
+        if not chosen.suits(situation):
+            raise LookupError
+        situation.choices.note(RECIPE, [chosen.name], chosen.name)
+        return chosen
+
+    monkeypatch.setattr(variation, "choose", choose)
+    try:
+        return prepare({"vary": True, "virtual_time": True, **given}, test=test)
+    except LookupError:
+        return None
 
 
 def recipe(run):

@@ -41,3 +41,37 @@ class Declaring(Configurable, Server):
     varied_workloads = ("kv", "set", "counter")
     varied_settings = {"limit": (1, 2), "fixed": (2,)}  # noqa: RUF012
     varied_maintenance = ("leads",)
+
+
+class Cluster(Declaring):
+    cluster_sizes = (3, 3, 5)
+    varied_workloads = ("kv",)
+
+    def join_command(self, node):
+        return ["server"]
+
+    def add_node(self, node, members):
+        pass
+
+    def remove_node(self, node, members):
+        pass
+
+
+class Leaderless(Server):
+    leads = gong.System.leads
+
+
+class Single(Leaderless):
+    nodes = 1
+
+
+class Harmless(gong.Fault):
+    def inject(self, cluster, random):
+        pass
+
+
+STACK = gong.Stack(
+    db=gong.Service("db {port}"),
+    api=gong.Service("api {port} {db.url}"),
+    client=type("Client", (gong.StackClient,), {}),
+)

@@ -10,11 +10,12 @@ from gong.harness.faults.actions.disk import DiskErrors, PowerCut, TornWrite
 from gong.harness.faults.kinds import KINDS
 
 
-def cluster_with(disk):
+def cluster_with(disk, left_out=()):
     cluster = MagicMock(
         kill=AsyncMock(), cut_power=AsyncMock(), start=AsyncMock(), sleep=AsyncMock()
     )
     cluster.running.return_value, cluster.disks.return_value = [1], [disk]
+    cluster.leaves_out = left_out.__contains__
     return cluster
 
 
@@ -37,6 +38,14 @@ async def test_a_single_kind_of_error_can_be_named_and_may_hit_one_call_or_two()
             await KINDS[f"disk-{error}"]().inject(cluster, Random(seed))
         seen = {(*call.args, call.kwargs["times"]) for call in disk.inject.await_args_list}
         assert seen == {(error, times) for times in (None, *counts)}
+
+
+@pytest.mark.parametrize("error", DiskErrors.errors)
+async def test_an_error_that_is_left_out_is_never_chosen(error):
+    cluster = cluster_with(disk := AsyncMock(), left_out=(f"disk-{error}",))
+    for seed in range(30):
+        await DiskErrors().inject(cluster, Random(seed))
+    assert {call.args[0] for call in disk.inject.await_args_list} == {*DiskErrors.errors} - {error}
 
 
 async def test_no_read_is_spared_until_the_fault_has_had_an_effect():

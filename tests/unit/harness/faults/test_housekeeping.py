@@ -32,3 +32,15 @@ def test_a_fault_without_an_effect_does_not_take_the_turns_of_the_others():
     coverage, turns = CrashCoverage(seen=Counter(POINTS)), Counter()
     cells = [least_tried(coverage, turns, [*POINT_FAULTS], POINTS, Random(0)) for _ in POINT_FAULTS]
     assert {cell.fault for cell in cells} == {*POINT_FAULTS}
+
+
+def test_a_run_continues_the_round_of_faults_that_an_earlier_one_has_begun():
+    tried, faults = [], []
+    for seed in range(len(POINT_FAULTS)):
+        coverage = CrashCoverage(seen=Counter(POINTS))
+        coverage.remember(tried)
+        cell = least_tried(coverage, Counter(), [*POINT_FAULTS], POINTS, Random(seed))
+        coverage.note_fault(cell.fault, cell.point)
+        tried += coverage.tried_names()
+        faults.append(cell.fault)
+    assert sorted(faults) == sorted(POINT_FAULTS)

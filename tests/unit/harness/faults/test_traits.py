@@ -39,7 +39,9 @@ MAY_NAME_FAULTS = (
     "faults/drills/",  # a drill has the effects of other faults, unless the test leaves them out
     "faults/coverage/crashes.py",  # these two have the table of faults and crash points
     "faults/coverage/housekeeping.py",
-    "planning/recipes/storage_drills.py",
+    "faults/exclusions.py",  # these two know which kinds contain others
+    "faults/selection.py",
+    "planning/recipes/",
     "faults/strategies/old_plans.py",  # it converts stored plans
     "report/declared.py",  # it interprets histories that have only names
     "planning/episodes/maelstrom.py",  # Maelstrom's options have names of their own

@@ -9,12 +9,11 @@ import pytest
 import gong
 from gong.harness.cluster.network.interface import Ability
 from gong.harness.planning.costs import Costs, Load, Usage, costs_of
-from gong.harness.planning.memory import Experience, with_injected
+from gong.harness.planning.memory import Experience
 from gong.harness.run.job import Job
 from gong.harness.run.preparation import prepare, prepare_job
-from gong.harness.run.result import RunResult
 from gong.harness.run.stored.replay import restated
-from gong.harness.search.tally import Tally
+from tests.support.harness.planned_searches import USUAL, planned_search, usual_cpu_s
 from tests.support.harness.varied_systems import (
     Declaring,
     Server,
@@ -25,40 +24,9 @@ from tests.support.harness.varied_systems import (
 
 __all__ = ["capable_machine"]
 
-USUAL = Costs()
 
-
-def usual_cpu_s(run, operation_s=USUAL.operation_s):
-    options = run.options
-    idle_s = options.replicas * (USUAL.start_s + options.time_limit_s * USUAL.node_second_s)
-    return idle_s + options.rate * options.time_limit_s * operation_s
-
-
-def search(system, count, *, first_seed=0, jobs=1, cpu_s=usual_cpu_s, **given):
-    """Return the runs of a search in which `jobs` runs overlap. No server is started."""
-    tally, runs, results = Tally(first_seed=first_seed, limit_s=1), [], []
-    test = gong.Test() if system is None else gong.Test(system)
-    for seed in range(first_seed, first_seed + count):
-        options = {"vary": True, "virtual_time": True, "already_tried": tuple(tally.tried)}
-        job = Job(options=options | given | {"seed": seed}, experience=tally.start_new_run())
-        runs.append(run := prepare_job(job, test))
-        results.append(result_of(run, cpu_s(run)))
-        if len(results) == jobs:
-            tally.add_cost(results[0])
-            tally.add(results.pop(0))
-    return runs
-
-
-def result_of(run, cpu_s):
-    options = run.options
-    return RunResult(
-        outcome="passed",
-        choices=with_injected(dict(options.choices), run.kinds),
-        operations=round(options.rate * options.time_limit_s),
-        seconds=options.time_limit_s,
-        cluster_size=options.replicas,
-        cpu_s=cpu_s,
-    )
+def search(system, count, **given):
+    return planned_search(system or gong.Test(), count, **given).runs
 
 
 def recipes(run, *, chosen=(True,)):
@@ -83,7 +51,7 @@ def test_a_kind_of_run_that_costs_more_becomes_rarer():
 
 
 @pytest.mark.parametrize("jobs", [1, 2])
-def test_a_search_opens_with_the_basic_faults_and_a_burst(jobs):
+def test_a_search_opens_with_a_kill_and_a_partition_and_then_racing_writes(jobs):
     first, second = search(Server, 2, jobs=jobs)
     assert set(first.kinds) == {"kill-leader", "partition-leader"}
     assert second.options.clients > first.options.clients
@@ -129,7 +97,7 @@ def test_an_embedded_store_gets_no_fault_of_the_connection_to_gong(given):
 @pytest.mark.slow
 @pytest.mark.skipif(platform.machine() != "x86_64", reason="only x86-64 has breakpoints")
 def test_runs_with_stalls_at_locks_or_in_clients_have_transactions_that_read_all_keys():
-    runs = search(Declaring, 6, workload="txn-list-append")
+    runs = search(Declaring, 9, workload="txn-list-append")
     reading_all = [run for run in runs if run.options.read_all_share]
     assert {kind for run in reading_all for kind in run.kinds} == {"stall-locks", "stall-clients"}
 

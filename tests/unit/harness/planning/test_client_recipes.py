@@ -4,11 +4,9 @@ from itertools import pairwise
 
 import pytest
 
-import gong
 from gong.harness.errors import InputError
 from gong.harness.run.preparation import prepare
-from gong.harness.run.result import RunResult
-from gong.harness.search.tally import Tally
+from tests.support.harness.planned_searches import planned_search
 from tests.support.harness.varied_systems import Declaring, capable_machine
 
 __all__ = ["capable_machine"]  # an automatic fixture
@@ -17,13 +15,7 @@ pytestmark = pytest.mark.slow
 
 
 def searched(**given):
-    tally, runs = Tally(first_seed=0, limit_s=1), []
-    given |= {"vary": True, "virtual_time": True, "workload": "txn-list-append"}
-    for seed in range(40):
-        options = given | {"seed": seed, "already_tried": tuple(tally.tried)}
-        runs.append(prepare(options, test=gong.Test(Declaring)))
-        tally.add(RunResult(outcome="passed", choices=dict(runs[-1].options.choices)))
-    return runs
+    return planned_search(Declaring, 20, workload="txn-list-append", **given).runs
 
 
 def test_a_client_is_paused_during_maintenance_and_around_each_other_fault():

@@ -2,10 +2,7 @@
 
 import pytest
 
-import gong
-from gong.harness.run.preparation import prepare
-from gong.harness.run.result import RunResult
-from gong.harness.search.tally import Tally
+from tests.support.harness.planned_searches import planned_search
 from tests.support.harness.varied_systems import Server, capable_machine
 
 __all__ = ["capable_machine"]  # an automatic fixture
@@ -15,11 +12,7 @@ pytestmark = pytest.mark.slow
 
 def drills(sizes=(3, 3, 5), **given):
     system = type("Sized", (Server,), {"cluster_sizes": sizes})
-    tally, runs = Tally(first_seed=0, limit_s=1), []
-    for seed in range(30):
-        options = {"vary": True, "seed": seed, "already_tried": tuple(tally.tried)}
-        runs.append(prepare(options | given, test=gong.Test(system)))
-        tally.add(RunResult(outcome="passed", choices=dict(runs[-1].options.choices)))
+    runs = planned_search(system, 60, **given).runs
     return [run for run in runs if "thin-quorums" in run.kinds]
 
 

@@ -8,9 +8,7 @@ from gong.harness.cluster.calls.tracking import Calls
 from gong.harness.faults.execution.reconnection import Reconnection
 from gong.harness.faults.fault import variant
 from gong.harness.faults.kinds import KINDS
-from gong.harness.run.preparation import prepare
-from gong.harness.run.result import RunResult
-from gong.harness.search.tally import Tally
+from tests.support.harness.planned_searches import planned_search
 from tests.support.harness.varied_systems import capable_machine
 
 __all__ = ["capable_machine"]  # an automatic fixture
@@ -32,12 +30,8 @@ STACK = gong.Stack(
     ],
 )
 def test_each_run_repeats_one_allowed_outage_of_a_called_role(left_out, expected):
-    tally, outages = Tally(first_seed=0, limit_s=1), set()
-    given = {"vary": True, "virtual_time": True, "nemesis": ("all", *left_out)}
-    for seed in range(20):
-        options = given | {"seed": seed, "already_tried": tuple(tally.tried)}
-        run = prepare(options, test=gong.Test(STACK))
-        tally.add(RunResult(outcome="passed", choices=dict(run.options.choices)))
+    outages = set()
+    for run in planned_search(STACK, 20, nemesis=("all", *left_out)).runs:
         if run.options.fault_order == "repeated outage":
             assert len(run.plan) >= 10
             (outage,) = {fault.kind for fault in run.plan}

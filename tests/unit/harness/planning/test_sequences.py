@@ -10,15 +10,14 @@ import gong
 from gong.harness.errors import InputError
 from gong.harness.faults.execution.full_minutes import wait_for_full_minute_s
 from gong.harness.faults.kinds import KINDS
-from gong.harness.planning import variation
-from gong.harness.planning.recipes import calendar, sequences
-from gong.harness.planning.recipes.storage_drills import RareHousekeeping, SoleWitnesses
+from gong.harness.planning.recipes import calendar
+from gong.harness.planning.recipes.staggered import STAGGERED_OUTAGES
+from gong.harness.planning.recipes.storage_drills import HOUSEKEEPING, SOLE_WITNESS
 from gong.harness.run.job import Job
-from gong.harness.run.preparation import prepare, prepare_job
-from gong.harness.run.result import RunResult
+from gong.harness.run.preparation import prepare
 from gong.harness.search.planning import try_out
-from gong.harness.search.tally import Tally
 from gong.harness.virtual import supervisor
+from tests.support.harness.planned_searches import planned_search, run_of
 from tests.support.harness.varied_systems import Server, capable_machine  # noqa: F401 - a fixture
 
 STACK = gong.Stack(api=gong.Service("serve {port}"), client=gong.StackClient)
@@ -30,17 +29,7 @@ def drawn(monkeypatch):
     """Return a function that prepares the run of a recipe, or returns None if it does not suit."""
 
     def draw(recipe, seed=0, test=None, **given):
-        def choose(_, situation):
-            if not recipe.suits(situation):
-                raise LookupError
-            return recipe
-
-        monkeypatch.setattr(variation, "choose", choose)
-        options = {"vary": True, "virtual_time": True, "seed": seed, **given}
-        try:
-            return prepare(options, test=test or gong.Test(Server))
-        except LookupError:
-            return None
+        return run_of(recipe, monkeypatch, test or gong.Test(Server), seed=seed, **given)
 
     return draw
 
@@ -48,9 +37,7 @@ def drawn(monkeypatch):
 ERRORS = {"disk-write-error", "disk-sync-error", "disk-read-error"}
 
 
-@pytest.mark.parametrize(
-    "recipe", [SoleWitnesses(), RareHousekeeping()], ids=lambda each: each.name
-)
+@pytest.mark.parametrize("recipe", [SOLE_WITNESS, HOUSEKEEPING], ids=lambda each: each.name)
 @pytest.mark.parametrize(
     ("nemesis", "faults"),
     [
@@ -66,15 +53,15 @@ ERRORS = {"disk-write-error", "disk-sync-error", "disk-read-error"}
     ],
 )
 def test_a_storage_drill_has_only_the_faults_that_the_test_allows(drawn, recipe, nemesis, faults):
-    run = drawn(recipe, nemesis=nemesis)
-    assert (run and {*run.kinds[recipe.drill.name].faults()}) == faults
+    run, drill = drawn(recipe, nemesis=nemesis), recipe.name.replace(" ", "-")
+    assert (run and {*run.kinds[drill].faults()}) == faults
     if run:
-        assert [each.kind for each in run.plan] == [recipe.drill.name] * run.options.trials
-        assert ("partition" in run.kinds[recipe.drill.name].left_out) == ("all" not in nemesis)
+        assert [each.kind for each in run.plan] == [drill] * run.options.trials
+        assert ("partition" in run.kinds[drill].left_out) == ("all" not in nemesis)
 
 
 def test_a_storage_drill_keeps_the_options_that_the_test_has_given(drawn):
-    options = drawn(RareHousekeeping(), replicas=5, keys=30, time_limit_s=20.0).options
+    options = drawn(HOUSEKEEPING, replicas=5, keys=30, time_limit_s=20.0).options
     assert (options.replicas, options.time_limit_s) == (5, 20)
     assert options.keys + options.write_once_keys == 30
 
@@ -88,15 +75,15 @@ def test_a_drill_refuses_maintenance_that_the_adapter_lacks():
 
 
 def test_each_further_run_for_housekeeping_writes_more_and_waits_longer(drawn):
-    first = drawn(RareHousekeeping()).options
-    later = drawn(RareHousekeeping(), already_tried=("focus: housekeeping",) * 3).options
+    first = drawn(HOUSEKEEPING).options
+    later = drawn(HOUSEKEEPING, already_tried=("focus: housekeeping",) * 3).options
     assert later.drill_writes > 3 * first.drill_writes
     assert later.time_limit_s > first.time_limit_s
 
 
 @pytest.mark.parametrize("seed", range(3))
 def test_a_node_that_has_just_returned_is_favoured_while_another_is_still_behind(drawn, seed):
-    plan = drawn(sequences.StaggeredOutages(), seed, replicas=5).plan
+    plan = drawn(STAGGERED_OUTAGES, seed, replicas=5).plan
     assert len(plan) >= 6
     for first, second, star in zip(plan[::3], plan[1::3], plan[2::3], strict=True):
         favoured, other = (first, second) if star.target == first.target else (second, first)
@@ -106,14 +93,14 @@ def test_a_node_that_has_just_returned_is_favoured_while_another_is_still_behind
 
 
 def test_staggered_outages_need_five_nodes_and_respect_exclusions(drawn):
-    assert drawn(sequences.StaggeredOutages()) is None
-    run = drawn(sequences.StaggeredOutages(), replicas=5, nemesis="all,-partition")
+    assert drawn(STAGGERED_OUTAGES) is None
+    run = drawn(STAGGERED_OUTAGES, replicas=5, nemesis="all,-partition")
     assert [name for name, _ in groupby(f.kind for f in run.plan[:3])] == ["kill", "kill-leader"]
 
 
 @pytest.mark.parametrize(
     ("recipe", "test"),
-    [(calendar.PeriodicJobs(), gong.Test(STACK, LOAD)), (calendar.DailyMaintenance(), None)],
+    [(calendar.PERIODIC_JOBS, gong.Test(STACK, LOAD)), (calendar.DAILY_MAINTENANCE, None)],
 )
 def test_some_runs_cross_midnight_but_keep_a_given_start_time(drawn, recipe, test):
     for seed in range(4):
@@ -125,12 +112,8 @@ def test_some_runs_cross_midnight_but_keep_a_given_start_time(drawn, recipe, tes
 
 
 def test_a_search_of_a_stack_crosses_midnight_with_and_without_faults():
-    tally, fault_counts = Tally(first_seed=0, limit_s=1), []
-    for seed in range(24):
-        options = {"vary": True, "virtual_time": True, "already_tried": tuple(tally.tried)}
-        job = Job(options=options | {"seed": seed}, experience=tally.start_new_run())
-        run = prepare_job(job, gong.Test(STACK, LOAD))
-        tally.add(RunResult(outcome="passed", choices=dict(run.options.choices)))
+    fault_counts = []
+    for run in planned_search(gong.Test(STACK, LOAD), 24).runs:
         assert run.options.start_from == ("nothing" if run.options.start_time else "migrations")
         if run.options.start_time:
             fault_counts.append(len(run.plan))

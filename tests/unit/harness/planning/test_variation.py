@@ -16,11 +16,9 @@ from gong.harness.faults.kinds import KINDS
 from gong.harness.planning.memory import with_injected
 from gong.harness.planning.options import RunOptions
 from gong.harness.run.checks.coverage import do_nodes_talk
-from gong.harness.run.job import Job
-from gong.harness.run.preparation import prepare, prepare_job
-from gong.harness.run.result import RunResult
+from gong.harness.run.preparation import prepare
 from gong.harness.run.stored.replay import restated
-from gong.harness.search.tally import Tally
+from tests.support.harness.planned_searches import planned_search
 from tests.support.harness.varied_systems import (
     Declaring,
     Server,
@@ -141,16 +139,9 @@ def test_maelstrom_options_that_equal_their_defaults_count_as_given(monkeypatch)
         assert settings.clients == 2 * len(settings.nodes)
 
 
-def searched(system, count, *, first_seed=0, faults_max=16, **given):
-    """Return the runs of a search, each of which gets through the first faults of its plan."""
-    tally, prepared = Tally(first_seed=first_seed, limit_s=1), []
-    for seed in range(first_seed, first_seed + count):
-        options = {"vary": True, "virtual_time": True, "already_tried": tuple(tally.tried)}
-        job = Job(options=options | given | {"seed": seed}, experience=tally.start_new_run())
-        prepared.append(run := prepare_job(job, gong.Test(system)))
-        injected = [each.kind for each in run.plan[:faults_max]]
-        made = with_injected(dict(run.options.choices), injected)
-        tally.add(RunResult(outcome="passed", choices=made))
+def searched(system, count, *, faults_max=16, **given):
+    """Return the runs and the result of a search."""
+    prepared, tally = planned_search(system, count, faults_max=faults_max, **given)
     return prepared, tally.result(None)
 
 
@@ -192,7 +183,7 @@ def test_the_first_run_with_faults_of_disks_crashes_nodes_at_file_operations(fir
 
 
 def test_a_search_soon_performs_both_storage_drills():
-    prepared, _ = searched(Declaring, 12, virtual_time=True)
+    prepared, _ = searched(Declaring, 18, virtual_time=True)
     assert {("sole-witness",), ("housekeeping",)} <= values(prepared, "drawn_faults")
 
 
@@ -279,12 +270,11 @@ def test_a_search_injects_rare_faults_but_only_if_the_test_allows_them():
 
 
 def test_a_search_soon_repeats_the_basic_faults_if_its_first_run_had_no_time_for_them():
-    def basic_runs(faults_max):
-        prepared, _ = searched(Server, 6, faults_max=faults_max)
-        return [set(run.kinds) for run in prepared].count({"kill-leader", "partition-leader"})
+    def third_run(faults_max):
+        return searched(Server, 3, faults_max=faults_max)[0][2].options.drawn_faults
 
-    assert basic_runs(faults_max=0) == 2
-    assert basic_runs(faults_max=2) == 1
+    assert third_run(faults_max=0)[:2] == ("kill-leader", "partition-leader")
+    assert not {"kill-leader", "partition-leader"} & {*third_run(faults_max=2)}
 
 
 def test_the_first_run_of_a_stack_soon_kills_each_role_and_cuts_each_link():

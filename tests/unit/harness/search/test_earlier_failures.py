@@ -224,3 +224,9 @@ def test_a_failure_that_is_only_excused_is_not_fixed(search):
 def test_a_fault_that_no_longer_has_an_effect_verifies_no_fix(search):
     search([failed() | {"bites": {"kill-at-event": 3}}], *SEARCH)
     assert search([PASSED | {"bites": {"kill-at-event": 0}}] * 5, *CHECK).code == 2
+
+
+def test_a_stored_failure_is_not_tried_if_one_of_its_steps_is_left_out(search, runs):
+    search([failed()], *SEARCH)
+    done = search([PASSED], *SEARCH, "--faults=all,kill-at-event,-kill")
+    assert "was not tried: it needs kill, which this search leaves out" in done.out

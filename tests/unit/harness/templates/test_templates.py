@@ -22,6 +22,7 @@ from gong.harness.workloads import Gate, play
 from gong.history import Ok
 from gong.native_parts import path_of, why_missing
 from tests.support.harness.images import entry, symlink, write_image
+from tests.support.harness.planned_searches import planned_search
 
 V1 = "opt/antithesis/test/v1"
 SCRIPT = "#!/bin/sh\n"
@@ -215,8 +216,8 @@ def test_only_templates_take_commands():
 def test_a_search_takes_the_templates_in_turn(load):
     test = load(*(entry(f"{V1}/{name}/parallel_driver_a", SCRIPT) for name in ("one", "two")))
     for seed in range(3):
-        given = {"vary": True, "seed": seed, "clients": 3, "already_tried": ("template: one",)}
-        options = prepare(given, test=test).options
+        given = {"clients": 3, "already_tried": ("template: one",), "virtual_time": False}
+        options = planned_search(test, 1, first_seed=seed, **given).runs[0].options
         assert (options.commands, options.clients) == (("two/parallel_driver_a",), 3)
         assert options.rate == test.system.recommended["rate"]
         assert ("focus: all faults", True) in options.choices

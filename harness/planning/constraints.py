@@ -1,0 +1,68 @@
+"""Find the recipes that the user's options rule out, so that a search can name them.
+
+No recipe has to explain itself. This module compares the recipes that suit the test with those that
+would suit it without each option.
+"""
+
+from dataclasses import replace
+from itertools import product
+from typing import Final
+
+from gong.harness.planning.costs import Costs
+from gong.harness.planning.draft import fit_size
+from gong.harness.planning.memory import Experience
+from gong.harness.planning.options import PartialOptions, flags_of, without
+from gong.harness.planning.situation import situation_of
+from gong.harness.planning.variation import VariedSystem, drafted
+
+_CONSTRAINTS: Final = (
+    *("nemesis", "time_limit_s", "rate", "nemesis_interval_s", "max_unavailable_s"),
+    *("replicas", "network"),
+)
+"""The options that can rule out a recipe. The system and its workload define the test instead."""
+
+
+def ruled_out(given: PartialOptions, system: VariedSystem, *, is_virtual: bool) -> dict[str, str]:
+    """Return the recipes that no run of the search can have, each with the flags that are the cause.
+
+    `is_virtual` says whether the search is in virtual time. Raises InputError.
+    """
+    search = given | {"virtual_time": is_virtual}
+    flags: dict[str, str] = {name: flags_of(name)[0] for name in _CONSTRAINTS if name in given}
+    free = without(search, flags)
+    if given.get("virtual_time") is False:
+        flags["virtual_time"], free["virtual_time"] = "--no-virtual-time", True
+    if not flags:
+        return {}
+    possible = possible_recipes(search, system)
+    lost = [name for name in possible_recipes(free, system) if name not in possible]
+    if not lost:
+        return {}
+    alone = {
+        flag: possible_recipes(free | without(search, search.keys() - {name}), system)
+        for name, flag in flags.items()
+    }
+    # If no option suffices by itself, they rule the recipe out together.
+    return {
+        name: ", ".join([flag for flag in alone if name not in alone[flag]] or alone)
+        for name in lost
+    }
+
+
+def possible_recipes(given: PartialOptions, system: VariedSystem) -> list[str]:
+    """Return the recipes that suit some size and some workload, with the most important first."""
+    draft = drafted(given | {"seed": 0}, system, Experience(number=0, costs=Costs()))
+    sizes = [PartialOptions(replicas=size) for size in dict.fromkeys(draft.sizes)]
+    workloads = [PartialOptions(workload=name) for name in dict.fromkeys(draft.workloads)]
+    situations = []
+    for size, workload in product(sizes or [PartialOptions()], workloads or [PartialOptions()]):
+        each = replace(draft, chosen=draft.chosen | size | workload)
+        each = replace(each, chosen=each.chosen | fit_size(each))
+        situations.append(situation_of(each, system.repertoire.mix))
+    table = system.repertoire.table
+    weights = {
+        recipe.name: max(map(table[recipe].of, suited))
+        for recipe in table
+        if (suited := [*filter(recipe.suits, situations)])
+    }
+    return sorted(weights, key=weights.__getitem__, reverse=True)

@@ -1,0 +1,80 @@
+"""Spread the faults that the user has named over the runs of a search, and require each of the search.
+
+A run must inject the named faults that it is given, or it is undecided. A search has therefore tested
+a named fault once a run that had it has passed.
+"""
+
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field
+
+from gong.harness.faults.fault import Kind, Placement
+from gong.harness.planning.memory import NAMED, by_subject
+from gong.harness.planning.options import RunOptions
+from gong.harness.planning.situation import Situation
+
+
+def needs_own_run(kind: Kind) -> bool:
+    """Return whether a fault takes over the clients or outlasts the load, so that no other fits in."""
+    return not {Placement.DRILL, Placement.LAST}.isdisjoint(kind.placement)
+
+
+def take_in_turn(kinds: Sequence[Kind], most: int, situation: Situation) -> Sequence[Kind]:
+    """Return the named faults of one run, in the order of their turns, and note them."""
+    if not situation.spreads_named:
+        return kinds
+    choices = situation.choices
+    tries, ranked = choices.memory.tries(NAMED), list(kinds)
+    if len(ranked) > most:  # the runs should not always combine the same ones
+        choices.random.shuffle(ranked)
+    ranked.sort(key=lambda kind: tries[kind.name])
+    if ranked and needs_own_run(ranked[0]):
+        taken = ranked[:1]
+    else:
+        # A fault that follows the elections goes on for long, so a run has only one, as its last.
+        long = [kind for kind in ranked if Placement.AT_ROLE_CHANGES in kind.placement]
+        taken = [kind for kind in ranked if not needs_own_run(kind) and kind not in long[1:]][:most]
+        taken.sort(key=lambda kind: kind in long)
+    choices.note(NAMED, situation.options.named_faults, *(kind.name for kind in taken))
+    return taken
+
+
+def nemesis_with(required: Sequence[Kind], options: RunOptions) -> tuple[str, ...]:
+    """Return the value of `--faults` that names only these of its faults."""
+    names = tuple(kind.name for kind in required)
+    if names == options.named_faults:
+        return options.nemesis
+    if options.mixes_faults:
+        return (*(name for name in options.nemesis if name not in options.named_faults), *names)
+    return (*names, *(e for e in options.exclusions if any(k.without(e[1:]) for k in required)))
+
+
+@dataclass(slots=True)
+class NamedFaults:
+    """How far a search has come with its named faults."""
+
+    _outcomes: dict[str, set[str]] = field(default_factory=dict)
+    """For each fault, the outcomes of the runs that had it."""
+    _lost_runs: int = 0
+    """The runs that have ended without a record of their choices."""
+
+    def add(self, choices: Mapping[str, bool], outcome: str) -> None:
+        """Count a run that has drawn its own options."""
+        self._lost_runs += not choices
+        for name, is_taken in by_subject(choices).get(NAMED, {}).items():
+            outcomes = self._outcomes.setdefault(name, set())
+            if is_taken:
+                outcomes.add(outcome)
+
+    @property
+    def had_their_runs(self) -> bool:
+        """Whether the search may end. It does not wait for a fault whose run may have been lost."""
+        return sum(not outcomes for outcomes in self._outcomes.values()) <= self._lost_runs
+
+    def why_untested(self) -> str | None:
+        """Return the reason for which the search cannot pass, if there is one."""
+        names = [name for name, outcomes in self._outcomes.items() if "passed" not in outcomes]
+        if not names:
+            return None
+        return (
+            f"too quiet: --faults names {', '.join(names)}, which no run with a verdict has tested"
+        )

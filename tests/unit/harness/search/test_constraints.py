@@ -1,0 +1,67 @@
+"""What a search does with named faults, and what it says about the kinds of run that it omits."""
+
+import json
+from pathlib import Path
+
+import pytest
+import trio
+
+from gong.harness.planning.memory import with_injected
+from gong.harness.run.preparation import prepare_job
+from gong.harness.run.result import RunResult
+from tests.support.harness import varied_systems
+from tests.support.harness.varied_systems import capable_machine
+
+__all__ = ["capable_machine"]  # an automatic fixture
+
+pytestmark = pytest.mark.slow
+
+SEARCH = ("search", "--system", f"{varied_systems.__file__}:Cluster", "--seed=1", "--jobs=1")
+NAMED = "kill,pause,kill-all,kill-leader,pause-leader,lag,slow,break"
+
+
+@pytest.fixture
+def prepared(runs, monkeypatch):
+    """Each run takes a second, and passes unless it has the fault `break`."""
+    prepared = []
+
+    async def perform(job, out):
+        await trio.sleep(1)
+        prepared.append(run := prepare_job(job))
+        faults = {} if "break" in run.options.named_faults else dict.fromkeys(run.kinds, 1)
+        outcome = "undecided" if "break" in run.options.named_faults else "passed"
+        choices = with_injected(dict(run.options.choices), faults)
+        return RunResult(outcome=outcome, ok=9, faults=faults, choices=choices, cpu_s=1)
+
+    monkeypatch.setattr("gong.harness.workers.placement.run_in_child", perform)
+    return prepared
+
+
+def test_even_a_short_search_has_a_run_for_each_named_fault(prepared, gong):
+    names = NAMED.removesuffix(",break")
+    assert gong(*SEARCH, "--time=0.1", f"--faults={names}").code == 0
+    assert len(prepared) == 3
+    assert {name for run in prepared for name in run.options.nemesis} == {*names.split(",")}
+
+
+def test_a_search_is_undecided_if_no_run_with_a_named_fault_has_passed(prepared, gong):
+    done = gong(*SEARCH, "--time=6.5", "--faults=all,break", "--json")
+    result = json.loads(done.out)
+    assert (done.code, result["search"]["undecided"], result["runs"]) == (2, 2, 6)
+    assert "--faults names break, which no run with a verdict has tested" in result["reason"]
+
+
+def test_the_summary_the_json_and_the_page_name_what_an_option_has_ruled_out(prepared, gong):
+    words = *SEARCH, "--time=0.1", "--time-limit=20", "--rate=9", "--virtual-time"
+    expected = {"contention": "--rate", "midnight": "--time-limit", "racing writes": "--rate"}
+    assert "ruled out    contention, racing writes (by --rate); midnight (by" in gong(*words).out
+    search = json.loads(gong(*words, "--json").out)["search"]
+    assert search["ruled_out"] == expected
+    assert "<b>--rate:</b> contention, racing writes" in Path(search["page"]).read_text()
+
+
+def test_a_pass_names_its_most_important_gaps_first(prepared, gong):
+    text = " ".join(gong(*SEARCH, "--time=2.5", "--virtual-time").out.split())
+    assert "ruled out" not in text
+    assert "not tested pause-leader, " in text
+    assert "and other faults; untried faults, elections and " in text
