@@ -19,10 +19,11 @@ from gong.checker.input.unclear_locks import reject_unclear_locks
 from gong.checker.input.unkeyed import ObjectNames, reject_unkeyed
 from gong.checker.limits import watched
 from gong.checker.model import Model
-from gong.checker.models.built_in import traits_of
+from gong.checker.models.built_in import is_built_in, traits_of
 from gong.checker.values import IncomparableError, show, token
 from gong.history import Event, History, Invocation, Operation, Outcome
 from gong.history.columns import ABSENT, NULL, TEXT
+from gong.history.formats.porcupine import WHOLE, WRITE_INSTEAD
 from gong.history.operation import READS, RESPONSE_IS_WRITTEN, TRANSACTION
 
 NEMESIS: Final = "nemesis"
@@ -56,6 +57,7 @@ def client_history(
             are transactions, lack their keys or use locks ambiguously.
     """
     _reject_replaced_arguments(history, model)
+    _reject_whole_structs(history, model)
     history = names.history = interpreted(history, model)
     if _may_name_objects(history):
         reject_transactions(history, model)
@@ -79,6 +81,14 @@ def _reject_replaced_arguments(history: History | list[Operation], model: Model)
         raise OperationError(
             "in a Jepsen history, the response of a :put or a :write holds the value that was "
             f"written; to record its result for the model {model.name}, name it :{other_name}"
+        )
+
+
+def _reject_whole_structs(history: History | list[Operation], model: Model) -> None:
+    if isinstance(history, History) and history.format == WHOLE and is_built_in(model):
+        raise OperationError(
+            f"the model {model.name} does not know what the fields of these inputs and outputs "
+            f"mean. Pass a model of your own with --model FILE.py:NAME, or {WRITE_INSTEAD}"
         )
 
 

@@ -144,7 +144,9 @@ def load(
             known = ", ".join((AUTO, *FORMAT_NAMES))
             raise HistoryError(f"unknown format {name!r}, expected one of {known}", None, source)
         extra = extra_fields.ExtraFields(path, file, name) if name in extra_fields.FORMATS else None
-        if key_fields:
+        if key_fields and name == "porcupine":
+            history = _format(name).read(file, source=source, key_fields=key_fields)
+        elif key_fields:
             history = extra_fields.read_with_key(file, name, key_fields, source=source, keyed=keyed)
         elif name in _KEYED:
             history = _format(name).read(file, source=source, keyed=keyed)

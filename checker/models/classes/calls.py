@@ -9,13 +9,19 @@ from itertools import pairwise
 from types import FunctionType
 from typing import Any, Final
 
-from gong.checker.values import Value, show
+from gong.checker.values import Value, show, token
+from gong.history.formats.structs import UNNAMED, is_zero, name_field, named, snake_case
+from gong.history.schema.fields import plain
 
 _IMMUTABLE: Final = frozenset({type(None), bool, int, float, str, bytes})
 
 _ANY_ARGUMENTS: Final = inspect.Signature([Parameter("arguments", Parameter.VAR_POSITIONAL)])
 
 Arguments = tuple[list[Value], dict[str, Value]]
+
+
+class Named(dict[str, Value]):
+    """Arguments by the names of their parameters."""
 
 
 class Parameters:
@@ -39,8 +45,40 @@ class Parameters:
         self._has_named_rest = len(self._listed) < len(all_of)
         self.are_none: Final = not all_of
 
+    def unpacked(self, value: Value, key: Value) -> Value:
+        """Return the usual form of a value that is the whole request of a Go or Rust test.
+
+        Any other value is returned unchanged. The fields of a request fill the parameters of the same names.
+        The other fields must be unset, or be the key.
+        """
+        if not self.is_request(value):
+            return value
+        data = named(value, is_enum=self._name != UNNAMED)[1]
+        if not isinstance(data, dict):
+            return data
+        names = {plain(name): name for name in self._signature.parameters}
+        takes_whole = self._is_single and (bool(data) or self._needs_one)
+        if takes_whole and names.keys().isdisjoint(map(plain, data)):
+            return data if name_field(value) is None else value
+        used = {
+            names.get(plain(field), snake_case(field)): item
+            for field, item in data.items()
+            if plain(field) in names or not (is_zero(item) or token(item) == token(key))
+        }
+        return Named(used) if used or not self.are_none else None
+
+    def is_request(self, value: Value) -> bool:
+        """Whether the value itself names this method, as the request of a Go or Rust test does."""
+        if isinstance(value, str):
+            return self.are_none and snake_case(value) == self._name
+        if type(value) is not dict or not all(isinstance(name, str) for name in value):
+            return False
+        return named(value, is_enum=self._name != UNNAMED)[0] == self._name
+
     def arguments(self, value: Value) -> Arguments:
         """Return the arguments. They are copies, because the method may keep or change them."""
+        if type(value) is Named:
+            return [], {name: _copied(item) for name, item in value.items()}
         if value is None and not self._needs_one:
             return [], {}
         value = _copied(value)
@@ -74,6 +112,8 @@ class Parameters:
         except TypeError:
             names = ", ".join(self._signature.parameters)
             expected = "null" if self.are_none else f"the list [{names}]"
+            if type(value) is Named:
+                expected = "a parameter for each field that is set, or `**others`"
             return (
                 f"the value {show(value)} does not fit the parameters of {self._name}({names}); "
                 f"expected {expected}"

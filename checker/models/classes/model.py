@@ -13,6 +13,7 @@ from gong.checker.models.classes.calls import Parameters, returns_nothing
 from gong.checker.models.classes.orders import observed, without_order
 from gong.checker.models.classes.results import (
     Raised,
+    Response,
     UnrecordableError,
     as_recorded,
     fields_in,
@@ -22,6 +23,7 @@ from gong.checker.models.classes.snapshots import Snapshot, UncopyableError, res
 from gong.checker.support.user_code import described, place_in_user_code, place_of_definition
 from gong.checker.values import Value, show, token
 from gong.history import Operation, Outcome
+from gong.history.formats.structs import is_zero
 from gong.methods import is_read_only, public_methods
 
 _BUGS: Final = (
@@ -151,10 +153,15 @@ class ClassModel(Model):
         """Leave out what recorders merely repeat: a result as the argument, or an argument as the result."""
         action = super().action(operation)
         f, value, output = action.f, action.value, action.output
+        if (parameters := self._parameters.get(f)) is None:
+            return action
         if f in self._silent and output is not UNKNOWN and _acknowledges(output, value):
             output = None
-        has_none = value is not None and f in self._parameters and self._parameters[f].are_none
-        if has_none and (value in ([], {}) or token(value) == token(operation.output)):
+        if parameters.is_request(value):
+            value = parameters.unpacked(value, action.key)
+            if isinstance(output, dict):
+                output = None if f in self._silent and is_zero(output) else Response(output)
+        elif parameters.are_none and (value in ([], {}) or token(value) == token(operation.output)):
             value = None
         return Action(f, value, output, action.key)
 
@@ -322,7 +329,11 @@ def is_match(result: Value, output: Value) -> bool:
 
 
 def _acknowledges(output: Value, value: Value) -> bool:
-    return output is True or output in ("ok", "OK") or token(output) == token(value)
+    return (
+        output is True
+        or output in ("ok", "Ok", "OK", {"Ok": None})
+        or token(output) == token(value)
+    )
 
 
 def _attributes(value: object) -> dict[str, Any]:

@@ -19,7 +19,9 @@ from uuid import UUID
 from msgspec import Struct, structs
 
 from gong.checker.values import Value, token
+from gong.history.formats.structs import is_zero
 from gong.history.rich_values import Instance, canonical_text
+from gong.history.schema.fields import plain
 
 _PLAIN: Final = frozenset({type(None), bool, int, float, str, bytes})
 
@@ -39,6 +41,10 @@ class Raised(Struct, frozen=True):
         return f"the exception {self.name}"
 
 
+class Response(dict[str, Value]):
+    """The whole response of a Go or Rust test. A method need not return the fields that are unset."""
+
+
 class UnrecordableError(Exception):
     """No history can hold this result. The message is the name of its type."""
 
@@ -49,8 +55,12 @@ def as_recorded(result: Value, like: Value) -> Value:
     Raises:
         UnrecordableError: the result is or contains an object without public data.
     """
-    if type(result) in _PLAIN:
-        return result
+    if type(like) is Response:
+        return _response(result, dict(like))
+    return result if type(result) in _PLAIN else _converted(result, like)
+
+
+def _converted(result: Value, like: Value) -> Value:
     if isinstance(result, Enum):
         return _member(result, like)
     if isinstance(result, str | bytes | bytearray | Number | date | UUID):
@@ -64,6 +74,18 @@ def as_recorded(result: Value, like: Value) -> Value:
     if isinstance(result, Iterable) and not dataclasses.is_dataclass(result):
         return _list(list(result), like)
     return _record(result, like)
+
+
+def _response(result: Value, like: dict[str, Value]) -> Value:
+    found = as_recorded(result, like)
+    if not isinstance(found, dict):
+        return found
+    names = {plain(name): name for name in like}
+    fields = {names.get(plain(str(name)), str(name)): item for name, item in found.items()}
+    unset = {name: item for name, item in like.items() if is_zero(item)}
+    # Go writes an empty slice as null, and can omit a field that is unset.
+    kept = {n: item for n, item in fields.items() if not is_zero(item) or n in like.keys() - unset}
+    return unset | {name: as_recorded(item, like.get(name)) for name, item in kept.items()}
 
 
 def _list(items: list[Value], like: Value) -> list[Value]:
