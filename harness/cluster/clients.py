@@ -49,6 +49,9 @@ further operations time out with an unknown outcome."""
 PAUSE_S: Final = 0.05
 """The pause after a failure, so that a client does not retry a dead node in a tight loop."""
 
+NO_ANSWER: Final = "no answer in time"
+"""The error of an operation that has timed out."""
+
 _JSON_ONLY: Final = (
     "a result must be a JSON value (None, a boolean, a finite number, a string, a list, or a "
     "dictionary with string keys)"
@@ -239,7 +242,7 @@ class _Call:
     def end(self) -> Response:
         """Return the response. If there is none yet, record an unknown outcome."""
         self._begin()
-        return self._respond(self._client.recorder.info, "no answer in time")
+        return self._respond(self._client.recorder.info, NO_ANSWER)
 
     def _begin(self) -> bool:
         """Record the invocation once, and return whether the request may still be sent."""

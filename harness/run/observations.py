@@ -58,6 +58,8 @@ class Unserved:
     """The number of attempts since its last success."""
     error: str
     waited_s: float
+    kind: str = ""
+    """The words for the requests, if they say more than `f`."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -161,6 +163,8 @@ class Observed:
     """How gong waited for the system to finish its work, if it did."""
     final_reads: FinalReads | None = None
     """It is None if no final reads were sent to a healed system."""
+    was_probed: bool = False
+    """Whether gong has sent the load's requests again after healing."""
     unserved: list[Unserved] = field(default_factory=list)
     unused: list[str] = field(default_factory=list)
     """The roles of a stack to which no service has connected, although one has their address."""

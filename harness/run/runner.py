@@ -1,6 +1,6 @@
 """Perform a test run against a cluster of real processes.
 
-    start ── wait until ready ── load, faults ── heal ── wait until serving ── final reads ── stop
+    start ── wait until ready ── load, faults ── heal ── wait until serving ── final reads ── probe ── stop
 
 With `--fail-fast`, an alarm of the streaming checker skips the remaining phases. The servers are
 then killed with the faults still in place, so that nothing rewrites their data or logs.
@@ -56,6 +56,7 @@ _FIRST_SUCCESS_S: Final = 15.0
 """The least time for which a varied run waits for its first success. It may have drawn a time limit
 that is shorter than the first election."""
 _KEPT: Final = "kept"
+_PROBING: Final = "checking recovery"
 
 
 async def run_cluster(
@@ -237,7 +238,7 @@ class _Run:
 
     async def _all_phases(self) -> None:
         """Start the system, run the workload with faults, heal, and perform the final reads."""
-        began = trio.current_time()
+        began, is_healed = trio.current_time(), False
         try:
             problem = await self._testbed.start()
             self._startup_s = self._topology.restart_guess_s(trio.current_time() - began)
@@ -255,8 +256,13 @@ class _Run:
                 with self._watch.until_alarm():
                     self._observed.stuck = await self._heal_and_read()
                     await self._watch.catch_up()
-                ended = self._progress.started_at + self._observed.load_s
-                self._observed.healing_s = trio.current_time() - ended
+                is_healed = True
+        if is_healed:  # by now no request is in flight, so none can see what the probes write
+            observed = self._observed
+            if not (observed.problem or observed.stuck or self._watch.alarm):
+                self._progress.phase = _PROBING
+                await self._tested.probe_recovery()
+            observed.healing_s = trio.current_time() - self._progress.started_at - observed.load_s
 
     def halt_after_alarm(self) -> None:
         """Kill the servers if there was an alarm. No fault may be running any more."""

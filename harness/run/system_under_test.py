@@ -108,6 +108,12 @@ class SystemUnderTest(Protocol):
     async def read_finally(self) -> str | None:
         """Read everything that was written. Return the problem if something cannot be read."""
 
+    async def probe_recovery(self) -> None:
+        """Note in `Observed` each kind of operation that has worked before, but does not now.
+
+        This may change the data without a record, so no checked operation may follow.
+        """
+
     def end(self) -> None:
         """Record in `Observed` the facts that are known only at the end of the run."""
 

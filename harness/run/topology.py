@@ -24,8 +24,6 @@ class Topology:
 
     errors_spread = False
     """Whether a fault may cause errors in the logs of any node, and much later."""
-    is_probed_after_healing = False
-    """Whether the run itself sends every operation again after healing, and checks that it works."""
     advances_clocks = False
     """Whether in virtual time the wait for unfinished work may advance the nodes' clocks."""
     has_short_operations = True
@@ -33,6 +31,8 @@ class Topology:
     is_resizable = True
     """Whether `--nodes` decides the number of nodes."""
     terms = Terms()
+    slow_recovery = "If the system needs longer to recover, pass --progress-within."
+    """The advice if an operation still fails long after healing."""
     drain_limit_s: float | None = None
     """How long after healing the results of the final reads may change, if the system says so."""
 

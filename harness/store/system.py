@@ -1,5 +1,6 @@
 """gong's own replicas as a system under test: `gong run --system gong`."""
 
+import time
 from collections.abc import AsyncIterator, Collection, Mapping, Sequence
 from contextlib import AbstractAsyncContextManager, asynccontextmanager, nullcontext
 from functools import partial
@@ -33,8 +34,9 @@ from gong.harness.store.workload import store_workload
 from gong.harness.streams import stream
 from gong.harness.workloads import Request, Worker
 from gong.harness.workloads.custom import fitted
+from gong.harness.workloads.load import Answered
 from gong.harness.workloads.per_client import seeded
-from gong.history import Ok, Response
+from gong.history import Ok, Outcome, Recorder, Response
 from gong.node.core.ballot import Ballot
 from gong.node.protocols import UnknownProtocol, find_protocol
 from gong.node.types import Address, ReplicaId
@@ -330,6 +332,31 @@ class _Own(Loading):
                     listing = partial(read, self._worker(client, number, ListingClient), "listed")
                     await self._play_final(self._workload.final(keys[:_LISTED_MAX]), listing)
         return unread and f"{unread} after the cluster was healed"
+
+    async def probe_recovery(self) -> None:
+        """Send the load's requests again, and single operations in place of bursts."""
+        if not self._needs_probes:
+            return
+        if self._has_sessions:
+            self._follow_single_operations()
+        number, scratch = self._options.clients, Recorder(None, time.monotonic_ns, keep_events=True)
+        patience_s = max(HEAL_TIMEOUT_S, self._options.progress_within_s or 0)
+        async with self._client(number, FINAL_READ_TIMEOUT_S) as client:
+            recordings = [
+                RecordingClient(KvClient(client), scratch, process=each, concurrency=number)
+                for each in range(number)
+            ]
+            await self._probe([partial(perform, each) for each in recordings], patience_s)
+
+    def _follow_single_operations(self) -> None:
+        """A burst has a response even if its operations fail, so the history must say what worked."""
+        options = self._options
+        single = store_workload(options.keys, appends_and_deletes=options.appends_and_deletes)
+        self._recovery = self._new_recovery(single)
+        self._recovery.rest = single.load
+        served = (o.f for o in self._context.history().operations if o.outcome is Outcome.OK)
+        for f in dict.fromkeys(served):
+            self._recovery.follow(Answered(Request(f), Ok(process=0, f=f)))
 
     def end(self) -> None:
         """Record the servers that exited unexpectedly."""

@@ -13,6 +13,7 @@ from dataclasses import dataclass
 from functools import partial
 from itertools import count
 from math import inf
+from pathlib import Path
 from typing import Final
 
 import trio
@@ -25,6 +26,7 @@ from gong.harness.containers.execution import Completed, NotRunning
 from gong.harness.containers.instance import OUTPUT
 from gong.harness.faults.interface import ClientBarrier
 from gong.harness.files.watching import watching_files
+from gong.harness.run.observations import Unserved
 from gong.harness.run.phases.stack import StackRun
 from gong.harness.run.result import FindingKind
 from gong.harness.run.system_under_test import RunContext
@@ -35,7 +37,7 @@ from gong.harness.templates.load import Pace, load_of, request_for
 from gong.harness.templates.stack import TemplateStack, quiet_requests
 from gong.harness.workloads import Request
 from gong.harness.workloads.steering import Steering
-from gong.history import Invocation, Ok, Response
+from gong.history import Ok, Response
 from gong.node.runtime.nursery import bare_errors
 
 KILLED_BY_FAULT: Final = "killed with its container"
@@ -43,6 +45,9 @@ KILLED_BY_GONG: Final = "gong killed it"
 TIMED_OUT: Final = f"{KILLED_BY_GONG} at its time limit"
 _OUTPUT_MAX: Final = 2000
 """The history has so many characters of a command's output, and the log has all."""
+_PROBES_MAX, _PROBE_PAUSE_S = 3, 10.0
+_UNREAD: Final = assertions.output_file(Path("/dev/shm/probe.log"), 0)  # noqa: S108 - the container's own
+"""The file for the assertions of a probe, which may follow a command that has destroyed the data."""
 _SETUP_POLL_S: Final = 0.5
 
 
@@ -82,6 +87,9 @@ class TemplateRun(StackRun):
         self.cues = self._pace
         self._is_prepared = self._have_all_completed = True
         self._has_driver_finished = self._is_abrupt = False
+        self._worked: set[str] = set()
+        self._ending = ""
+        """The eventually_ or finally_ command that has run."""
 
     @property
     def barrier(self) -> ClientBarrier:
@@ -150,8 +158,48 @@ class TemplateRun(StackRun):
         if self._have_all_completed:
             endings = of_kind(self._commands, Kind.FINALLY) or endings
         if endings and self._is_prepared:
+            self._ending = endings[0].name
             await self._run_alone(endings[0])
         return None
+
+    async def probe_recovery(self) -> None:
+        """Run each driver that has worked once more. A singleton must not run twice."""
+        observed, began = self._context.observed, trio.current_time()
+        if not observed.fault_stats.faults or self._node_down():
+            return
+        observed.was_probed = True
+        for command in of_kind(self._commands, Kind.PARALLEL, Kind.SERIAL):
+            errors: list[str] = []
+            while command.name in self._worked and len(errors) < _PROBES_MAX:
+                await trio.sleep(len(errors) * _PROBE_PAUSE_S)
+                if not (error := await self._try_again(command)):
+                    break
+                errors.append(error)
+            if len(errors) < _PROBES_MAX:
+                continue
+            # The last command may destroy the system, so that a failure after it proves nothing.
+            after = f", perhaps because {self._ending} had run before" if self._ending else ""
+            observed.unserved.append(
+                Unserved(
+                    "untested" if self._ending else "broken",
+                    command.name,
+                    "",
+                    len(errors),
+                    errors[-1] + after,
+                    trio.current_time() - began,
+                )
+            )
+
+    async def _try_again(self, command: Command) -> str:
+        """Run a command without a record of it or of its assertions. Describe its failure, if any."""
+        node = request_for(command, self._random).key
+        try:
+            with trio.move_on_after(self._stack.operation_timeout_s):
+                status = (await self._execute(command, node, _UNREAD)).status
+                return "" if status == 0 else f"a command that {ending_of(status)}"
+        except NotRunning:
+            return f"the container {node} not running"
+        return f"a command that was {TIMED_OUT}"
 
     async def _run_alone(self, command: Command) -> bool:
         """Run a command while no fault is active, and return whether it has succeeded."""
@@ -171,9 +219,10 @@ class TemplateRun(StackRun):
         recorder, node, began = self._context.recorder, request.key, trio.current_time()
         [command] = (each for each in self._commands if each.name == request.f)
         call = recorder.invoke(self._process_of[client], request.f, node=node)
+        reports = assertions.output_file(OUTPUT / f"{node}.log", launch_of(call.time))
         try:
             with trio.move_on_after(limit_s) as self._running[client]:
-                completed = await self._execute(command, node, call)
+                completed = await self._execute(command, node, reports)
         except NotRunning:
             return recorder.fail(call, error=f"the container {node} was not running")
         finally:
@@ -185,6 +234,8 @@ class TemplateRun(StackRun):
             problem = KILLED_BY_FAULT  # after `terminate`, it may also have exited with an error
         else:
             self._has_driver_finished |= command in drivers_among(self._commands)
+            if completed.status == 0:
+                self._worked.add(command.name)
             self._pace.durations_s.append(trio.current_time() - began)
             output = completed.output.decode(errors="replace")[-_OUTPUT_MAX:]
             return recorder.ok(call, {"status": completed.status, "output": output})
@@ -192,10 +243,9 @@ class TemplateRun(StackRun):
         self._process_of[client] = next(self._new_processes)
         return recorder.info(call, error=problem)
 
-    async def _execute(self, command: Command, node: str, call: Invocation) -> Completed:
+    async def _execute(self, command: Command, node: str, reports: Path) -> Completed:
         """Run the command, and copy its output to the log of the container's commands."""
         log = self.cluster.logs / f"{node}{OF_COMMANDS}"
-        reports = assertions.output_file(OUTPUT / f"{node}.log", launch_of(call.time))
         variables = {assertions.VARIABLE: str(reports)}
         prefix = f"[{next(self._serials)}] ".encode()  # it tells concurrent commands apart
         with (

@@ -13,6 +13,7 @@ from gong.harness.run.checks.hangs import check_hangs, check_lasting_errors
 from gong.harness.run.checks.history import check_history, remark_on_first_loss
 from gong.harness.run.checks.logs import check_logs
 from gong.harness.run.checks.progress import check_progress
+from gong.harness.run.checks.recovery import check_recovery
 from gong.harness.run.checks.servers import (
     check_completion,
     check_outages,
@@ -32,6 +33,7 @@ CHECKS: Final[tuple[Check, ...]] = (
     check_outages,
     check_progress,
     check_hangs,
+    check_recovery,
     check_lasting_errors,
     pass_on_remarks,
     remark_on_first_loss,

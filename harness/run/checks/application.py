@@ -1,4 +1,4 @@
-"""Check that an application has recovered, and that a pass rests on work that it has done."""
+"""Check that an application has not crashed, and that a pass rests on work that it has done."""
 
 from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping, Sequence
@@ -19,7 +19,6 @@ from gong.history.analysis import NS_PER_S
 _REQUESTS_MIN: Final = 10
 _SUCCESSES_MIN: Final = 0.2
 """The share of successes below which a run warns."""
-_LEVELS: Final = {"broken": Level.FAILURE, "unclear": Level.INCONCLUSIVE, "untested": Level.WARNING}
 _CALLS_SHOWN: Final = 5
 _START_S: Final = 10.0
 """A process that runs for longer has probably started to work."""
@@ -29,26 +28,6 @@ _CRASHES: Final = {
     for status in (-each, 128 + each)  # a shell reports the signal of its child in the second form
 }
 """No program chooses these ends. SIGABRT is missing, because some runtimes exit with it at any error."""
-
-
-def check_recovery(run: EndedRun) -> Iterator[Finding]:
-    """After healing, each operation of the load must be served again."""
-    for each in run.observed.unserved:
-        place = f"{each.f} at {each.node}" if each.node else each.f
-        errors = f"{count_of(each.attempts, 'attempt')} in a row failed, the last with {each.error}"
-        if each.state == "broken":
-            text = (
-                f"no recovery: {place} still failed {each.waited_s:.0f} s after healing; {errors}"
-                "\n    If the application needs longer to recover, raise the stack's `settle_s`."
-            )
-        elif each.state == "unclear":
-            text = f"{place} may not have recovered: {errors}"
-        else:
-            why = errors if each.attempts else "the load had no further such request"
-            text = f"no {each.f} succeeded after healing, so its recovery was not tested: {why}"
-        level = _LEVELS[each.state]
-        outcomes = (*UNLESS_FAILED, level.outcome)
-        yield Finding(level, text, outcomes, kind=FindingKind.NO_RECOVERY, subject=each.f)
 
 
 def check_refusals(run: EndedRun) -> Iterator[Finding]:

@@ -67,9 +67,9 @@ def check_hangs(run: EndedRun) -> Iterator[Finding]:
 
 
 def check_lasting_errors(run: EndedRun) -> Iterator[Finding]:
-    """An operation must work again after the first fault. The final reads do not show that for writes."""
+    """An operation must work again after the first fault. Without probes, only the history shows that."""
     faults = run.timeline.faults
-    if not faults or run.topology.is_probed_after_healing:
+    if not faults or run.observed.was_probed:
         return
     untested: dict[str, list[Operation]] = {f: [] for f in run.observed.asked}
     for each in run.history.operations:

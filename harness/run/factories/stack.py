@@ -16,7 +16,6 @@ from gong.harness.planning.options import PartialOptions, RunOptions, Stage
 from gong.harness.planning.recipes.repertoires import FOR_STACKS
 from gong.harness.run.checks.application import (
     check_calls,
-    check_recovery,
     check_refusals,
     check_roles,
     check_services,
@@ -61,7 +60,6 @@ class Stacked(Adapted):
         self.run_class = StackRun
         self.repertoire = FOR_STACKS
         self.checks = (
-            check_recovery,
             check_refusals,
             _check_stand_ins,
             check_services,

@@ -1,5 +1,6 @@
 """The phases in which a Maelstrom test differs from a run with any other adapter."""
 
+import time
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from dataclasses import replace
@@ -22,16 +23,19 @@ from gong.harness.formatting.text import value_text
 from gong.harness.run.maelstrom.clients import Client, Reactions, Shared, rejected_field
 from gong.harness.run.maelstrom.final_progress import FinalProgress, bound_for
 from gong.harness.run.phases.adapter import AdapterRun
+from gong.harness.run.phases.replica_recovery import rotating
 from gong.harness.run.system_under_test import RunContext
 from gong.harness.run.topology import Topology
 from gong.harness.workloads import Load, Request, Worker, time_limit
 from gong.harness.workloads.steering import DrillKeys
-from gong.history import Response
+from gong.history import Recorder, Response
 
 FINAL_READS_S: Final = 30.0
 """The time after which a client starts no further final reads."""
 _FINAL_LATENCY_S: Final = 0.001
 _FINAL_KEYS_MAX: Final = 20
+_PROBE_TIMEOUT_S: Final = 10.0
+"""A node that is only slower than Maelstrom's timeout has recovered."""
 _EXIT_S: Final = 5.0
 _DRILL_KEYS: Final = range(1_000_000, 1_010_000)
 """The load keeps moving on to new keys, but does not get this far."""
@@ -167,6 +171,28 @@ class Running(AdapterRun):
             context.options.progress_within_s or bound_for(context.progress),
         )
         return await progress.require(may_partition=Ability.CUT in context.needs)
+
+    async def probe_recovery(self) -> None:
+        """Send the load's requests again, unless `--availability` says how many must succeed."""
+        context, settings, nodes = self._context, self._settings, self.cluster.nodes
+        if settings.availability is not None or not self._needs_probes or self._node_down():
+            return
+        self._shared.messages.limit_latency(_FINAL_LATENCY_S)
+        timeout_s = max(self._binding.timeout_s, _PROBE_TIMEOUT_S)
+        shared = replace(
+            self._shared,
+            binding=replace(self._binding, timeout_s=timeout_s),
+            recorder=Recorder(None, time.monotonic_ns, keep_events=True),
+            late=None,
+        )
+
+        def worker(number: int) -> Worker:
+            first = number % len(nodes)
+            order = (*nodes[first:], *nodes[:first])
+            return rotating([Client(shared, node=node, process=number).perform for node in order])
+
+        patience_s = context.options.progress_within_s or bound_for(context.progress)
+        await self._probe([*map(worker, range(settings.clients))], patience_s)
 
     def _final_control(self) -> ClusterControl:
         """Return a control whose partitions the history records, but which count as no fault."""

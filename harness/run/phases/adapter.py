@@ -24,6 +24,7 @@ from gong.harness.run.phases.leaders import recording_leaders
 from gong.harness.run.phases.loading import Loading
 from gong.harness.run.phases.maintenance import maintaining
 from gong.harness.run.phases.quiet import patience_for, results_of, wait_quiet
+from gong.harness.run.phases.replica_recovery import rotating
 from gong.harness.run.phases.value_probe import longest_value
 from gong.harness.run.system_under_test import NodePlace, RunContext
 from gong.harness.run.topology import Topology
@@ -330,7 +331,7 @@ class AdapterRun(Loading):
             if not (has_faults or self.cluster.unexpected_ends):
                 observed.quiet, results = await self._wait_quiet(clients, limit_s)
         else:
-            await self._check_recovery()
+            await self._repeat_outages()
             if self.workload.settles:
                 await trio.sleep(self._system.settle_s + self._backoff_s)
         keys, write_once = self._keys, {*self._write_once_keys(self.workload)}
@@ -429,8 +430,40 @@ class AdapterRun(Loading):
         )
         return not problem and await is_data_gone()
 
-    async def _check_recovery(self) -> bool:
-        """Test the healed system, if the final reads do not. Return whether that gave it work."""
+    async def probe_recovery(self) -> None:
+        """Send the load's requests with new clients, whose operations the history does not show."""
+        if not self._needs_probes or self._node_down() or any(c.defects for c in self._clients):
+            return
+        scratch = Recorder(None, time.monotonic_ns, keep_events=True)
+        groups = [
+            [
+                self._client(number, place).with_recorder(scratch)
+                for place in self._places_for(number)
+            ]
+            for number in range(len(self._regulars))
+        ]
+        async with closing_all([client for group in groups for client in group]):
+            await self._probe([*map(self._probing_worker, groups)], self._patience_s())
+
+    def _places_for(self, client: int) -> Sequence[Node]:
+        """Return the nodes that a client tries in turn. The new primary may have had no client."""
+        places = self.cluster.client_places
+        first = client % len(places)
+        return (*places[first:], *places[:first])
+
+    def _probing_worker(self, clients: Sequence[Client]) -> Worker:
+        return rotating([client.perform for client in clients])
+
+    def _patience_s(self) -> float:
+        """Return for how long after the final reads an operation may still fail."""
+        promised_s = self._context.options.progress_within_s or 0
+        return max(heal_limit_s(self._system), self._system.settle_s, promised_s)
+
+    async def _repeat_outages(self) -> None:
+        """Repeat the outages that another fault may have masked. Only stacks have those."""
+
+    async def _give_new_work(self) -> bool:
+        """Test a system that has become idle. Return whether that gave it work."""
         return False
 
     def _has_secondaries(self) -> bool:
@@ -481,7 +514,7 @@ class AdapterRun(Loading):
                 self.workload,
                 patience,
                 self.cluster.advance_clocks,
-                when_idle=self._check_recovery,
+                when_idle=self._give_new_work,
                 initial_reads=self._initial_reads,
             )
         finally:

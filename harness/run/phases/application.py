@@ -29,8 +29,9 @@ _TRACED_MAX: Final = 3
 class Application(Topology):
     """Services with different roles, each of which is needed."""
 
-    errors_spread = is_probed_after_healing = advances_clocks = True
+    errors_spread = advances_clocks = True
     is_resizable = False
+    slow_recovery = "If the application needs longer to recover, raise the stack's `settle_s`."
 
     def __init__(self, system: WithRoles) -> None:
         self._system = system

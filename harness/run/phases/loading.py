@@ -14,6 +14,8 @@ from gong.harness.faults.cues import Cues
 from gong.harness.faults.interface import ClientBarrier
 from gong.harness.faults.traits import Need
 from gong.harness.run.observations import FinalReads
+from gong.harness.run.phases.recovery import Recovery
+from gong.harness.run.phases.replica_recovery import ReplicaRecovery
 from gong.harness.run.stored.changes import filtering_requests
 from gong.harness.run.system_under_test import RunContext
 from gong.harness.run.user_tests.references import PYTEST
@@ -39,6 +41,7 @@ class Loading:
         """None if the system cannot store write-once keys."""
         self._stop = trio.Event()
         self._gate = Gate()
+        self._recovery = Recovery()
         self.cues = Cues()
         self.played = Played(keeps_latencies=False)  # the history has them
 
@@ -71,12 +74,13 @@ class Loading:
         keeps to the run's rate itself, and ignores the requests of faults for bursts.
         """
         context, observed = self._context, self._context.observed
+        self._recovery = self._new_recovery(workload)
         with (
             self._gate.steering.playing(workload, self.played.sent),
             self._filtered([*map(self._counted, workers)] if counts else workers) as filtered,
         ):
             await play(
-                self._paced(load) if paces else load,
+                self._paced(self._recovery.following(load)) if paces else load,
                 filtered,
                 random=context.random,
                 stop=self._stop,
@@ -92,6 +96,32 @@ class Loading:
         elif context.test.own_workload is not None:
             sent = ", ".join(f"{f} ({count:,})" for f, count in self.played.sent.items())
             observed.coverage_notes.append(f"The load sent these requests: {sent}.")
+
+    def _new_recovery(self, workload: Workload) -> Recovery:
+        context = self._context
+        return ReplicaRecovery(
+            workload,
+            nodes=context.options.replicas,
+            is_pure=context.test.own_workload is None,
+            has_faults=lambda: bool(context.observed.fault_stats.faults),
+        )
+
+    @property
+    def _needs_probes(self) -> bool:
+        """Whether there is any doubt that the load's requests still work."""
+        has_faults = bool(self._context.observed.fault_stats.faults)
+        return self._recovery.rest is not None and (has_faults or self._recovery.has_failures)
+
+    async def _probe(
+        self, workers: Sequence[Worker], patience_s: float, played: Played | None = None
+    ) -> None:
+        """Continue the load until each kind of request has been served again, or has failed for long."""
+        context = self._context
+        patience_s += context.observed.fault_stats.backoff_s
+        probes = self._recovery.probes(trio.current_time(), patience_s)
+        await play(probes, workers, random=context.random, log=self._log, played=played)
+        context.observed.was_probed = True
+        context.observed.unserved += self._recovery.unserved()
 
     def _paced(self, load: Load) -> Load:
         if not self._context.options.nemesis:

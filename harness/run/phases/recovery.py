@@ -14,9 +14,9 @@ from gong.harness.stack.handles import HttpError
 from gong.harness.workloads.load import Answered, Around, Context, Load, NotYet, Request, Step
 from gong.history import MISMATCH, Fail, Ok, Response
 
-_ERRORS_MIN: Final = 5
-"""The number of attempts without a success from which gong concludes anything."""
-_REQUESTS_MAX: Final = 20
+_RECENT: Final = 5
+_OVERTIME: Final = 4
+"""If errors come slowly, gong waits for enough of them for up to this multiple of its patience."""
 _PROBE_S: Final = 10.0
 """How long gong waits for the load to produce each of its operations, unless one is failing."""
 _GAP_S: Final = 0.1
@@ -43,6 +43,7 @@ def answer_of(response: Response, error: BaseException | None) -> Answer:
 class _Streak:
     """The attempts of one operation at one node since it last succeeded."""
 
+    f: str
     attempts: int = 0
     before_faults: int = 0
     probes: list[Answer] = field(default_factory=list)
@@ -53,11 +54,19 @@ class _Streak:
 
     @property
     def is_failing(self) -> bool:
-        return not self.is_recovered and bool({"error", "unclear"} & {*self.probes[-_ERRORS_MIN:]})
+        return not self.is_recovered and bool({"error", "unclear"} & {*self.probes[-_RECENT:]})
 
 
 class Recovery:
     """Follows the responses to a load, and keeps that load so that it can be continued."""
+
+    errors_min = 5
+    """The number of attempts without a success from which gong concludes anything."""
+    requests_max = 20
+    gap_s = _GAP_S
+    """The pause between two requests while none fails."""
+    draws = 1
+    """How many requests may be generated in search of one whose recovery is still open."""
 
     def __init__(self) -> None:
         self.rest: Load | None = None
@@ -70,12 +79,36 @@ class Recovery:
         """Return a load that sends the same requests, and leaves its state in `rest`."""
         return _Followed(load, self)
 
-    def note(self, response: Response, answer: Answer, *, route: object, has_faults: bool) -> None:
+    def follow(self, answered: Answered) -> None:
+        """See a response. By default, the workers call `note`, because they know its exception."""
+
+    def kind_of(self, request: Request) -> str:
+        """Name the kind of request that has to work again."""
+        return request.f
+
+    def is_open(self, request: Request) -> bool:
+        """Return whether such a request has worked once, but not since the probes began."""
+        kind = self.kind_of(request)
+        return any(k == kind and not s.is_recovered for (k, _), s in self._streaks.items())
+
+    @property
+    def has_failures(self) -> bool:
+        """Whether the last request of some kind has failed, although an earlier one was served."""
+        return any(each.last in {"error", "unclear"} for each in self._streaks.values())
+
+    @property
+    def is_waiting(self) -> bool:
+        """Whether some kind of request has been probed, and has not been served since."""
+        return any(each.probes and not each.is_recovered for each in self._streaks.values())
+
+    def note(
+        self, response: Response, answer: Answer, *, route: object, has_faults: bool, kind: str = ""
+    ) -> None:
         """Count a response. Clients with the same `route` call the same nodes."""
-        place = str(response.f), route
+        place = kind or str(response.f), route
         streak = self._streaks.get(place)
         if answer == "served":
-            self._streaks[place] = _Streak(is_recovered=self._is_probing)
+            self._streaks[place] = _Streak(str(response.f), is_recovered=self._is_probing)
         elif streak is not None:
             streak.attempts += 1
             streak.node, streak.last = response.node or "", answer
@@ -94,31 +127,32 @@ class Recovery:
     def limit_s(self, sent: int) -> float:
         """Return for how long in all the probes go on, as things stand."""
         streaks = self._streaks.values()
-        if any(each.is_failing for each in streaks):
-            return self._patience_s
-        if any(each.probes and not each.is_recovered for each in streaks):
+        if errors := [len(each.probes) for each in streaks if each.is_failing]:
+            return self._patience_s * (_OVERTIME if max(errors) < self.errors_min else 1)
+        if self.is_waiting:
             return _PROBE_S  # a service may refuse a valid token while its database recovers
-        is_done = sent >= _REQUESTS_MAX or all(each.is_recovered for each in streaks)
+        is_done = sent >= self.requests_max or all(each.is_recovered for each in streaks)
         return 0.0 if is_done else _PROBE_S
 
     def unserved(self) -> Iterator[Unserved]:
         """Yield the operations whose recovery the probes have not shown."""
-        recovered = {f for (f, _), each in self._streaks.items() if each.is_recovered}
-        for (f, _), streak in self._streaks.items():
+        recovered = {kind for (kind, _), each in self._streaks.items() if each.is_recovered}
+        for (kind, route), streak in self._streaks.items():
+            node = "" if route is None else streak.node
             found = Unserved(
-                "untested", f, streak.node, streak.attempts, streak.error, self.waited_s
+                "untested", streak.f, node, streak.attempts, streak.error, self.waited_s, kind
             )
             is_erring = streak.is_failing or (not streak.probes and streak.last != "refused")
             if streak.is_recovered:
                 continue
-            if is_erring and streak.attempts >= _ERRORS_MIN:
+            if is_erring and streak.attempts >= self.errors_min:
                 is_proven = (
-                    streak.probes.count("error") >= _ERRORS_MIN > streak.before_faults
+                    streak.probes.count("error") >= self.errors_min > streak.before_faults
                     and self.waited_s >= self._patience_s
                 )
                 yield replace(found, state="broken" if is_proven else "unclear")
-            elif f not in recovered:
-                recovered.add(f)  # one warning is enough
+            elif kind not in recovered:
+                recovered.add(kind)  # one warning is enough
                 yield found
 
 
@@ -127,6 +161,7 @@ class _Followed(Around):
     recovery: Recovery
 
     def update(self, answered: Answered, context: Context) -> Load:
+        self.recovery.follow(answered)
         # Each request has a response, so the last update sees the final state.
         self.recovery.rest = load = self.load.update(answered, context)
         return replace(self, load=load)
@@ -144,12 +179,25 @@ class _Probes(Around):
         if waited_s >= (limit_s := self.recovery.limit_s(self.sent)):
             # A request that is still in flight may fail, and so prolong the probes.
             return None if len(context.free) == len(context.clients) else NotYet()
-        step = NotYet(self.due) if context.time < self.due else Around.next(self, context)
+        step = NotYet(self.due) if context.time < self.due else self._draw(context)
         if isinstance(step, NotYet):
             return NotYet(min(step.until, self.began + limit_s + _GAP_S), step.load)
         return step
 
+    def _draw(self, context: Context) -> Step:
+        step = None
+        for _ in range(self.recovery.draws):
+            step = Around.next(self, context)
+            if not isinstance(step, tuple) or self.recovery.is_open(step[0]):
+                break
+        return step
+
+    def update(self, answered: Answered, context: Context) -> Load:
+        self.recovery.follow(answered)
+        return Around.update(self, answered, context)
+
     def pass_on(self, request: Request, after: Load) -> Step:
-        waited_s = self.recovery.waited_s
-        due = self.began + waited_s + max(_GAP_S, waited_s / _SLOWING)
+        recovery, waited_s = self.recovery, self.recovery.waited_s
+        gap_s = _GAP_S if recovery.is_waiting else recovery.gap_s
+        due = self.began + waited_s + max(gap_s, waited_s / _SLOWING)
         return request, replace(self, load=after, due=due, sent=self.sent + 1)

@@ -14,6 +14,7 @@ from gong.harness.cluster.roles import CLIENTS_ROLE
 from gong.harness.concurrency.waiting import notify
 from gong.harness.errors import StartError
 from gong.harness.run.observations import MissedIds
+from gong.harness.run.phases.adapter import HEAL_TIMEOUT_S
 from gong.harness.run.phases.application import ApplicationRun
 from gong.harness.run.phases.early_end import FailureWatch
 from gong.harness.run.phases.masked_outages import masked_outages
@@ -26,7 +27,7 @@ from gong.harness.stack import migrations
 from gong.harness.stack.stack import Stack
 from gong.harness.stack.stand_ins.recording import StandIn, records_in, remarks_in
 from gong.harness.timeline.faults import faults_of
-from gong.harness.workloads import Load, Request, Worker, Workload, play
+from gong.harness.workloads import Load, Request, Worker, Workload, play, time_limit
 from gong.history import Response, load
 from gong.node.runtime.nursery import bare_errors
 
@@ -43,7 +44,6 @@ class StackRun(ApplicationRun):
     def __init__(self, cluster: SystemCluster, context: RunContext, topology: Topology) -> None:
         super().__init__(cluster, context, topology)
         self._layout = layout = cluster.layout
-        self._recovery = Recovery()
         self._entries = [role for caller, role in layout.calls if caller == CLIENTS_ROLE]
         self._stuck: str | None = None
         self._received_before: dict[str, int] = {}
@@ -145,11 +145,16 @@ class StackRun(ApplicationRun):
                     text = f"{role} {stand_in.describe_missed(missed, total=len(records))}"
                     observed.missed_ids[role] = MissedIds(text, is_all=len(missed) == len(records))
 
-    def _paced(self, load: Load) -> Load:
-        return super()._paced(self._recovery.following(load))
+    def _new_recovery(self, workload: Workload) -> Recovery:
+        del workload
+        return Recovery()
 
     def _worker(self, client: Client) -> Worker:
-        worker, stats = super()._worker(client), self._context.observed.fault_stats
+        worker = super()._worker(client)
+        return self._noting(client, worker) if client in self._regulars else worker
+
+    def _noting(self, client: Client, worker: Worker) -> Worker:
+        stats = self._context.observed.fault_stats
         route = tuple(self._layout.partner(client.node.number, role) for role in self._entries)
 
         async def perform(request: Request) -> Response:
@@ -178,23 +183,46 @@ class StackRun(ApplicationRun):
             if calls.journal:
                 calls.journal.is_complete = False
 
-    async def _check_recovery(self) -> bool:
-        context, recovery, system = self._context, self._recovery, self._system
-        if not context.observed.fault_stats.faults or recovery.rest is None:
+    async def _give_new_work(self) -> bool:
+        """Probe once the invariants hold. They then also show whether the workers have recovered."""
+        if not self._needs_probes:
             return False
-        self._stuck = await self._repeat_masked_outages()
+        await self._repeat_outages()
         if self._stuck:
             return True
-        patience = patience_for(system, self._topology, is_virtual=context.options.virtual_time)
-        wait_s = patience.settle_s or min(patience.broken_s, _PATIENCE_MAX_S)
-        probes = recovery.probes(
-            trio.current_time(), system.start_timeout_s + wait_s + self._backoff_s
-        )
         async with closing_all(self._regulars):
+            await self._read_for_model()
             workers = [self._counted(self._worker(client)) for client in self._regulars]
-            await play(probes, workers, random=context.random, log=self._log, played=self.played)
-        context.observed.unserved += recovery.unserved()
+            await self._probe(workers, self._patience_s(), self.played)
         return True
+
+    async def _read_for_model(self) -> None:
+        """Record the final reads before the probes can overwrite what a model would miss."""
+        if self.workload.model is not None:
+            for client in {each.node.number: each for each in self._regulars}.values():
+                reads = time_limit(self.workload.final(self._keys), HEAL_TIMEOUT_S)
+                await play(reads, [self._counted(client.perform)], random=self._context.random)
+
+    async def probe_recovery(self) -> None:
+        """Do nothing if the wait for the invariants has sent the probes."""
+        if not self._topology.waits_for_quiet(self.workload):
+            await super().probe_recovery()
+
+    def _places_for(self, client: int) -> Sequence[Node]:
+        return [self._regulars[client].node]
+
+    def _probing_worker(self, clients: Sequence[Client]) -> Worker:
+        return self._noting(clients[0], clients[0].perform)
+
+    def _patience_s(self) -> float:
+        is_virtual = self._context.options.virtual_time
+        patience = patience_for(self._system, self._topology, is_virtual=is_virtual)
+        wait_s = patience.settle_s or min(patience.broken_s, _PATIENCE_MAX_S)
+        return self._system.start_timeout_s + wait_s
+
+    async def _repeat_outages(self) -> None:
+        if self._context.observed.fault_stats.faults and self._recovery.rest is not None:
+            self._stuck = await self._repeat_masked_outages()
 
     async def _repeat_masked_outages(self) -> str | None:
         """Return the problem if a node does not come back."""

@@ -56,7 +56,6 @@ def test_a_flag_of_the_topology_decides_only_one_thing():
     # One module installs the clocks that the other advances.
     assert readers == {
         "errors_spread": 1,
-        "is_probed_after_healing": 1,
         "advances_clocks": 2,
         "has_short_operations": 1,
         "is_resizable": 1,

@@ -25,8 +25,7 @@ def warnings_for(ok_s, failed_s, *, is_probed=False):
     ]
     run = SimpleNamespace(
         timeline=SimpleNamespace(faults=[SimpleNamespace(start=10 * NS_PER_S, end=20 * NS_PER_S)]),
-        topology=SimpleNamespace(is_probed_after_healing=is_probed),
-        observed=SimpleNamespace(asked=["put"]),
+        observed=SimpleNamespace(asked=["put"], was_probed=is_probed),
         history=SimpleNamespace(operations=operations),
     )
     return [finding.text for finding in check_lasting_errors(run)]
