@@ -94,6 +94,13 @@ def output_file(log: Path, launch: int | str) -> Path:
     return log.with_name(f"{log.stem}{_INFIX}{launch}")
 
 
+def open_to_all_users(output: Path) -> None:
+    """Create a file for the SDK in advance, if the processes that share it can change their user."""
+    if os.geteuid() == 0:
+        output.touch()
+        output.chmod(0o666)
+
+
 def is_set_up(run: Path) -> bool:
     """Return whether `collecting_assertions` has seen a program report `setup_complete`."""
     return (run / _SET_UP).exists()
@@ -109,7 +116,8 @@ async def collecting_assertions(run: Path) -> AsyncIterator[None]:
         with watching_files(logs, only_new=True) as watch:
             while True:
                 watch.include(collector.of_containers())
-                if collector.outputs():
+                watch.include(outputs := collector.outputs(), for_writes=True)
+                if any(each.stat().st_size for each in outputs):
                     break
                 await watch.wait()
         with watching_files(logs) as watch:

@@ -69,6 +69,14 @@ SIGNS: Final = (
     Sign("a fatal runtime error", "A fatal error has been detected by the Java Runtime"),
     Sign("a fatal runtime error", "Fatal Python error: "),
     Sign("a fatal signal", " signal", r"(terminated by|crashed by|\] \S+ got) signal:? (6|11)\b"),
+    # These are the words of gunicorn, nginx, Apache, PHP-FPM and shells for a dead child.
+    Sign(
+        "a fatal signal",
+        " SIG",
+        r"(was sent|died of|killed by|terminated by) SIG(SEGV|BUS|ILL|FPE)",
+    ),
+    Sign("a fatal signal", "exited on signal ", r"exited on signal (4|6|7|8|11)\b"),
+    Sign("a fatal signal", "Segmentation fault", r"(^|exit signal |\d )Segmentation fault"),
     Sign("a failed assertion", "Assertion ", r"Assertion ([`'].{1,500}' failed|failed:|failure)"),
     Sign("a failed assertion", "java.lang.AssertionError"),
     Sign("a failed assertion", "] Check failed: "),  # glog, Abseil

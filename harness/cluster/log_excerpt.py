@@ -32,6 +32,7 @@ class Exit(NamedTuple):
 
     status: int
     text: str
+    node: str = ""
 
 
 @dataclass(slots=True)

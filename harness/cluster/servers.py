@@ -21,7 +21,7 @@ from typing import Any, Final, Protocol
 
 import trio
 
-from gong.harness.cluster import assertions, keeper
+from gong.harness.cluster import assertions, fatal_signals, keeper
 from gong.harness.cluster.calling import ask
 from gong.harness.cluster.clocks import Clock
 from gong.harness.cluster.in_image import NodeContainers
@@ -173,8 +173,9 @@ def under_keeper(
 ) -> tuple[list[str], dict[str, str]]:
     """Return the words and the environment of a keeper that runs a command. Raises StartError."""
     program, *arguments = keeper.command_for(str(log), streams, *command)
+    signals = {fatal_signals.VARIABLE: str(fatal_signals.file_for(log))} if is_supervised() else {}
     if container is None:
-        return [program, *arguments], dict(environment)
+        return [program, *arguments], {**environment, **signals}
     if keeper.native_program() is None:
         raise StartError(f"containers need gong's keeper, but {why_missing('keeper')}")
     # The container's own variables, such as PATH and LD_PRELOAD, would not suit the keeper.
@@ -183,7 +184,7 @@ def under_keeper(
     if reports.parent == log.parent.absolute():
         environment = {**environment, assertions.VARIABLE: str(OUTPUT / reports.name)}
     plan = container.write_plan(environment)
-    return [program, f"--container={plan}", *arguments], inherited_environment() | own
+    return [program, f"--container={plan}", *arguments], inherited_environment() | own | signals
 
 
 class LocalServer:
@@ -207,6 +208,7 @@ class LocalServer:
         """The size of the log when the server was last launched."""
         self._inside = inside
         self._launches = 0
+        self._command_name = ""
         self._keeper: trio.Process | None = None
         """The keeper of the last launch, until it is reaped."""
         self._of_orphans: list[trio.Process] = []
@@ -220,6 +222,7 @@ class LocalServer:
         launch = await self._describe(is_first=is_first)
         command, environment, streams = launch.command, dict(launch.environment), launch.streams
         self.shutdown, self.container = launch.shutdown, launch.container
+        self._command_name = Path(command[0]).name
         if self.container is None:
             found = shutil.which(command[0], path=environment.get("PATH"))
             self.program = server_program(found or command[0])
@@ -236,6 +239,7 @@ class LocalServer:
         )
         if not self.has_own_sdk_output:
             environment[name] = str(assertions.output_file(self._log, self._launches).absolute())
+            assertions.open_to_all_users(self._reports_on_machine(Path(environment[name])))
         self._logged_before = self._log.stat().st_size if self._log.exists() else 0
         try:
             words, environment = under_keeper(
@@ -253,6 +257,11 @@ class LocalServer:
         finally:
             for number in streams:
                 os.close(number)
+
+    def _reports_on_machine(self, reports: Path) -> Path:
+        if self.container is None:
+            return reports
+        return self.container.output_in(reports.parent) / reports.name
 
     def kill(self) -> None:
         """Send SIGKILL to all processes of the server. They are gone when this returns."""
@@ -318,6 +327,7 @@ class LocalServer:
     async def shut_down(self, grace_s: float) -> bool:
         """Send the stop signal, and return whether all processes ended before they were killed."""
         self.resume()  # a stopped process cannot handle the signal
+        is_running = self.exit_status() is None
         self._send_to_keeper(
             self.shutdown.signal | (keeper.TO_ALL if self.shutdown.signals_all else 0)
         )
@@ -325,6 +335,8 @@ class LocalServer:
             await self.wait_exit()
         if waiting.cancelled_caught:
             self.kill()
+        elif is_running:
+            self._note_crash_at_stop()
         await self._reap_all()
         return not waiting.cancelled_caught
 
@@ -332,6 +344,7 @@ class LocalServer:
         """Send SIGTERM or a container's stop signal, and kill the server if it does not stop."""
         if self._keeper is not None:
             self.resume()  # a stopped process cannot handle SIGTERM
+            is_running = self.exit_status() is None
             with trio.move_on_after(timeout_s or STOP_TIMEOUT_S):
                 # A keeper that was launched a moment ago may not have started its server yet.
                 while self._keeper.poll() is None and not self.processes():  # noqa: ASYNC110
@@ -341,8 +354,15 @@ class LocalServer:
                 else:
                     self._send_to_keeper(self.shutdown.signal)
                 await self._keeper.wait()
+            if is_running:
+                self._note_crash_at_stop()
             self.kill()
         await self._reap_all()
+
+    def _note_crash_at_stop(self) -> None:
+        """No other check looks at the exit status of a server that gong has asked to stop."""
+        if not is_supervised() and (status := self.exit_status()) != -self.shutdown.signal:
+            fatal_signals.record_crash(self._log, status, self._command_name)
 
     async def _reap_all(self) -> None:
         await self._reap()

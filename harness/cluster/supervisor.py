@@ -19,6 +19,7 @@ import trio
 
 from gong.harness.cluster.assertions import VARIABLE
 from gong.harness.cluster.clocks import Clock
+from gong.harness.cluster.fatal_signals import ABORTS, CRASHES
 from gong.harness.cluster.lifetimes import Lifetimes, OwnExit
 from gong.harness.cluster.log_excerpt import Exit, LastWords
 from gong.harness.cluster.polling import polling
@@ -37,7 +38,7 @@ _RESTART_S: Final = (0.5, 10.0)
 _START_DELAYS_S: Final = (0.5, 1.0, 2.0, 4.0, 8.0)
 """The delays before the further tries to start a container, while others are still starting."""
 _SIGNALS: Final = {-each: f" ({each.name})" for each in Signals}
-_CRASHES: Final = {-Signals[name] for name in ("SIGABRT", "SIGBUS", "SIGFPE", "SIGILL", "SIGSEGV")}
+_CRASHES: Final = {-Signals[name] for name in CRASHES | ABORTS}
 """Exit statuses that a removal does not excuse."""
 
 
@@ -272,6 +273,11 @@ class Supervisor(ABC):
         warning = f"gong reads no assertions of {names}, because the test sets {VARIABLE} itself"
         return [warning] if names else []
 
+    def with_unwatched_processes(self) -> list[str]:
+        """Return the nodes that have further processes, whose crashes only their parents would see."""
+        members = () if is_supervised() else dict.fromkeys(self._members.values())
+        return [each.name for each in members if each.is_up and len(each.server.processes()) > 1]
+
     def lifetimes_of(self, node: int) -> Lifetimes:
         """Return how long the node's processes have run so far."""
         member = self._members[node]
@@ -409,7 +415,7 @@ class Supervisor(ABC):
                     f"{member.name} exited unexpectedly with status {status}"
                     f"{_SIGNALS.get(status, '')}{limit}: {self._quote(member)}"
                 )
-                self.reported.exits.append(Exit(status, self.unexpected_ends[-1]))
+                self.reported.exits.append(Exit(status, self.unexpected_ends[-1], member.name))
 
     async def stop(self) -> None:
         """End the servers that gong started, and undo the faults on those that it did not."""

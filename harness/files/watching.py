@@ -35,13 +35,13 @@ class FileWatch:
         """The kernel's number for each watched directory."""
         self._mask = mask
 
-    def include(self, directories: Iterable[Path]) -> None:
-        """Watch further directories in the same way."""
+    def include(self, directories: Iterable[Path], *, for_writes: bool = False) -> None:
+        """Watch further directories in the same way, or with `for_writes` the writes to files."""
         for directory in directories:
             if self.descriptor is not None and directory not in self.numbers:
                 name = os.fsencode(directory)
                 self.numbers[directory] = _libc().inotify_add_watch(
-                    self.descriptor, name, self._mask
+                    self.descriptor, name, _IN_MODIFY if for_writes else self._mask
                 )
                 if self.numbers[directory] < 0:
                     self.descriptor = None

@@ -177,6 +177,8 @@ class Observed:
     """The stand-ins that have missed some, by their roles."""
     unexpected_ends: list[str] = field(default_factory=list)
     """A message for each server that exited unexpectedly."""
+    with_unwatched_processes: list[str] = field(default_factory=list)
+    """The nodes that have several processes, in a run in real time."""
     last_words: LastWords = field(default_factory=LastWords)
     has_broken_invariant: bool = False
     """Whether the violation is that of an invariant, which the model alone would not find again."""

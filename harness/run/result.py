@@ -34,6 +34,7 @@ class FindingKind(StrEnum):
     DEAD_THREAD = "dead thread"
     LOG_PATTERN = "log pattern"
     SERVER_EXITED = "server exited"
+    CRASH = "crash"
     LOST_DATA = "lost data"
     STUCK = "stuck"
     UNAVAILABLE = "unavailable"
@@ -78,7 +79,7 @@ class Found(Struct, frozen=True, kw_only=True):
     untested: str | UnsetType = UNSET
     """If the finding only limits a pass, a few words on what was not tested."""
     time: int | UnsetType = UNSET
-    """When an assertion was broken, on the clock of the history."""
+    """When an assertion was broken or a process crashed, on the clock of the history."""
     runs: int | UnsetType = UNSET
     """In a search, how many runs have had this finding."""
     example: str | UnsetType = UNSET

@@ -7,6 +7,7 @@ from typing import Final
 
 from gong.harness.run.checks.assertions import check_assertions
 from gong.harness.run.checks.coverage import check_coverage
+from gong.harness.run.checks.crashes import check_crashes
 from gong.harness.run.checks.final_reads import check_final_reads
 from gong.harness.run.checks.findings import Check
 from gong.harness.run.checks.hangs import check_hangs, check_lasting_errors
@@ -28,6 +29,7 @@ CHECKS: Final[tuple[Check, ...]] = (
     check_completion,
     check_assertions,
     check_servers,
+    check_crashes,
     check_final_reads,
     check_logs,
     check_outages,

@@ -6,6 +6,7 @@ from math import inf
 from signal import Signals
 from typing import Any, Final
 
+from gong.harness.cluster.fatal_signals import CRASHES
 from gong.harness.cluster.lifetimes import Suspect
 from gong.harness.formatting.plurals import count_of, times
 from gong.harness.run.checks.findings import UNLESS_FAILED, EndedRun, Finding, Level
@@ -23,11 +24,9 @@ _CALLS_SHOWN: Final = 5
 _START_S: Final = 10.0
 """A process that runs for longer has probably started to work."""
 _CRASHES: Final = {
-    status: each.name
-    for each in (Signals.SIGSEGV, Signals.SIGBUS, Signals.SIGFPE, Signals.SIGILL)
-    for status in (-each, 128 + each)  # a shell reports the signal of its child in the second form
+    status: name for name in CRASHES for status in (-Signals[name], 128 + Signals[name])
 }
-"""No program chooses these ends. SIGABRT is missing, because some runtimes exit with it at any error."""
+"""A shell reports the signal of its child in the second form."""
 
 
 def check_refusals(run: EndedRun) -> Iterator[Finding]:

@@ -527,6 +527,7 @@ class AdapterRun(Loading):
         observed.unexpected_ends += self.cluster.unexpected_ends
         observed.unexpected_ends += self._system.complaints()
         observed.notes += self.cluster.restart_notes()
+        observed.with_unwatched_processes = self.cluster.with_unwatched_processes()
         observed.half_open = half_open.unnoticed(self.cluster)
         observed.warnings += (
             *self.cluster.forced_stops.values(),

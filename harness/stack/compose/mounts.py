@@ -186,7 +186,7 @@ class Mounting:
         return not source.exists() or (source.is_dir() and (is_data or not any(source.iterdir())))
 
     def _seed_of(self, service: Resolved, source: Path) -> Path | None:
-        """Return the source of a bind mount if it has contents, and all of them can be read."""
+        """Return the source of a bind mount if it can be read. Even an empty one has an owner and a mode."""
         unreadable: list[object] = []
         for directory, _, names in os.walk(source, onerror=unreadable.append):
             files = (Path(directory, name) for name in names)
@@ -196,7 +196,7 @@ class Mounting:
             self._deployment.remarks.append(
                 f"You may not read all of {source}, so it is empty in {service.name}."
             )
-        return None if unreadable or not any(source.iterdir()) else source
+        return None if unreadable else source
 
     def _volume(self, service: Resolved, mount: model.Mount, target: str) -> Iterator[Volume]:
         name = mount.source

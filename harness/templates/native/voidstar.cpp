@@ -35,6 +35,7 @@ void fuzz_json_data(const char* event, size_t length) {
   const char* path = std::getenv("ANTITHESIS_SDK_LOCAL_OUTPUT");
   const long file = syscall(SYS_openat, AT_FDCWD, path != nullptr && is_read_by_gong(path) ? path : kOutputOfContainer,
                             O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0666);
+  syscall(SYS_fchmod, file, 0666);  // whatever the umask, the process may have become another user by its next event
   const iovec line[] = {{const_cast<char*>(event), length}, {const_cast<char*>("\n"), 1}};
   syscall(SYS_writev, file, line, 2);
   syscall(SYS_close, file);

@@ -6,6 +6,7 @@
 #include <sys/wait.h>
 
 #include <functional>
+#include <map>
 #include <memory>
 #include <optional>
 
@@ -57,6 +58,9 @@ struct PidNamespace {
   std::vector<pid_t> entered{};  // the further processes whose parents are outside it
 };
 
+// Who has caused a signal.
+enum class Sender { kGong, kItself, kOtherProcess };
+
 struct Process {
   pid_t id = 0, own_id = 0;    // in the run's namespace, and in its own
   Descriptor handle;           // a pidfd
@@ -70,6 +74,11 @@ struct Process {
   std::string node;            // the name of the node to which it belongs, if any
   uint64_t vdso_code = 0;      // where it has mapped `vdso_code()`
   SignalAction fault_action;   // of SIGSEGV
+
+  std::string program;            // the name that the kernel gave it at its last `execve`
+  std::string signals_file;       // where a fatal signal is recorded, if it belongs to a node
+  std::map<int, Sender> senders;  // of the last signal with each number that was delivered to it
+
   std::shared_ptr<PidNamespace> space, space_of_children;
   std::shared_ptr<IpcNamespace> ipc;
   std::shared_ptr<Breakpoints> breakpoints;  // none unless a fault has stalled its node at locks

@@ -260,7 +260,9 @@ class Turn {
 
   bool on_signal(int signal) {
     if (signal == SIGSEGV && hide_fault(world_, thread_)) return !std::exchange(thread_.ends_turn, false);
+    note_delivery(world_, thread_, signal);
     if (is_crash_of_init(thread_, signal)) {  // it exits with the status that Docker would show
+      note_fatal_signal(world_, *thread_.process, signal);
       Registers registers = thread_.registers();
       registers.prepare_call(thread_.process->vdso_code + vdso_function("system_call"), SYS_exit_group);
       registers.set_argument(arg::exit_group::kStatus, 128 + signal);

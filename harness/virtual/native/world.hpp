@@ -71,6 +71,7 @@ struct World {
   std::vector<Device> devices;
   Time asleep_since = kNever;  // the real time from which the running thread has slept
 
+  const Process* killer = nullptr;  // the process whose SIGKILL is taking effect
   pid_t root = 0;
   std::optional<int> root_status;
 
@@ -129,6 +130,11 @@ void notice_signals(World& world, pid_t only = 0);
 void notice_children(World& world);
 // Notes that a thread has entered a group-stop. The other threads of its process stay where they are.
 void stop_process(World& world, const Thread& thread, int signal);
+
+// processes/fatal_signals.cpp
+// Remembers the sender of a signal at which a thread has stopped.
+void note_delivery(const World& world, const Thread& thread, int signal);
+void note_fatal_signal(const World& world, const Process& process, int signal);
 
 // calls.cpp
 // Returns words such as `ioctl on /dev/pts/0`.

@@ -111,6 +111,7 @@ bool reap(World& world, Thread& thread) {
   if (thread.id != process) await_change(world, thread, process, status);
   std::erase_if(world.devices, [&](const Device& device) { return device.server == thread.process; });
   world.trace.add(status);
+  if (WIFSIGNALED(status)) note_fatal_signal(world, *thread.process, WTERMSIG(status));
   std::erase_if(world.timers, [&](const Timer& timer) { return timer.process == thread.process; });
   if (process == world.root) world.root_status = status;
   return true;
@@ -157,6 +158,8 @@ Thread& add_thread(World& world, pid_t id, const Thread* parent) {
   give_streams(thread, parent != nullptr ? parent->process->offspring : world.stream("root"));
   if (parent != nullptr) {
     thread.process->node = parent->process->node;
+    thread.process->program = parent->process->program;
+    thread.process->signals_file = parent->process->signals_file;
     thread.process->vdso_code = parent->process->vdso_code;
     thread.process->fault_action = parent->process->fault_action;
     thread.process->clock = parent->process->clock;
@@ -195,13 +198,18 @@ void prepare_program(World& world, Thread& thread) {
   for (const std::string& entry : split(thread.proc("environ"), '\0')) {
     const std::string value = entry.substr(entry.find('=') + 1);
     if (entry.starts_with("GONG_NODE=")) thread.process->node = value;
+    // Only a keeper names the file, because a server may have another view of the paths.
+    if (entry.starts_with("GONG_SIGNALS=") && thread.process->signals_file.empty())
+      thread.process->signals_file = value;
     if (entry.starts_with("GONG_CLOCK=")) thread.process->clock = open_node_clock(world, value);
     if (entry.starts_with("GONG_ROUTES=")) thread.process->routes = value;
     if (entry.starts_with("GONG_SETTING_UP=")) thread.process->is_setting_up = true;
   }
   forget_breakpoints(*thread.process);
   // A program's random numbers depend only on how often its node has started it, and not on wrappers or other nodes.
-  give_streams(thread, world.stream("program " + thread.process->node + " " + thread.proc("comm")));
+  const std::string name = thread.proc("comm");
+  give_streams(thread, world.stream("program " + thread.process->node + " " + name));
+  thread.process->program = name.substr(0, name.find('\n'));
   rewrite_auxiliary_vector(world, thread);
   prepare_processor(thread, world.traps);
   world.clock->wall_offset = world.wall_offset(*thread.process);
@@ -288,8 +296,12 @@ Action on_kill(World& world, Thread& thread) {
   if (signal == 0) return proceed();
   const Thread* target =
       has_two_ids && signal != SIGCONT ? thread_known_to(world, thread, call.integer(arg::tgkill::kThread)) : nullptr;
-  return attempt({}, [&world, signal, only = target ? target->id : 0](long result) {
-    if (signal == SIGKILL) reap_dying(world);
+  return attempt({}, [&world, signal, sender = thread.process, only = target ? target->id : 0](long result) {
+    if (signal == SIGKILL) {
+      world.killer = sender.get();
+      reap_dying(world);
+      world.killer = nullptr;
+    }
     if (signal == SIGCONT) notice_children(world);
     notice_signals(world, only);
     return result;

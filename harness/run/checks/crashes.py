@@ -1,0 +1,75 @@
+"""Report each process of a node that a signal has ended, unless gong has sent that signal."""
+
+from collections.abc import Iterator, Sequence
+
+from gong.harness.cluster.fatal_signals import ABORTS, CRASHES, FatalSignal, read_fatal_signals
+from gong.harness.cluster.log_excerpt import excerpt
+from gong.harness.formatting.plurals import times
+from gong.harness.run.checks.findings import EndedRun, Finding, Level
+from gong.harness.run.checks.hangs import calm_since
+from gong.harness.run.result import FindingKind
+
+
+def check_crashes(run: EndedRun) -> Iterator[Finding]:
+    """No process may crash, even if its parent replaces it. Only a failing disk excuses that."""
+    groups: dict[tuple[str, int, str, Level], list[FatalSignal]] = {}
+    for each in read_fatal_signals(run.directory.path / "logs"):
+        if not _is_known_exit(each, run):
+            key = each.node, each.number, each.program, _level_of(each, run)
+            groups.setdefault(key, []).append(each)
+    for (*_, level), group in groups.items():
+        yield _finding(group, level, run)
+    if nodes := run.observed.with_unwatched_processes:
+        yield Finding(
+            Level.NOTE,
+            f"In real time, gong sees only how the main process of a node ends. A crash of another "
+            f"process of {', '.join(nodes)} shows only if a log mentions it; --virtual-time sees all.",
+            ["passed"],
+            kind=FindingKind.COVERAGE,
+            untested="crashes of child processes",
+        )
+
+
+def _is_known_exit(signal: FatalSignal, run: EndedRun) -> bool:
+    """Return whether the signal has ended the whole node, which another check reports."""
+    statuses = (-signal.number, 128 + signal.number)  # a shell passes on the second form
+    if any(e.node == signal.node and e.status in statuses for e in run.observed.last_words.exits):
+        return True
+    suspects = (each for each in run.observed.suspects if each.name == signal.node)
+    return bool(run.history.operations) and any(
+        own.status in statuses and own.launched <= signal.time <= own.ended
+        for each in suspects
+        for own in each.lifetimes.exits
+    )
+
+
+def _level_of(signal: FatalSignal, run: EndedRun) -> Level:
+    """A master may end its workers, and a pipeline ends with SIGPIPE. Those signals get a note."""
+    excusing = [f for f in run.timeline.faults if f.excuses_crashes and signal.node in f.nodes]
+    if not signal.is_own or signal.time < calm_since(excusing, signal.time):
+        return Level.NOTE
+    if signal.name in CRASHES:
+        return Level.FAILURE
+    return Level.WARNING if signal.name in ABORTS else Level.NOTE
+
+
+def _finding(group: Sequence[FatalSignal], level: Level, run: EndedRun) -> Finding:
+    first = group[0]
+    count = f" {times(len(group))}, first" if group[1:] else ""
+    text = f"the process {first.program} of {first.node} died of {first.name}{count} "
+    text += _when(first.time, run)
+    if level is Level.NOTE:
+        is_crash = first.name in CRASHES | ABORTS
+        why = ", while its disk was failing" if is_crash else ""
+        text = f"T{text[1:]}{why if first.is_own else '; another process had sent that signal'}."
+        return Finding(level, text, kind=FindingKind.COVERAGE)
+    words = excerpt(run.directory.path / "logs" / f"{first.node}.log")
+    text = f"crash: {text}: {words}"
+    return Finding(level, text, kind=FindingKind.CRASH, subject=first.name, time=first.time)
+
+
+def _when(time: int, run: EndedRun) -> str:
+    calls = run.timeline.timings.calls
+    if not calls or time < calls[0]:
+        return "before the load"
+    return "after the last request" if time > calls[-1] else f"at {(time - calls[0]) / 1e9:.1f} s"
