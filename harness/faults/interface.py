@@ -37,9 +37,11 @@ class Kill:
     in_flight: int
     """The number of operations in flight at the moment of the kill."""
     new_leader_s: float | None = None
-    """Seconds until a leader with a higher ballot was seen; None if there was none in time."""
+    """Seconds until a new leader was seen; None if there was none before the next such kill."""
     fault: str = ""
     """The name of the fault. If that was asked for, a run needs one kill that proves something."""
+    time: int | None = None
+    """When it happened, in nanoseconds on the history's clock."""
 
 
 @with_old_members

@@ -24,6 +24,7 @@ from gong.harness.report.sequence import request_story
 from gong.harness.run.checks import CHECKS
 from gong.harness.run.checks.assertions import satisfaction
 from gong.harness.run.checks.coverage import do_nodes_talk, faults_without_effect
+from gong.harness.run.checks.elections import with_elections
 from gong.harness.run.checks.evidence import evidence_of, skipped_checks, states_of
 from gong.harness.run.checks.findings import EndedRun, Finding, Level
 from gong.harness.run.checks.history import check_run, model_used
@@ -112,6 +113,8 @@ def _ended_run(
     options = run.options
     workload = run.test.own_workload
     timeline = Timeline(history, model=workload and workload.model)
+    stats = observed.fault_stats
+    stats.kills = with_elections(stats.kills, timeline.leaders)
     return EndedRun(
         test=run.test,
         options=options,

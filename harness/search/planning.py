@@ -22,13 +22,12 @@ from gong.harness.run.preparation import PreparedRun, prepare_job
 from gong.harness.run.supervised.inputs import read_shell
 from gong.harness.run.user_tests.definition import Test
 from gong.harness.run.user_tests.references import UNNAMED, is_reference
-from gong.harness.search.retries import Retry
+from gong.harness.search.retries import Retry, first_names
 from gong.harness.search.scenario import Attempt, Scenario
 from gong.harness.search.stored import Origin, StoredFailure, without_settings
-from gong.harness.virtual.shell import unlike_the_run
+from gong.harness.virtual.shell import missing_from, unlike_the_run
 from gong.harness.virtual.supervisor import environment
 
-_VARIABLES_SHOWN: Final = 5
 _OF_THE_STEPS: Final = ("seed", "time_limit_s", "nemesis")
 """A stored failure keeps these options even if the search was given others."""
 
@@ -121,15 +120,20 @@ def _values(option: object) -> set[object]:
 
 
 def _other_variables(run: Path) -> list[str]:
-    """A variable that switched on the faulty code may be missing, which would look like a fix."""
+    """A variable that switched on the faulty code may have changed, which would look like a fix."""
     shell = read_shell(run)
     if shell is None or not (names := unlike_the_run(shell, environment())):
         return []
-    more = f" and {len(names) - _VARIABLES_SHOWN} more" if names[_VARIABLES_SHOWN:] else ""
-    listed = ", ".join(names[:_VARIABLES_SHOWN]) + more
+    listed = first_names(names)
     return [
         f"this shell differs from the run's in {listed}; if the bug needs those, this is no fix"
     ]
+
+
+def missing_variables(run: Path) -> list[str]:
+    """Return the variables of a stored run that this shell lacks."""
+    shell = read_shell(run)
+    return missing_from(shell, environment()) if shell else []
 
 
 def _origin(run: PreparedRun, chosen: PartialOptions) -> Origin:

@@ -1,6 +1,7 @@
 """Try the steps of an earlier failure again, and say what that has shown."""
 
 from collections import Counter
+from collections.abc import Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Final
@@ -16,6 +17,13 @@ REACHED_MIN: Final = 4
 seed and may have the old schedule, so at least three schedules are new."""
 _RUNS_PER_REACH: Final = 3
 """A check whose time is up goes on for this many runs for each one that has to reach the steps."""
+_NAMES_SHOWN: Final = 5
+
+
+def first_names(names: Sequence[str]) -> str:
+    """List the first few names, and count the others."""
+    more = f" and {len(names) - _NAMES_SHOWN} more" if names[_NAMES_SHOWN:] else ""
+    return ", ".join(names[:_NAMES_SHOWN]) + more
 
 
 @dataclass(slots=True)
@@ -28,6 +36,8 @@ class Retry:
     first: Job | None = None
     """A replay that goes first, because it is exact if nothing has changed."""
     replaced: ReplacedCalls = field(default_factory=ReplacedCalls)
+    missing_variables: Sequence[str] = ()
+    """Those that the failed run had. One of them may have switched on the faulty code."""
     started: int = 0
     outcomes: Counter[str] = field(default_factory=Counter)
     _reached: Counter[str] = field(default_factory=Counter)
@@ -38,6 +48,8 @@ class Retry:
     """How many of the runs that passed have lacked each of those checks."""
     _started_before_aiming: int = 0
     """How many runs had started when gong learned which calls the fix has replaced."""
+    _without_effect: dict[str, str] = field(default_factory=dict)
+    """The faults that were injected in vain, each with what it should have affected."""
     _seen: set[str] = field(default_factory=set)
     _obstacles: set[str] = field(default_factory=set)
     """Events that seem to be gone. Waiting for one uses up the time of the later steps, which may be
@@ -60,6 +72,8 @@ class Retry:
             self._started_before_aiming = self.started
         self.replaced.add(result)
         reached = reached_by(result)
+        for kind in result.faults_without_effect:
+            self._without_effect[f"the fault {kind}"] = result.affects.get(kind, "traffic")
         successors = self.replaced.successors(self.scenario)
         reached |= {old for old, new in successors.items() if not reached.isdisjoint(new)}
         self._seen |= reached
@@ -83,6 +97,10 @@ class Retry:
     @property
     def is_verified(self) -> bool:
         """Whether enough runs have passed to count as evidence of a fix."""
+        return self._has_enough_runs and not self.missing_variables
+
+    @property
+    def _has_enough_runs(self) -> bool:
         return self.times_reached >= REACHED_MIN and not self._untried_successors()
 
     def _untried_successors(self) -> list[str]:
@@ -93,7 +111,9 @@ class Retry:
     def had_its_chance(self) -> bool:
         """Whether there is an answer, or further runs are unlikely to give one."""
         runs, outcomes = self.outcomes.total(), self.outcomes
-        if outcomes["failed"] or (self.is_verified and outcomes["passed"] >= outcomes["undecided"]):
+        if outcomes["failed"] or (
+            self._has_enough_runs and outcomes["passed"] >= outcomes["undecided"]
+        ):
             return True
         if successors := self.replaced.successors(self.scenario):
             needed = max(REACHED_MIN, *map(len, successors.values()))
@@ -104,6 +124,12 @@ class Retry:
     def why_untested(self) -> str:
         """Say why the runs are too little evidence."""
         runs = count_of(self.outcomes.total(), "run")
+        if self._has_enough_runs:
+            return (
+                f"the run that failed had variables that this shell lacks: "
+                f"{first_names(self.missing_variables)}. Set them, or pass --own-environment if the "
+                "bug does not depend on them"
+            )
         if self._skipped and self._checked < REACHED_MIN:
             [(check, skips)] = self._skipped.most_common(1)
             return (
@@ -123,6 +149,8 @@ class Retry:
         own = {
             f"the fault {each.kind}" for each in self.scenario.steps if each.steps or each.points
         }
+        if missed[0] in self._without_effect:
+            return f"{missed[0]} affected no {self._without_effect[missed[0]]} in {runs}"
         later = [goal for goal in missed[1:] if goal not in own]
         more = f", nor {count_of(len(later), 'later step')}" if later else ""
         return f"the code no longer reaches the steps: {runs} did not reach {missed[0]}{more}"

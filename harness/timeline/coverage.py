@@ -15,8 +15,8 @@ from gong.harness.timeline.successes import Successes
 from gong.history.analysis import NS_PER_S
 
 FAILOVER_S: Final = 10.0
-"""A new leader is attributed to a fault until this long after its end, or until the next fault that
-does not start during the election."""
+"""A new leader is attributed to a fault until this long after the first write that follows its end, or
+until the next fault that does not start during the election."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -63,9 +63,13 @@ def coverage_of(
     for fault, is_leaderless in zip(faults, leaderless, strict=True):
         following = bisect_left(starts, fault.end)
         next_start = starts[following] if following < len(starts) else inf
-        until = min(fault.end + FAILOVER_S * NS_PER_S, next_start)
         before = _last_seen(leaders, fault.start)
-        after = [leader for leader in leaders if fault.start < leader.time <= until]
+        after = [
+            leader
+            for leader in leaders
+            if fault.start < leader.time <= next_start
+            and not writes.between(fault.end, leader.time - FAILOVER_S * NS_PER_S)
+        ]
         found.append(
             Coverage(
                 fault=fault.name,

@@ -106,6 +106,11 @@ def unlike_the_run(shell: Shell, own: Mapping[str, str]) -> list[str]:
     return sorted(names, key=lambda name: name not in words)
 
 
+def missing_from(shell: Shell, own: Mapping[str, str]) -> list[str]:
+    """Return the run's variables that are not set now, with those that the sources name first."""
+    return [name for name in unlike_the_run(shell, own) if name not in own]
+
+
 def _is_usable(shell: Shell, name: str, own: Mapping[str, str]) -> bool:
     """Return whether a stored value works here. PATH must not undo the choice of another version."""
     if name not in shell.values or not _PUBLIC.fullmatch(name):

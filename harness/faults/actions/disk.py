@@ -37,6 +37,7 @@ class PowerCut(KillOne):
     needs: Needs = (Need.KILL, Need.DISK)
     placement: tuple[Placement, ...] = ()
     family = "disk"
+    affects = "data under node.data"
     during = "disk-slow"  # the power then fails in the middle of a sync
 
     def __init__(self, *, loses_all: bool = False) -> None:
@@ -60,6 +61,12 @@ class PowerCut(KillOne):
             "lost_names": sum(loss.names for loss in losses),
             "torn_writes": sum(loss.is_torn for loss in losses),
         }
+        cluster.count_effect(await self._effects(cluster.disks(*down), losses))
+
+    async def _effects(self, disks: Sequence[Disk], losses: Sequence[Loss]) -> int:
+        """Count the disks that had data at stake. A correct server may have synced all of it."""
+        del losses
+        return sum([(await disk.usage()).is_written for disk in disks])
 
     async def _cut_power(self, disk: Disk) -> Loss:
         """A disk's first cut loses all unsynced data, and so does every third."""
@@ -93,10 +100,10 @@ class TornWrite(PowerCut):
                     with trio.CancelScope(shield=True):  # a server that is held cannot be killed
                         await disk.aim(())
 
-    async def heal(self, cluster: ClusterControl) -> None:
-        """Discard the last blocks. Without a write that was torn, this was only a power cut."""
-        await super().heal(cluster)
-        cluster.count_effect(1 if cluster.results["torn_writes"] else 0)
+    async def _effects(self, disks: Sequence[Disk], losses: Sequence[Loss]) -> int:
+        """Without a write that was torn, this was only a power cut."""
+        del disks
+        return int(any(loss.is_torn for loss in losses))
 
     async def _cut_power(self, disk: Disk) -> Loss:
         return await disk.cut_power(tears=True)

@@ -5,6 +5,7 @@ targeted shard by shard, and every shard that lost its leader must elect a new o
 fault.
 """
 
+import time
 from collections.abc import Sequence
 from random import Random
 from typing import Final
@@ -96,11 +97,13 @@ class KillLeader(NodeFault):
         # Nothing is awaited between here and the signal, so this snapshot stays accurate.
         leadership = cluster.leadership(*leaders)
         kill = Kill(leaders[0], leadership.ballot, cluster.in_flight, fault=self.name)
+        kill.time = time.monotonic_ns()
         is_alone = cluster.is_alone  # another fault may well prevent an election
         await cluster.kill(*leaders, details=leadership.details)
         killed_at = trio.current_time()
         if is_alone:
             cluster.stats.kills.append(kill)
+            # This limit only lets the plan go on. A later election is read from the history.
             with trio.move_on_after(ELECTION_TIMEOUT_S):
                 await leadership.wait_successors()
                 kill.new_leader_s = trio.current_time() - killed_at

@@ -43,6 +43,7 @@ _SETTLE_SHARE: Final = 0.1
 class StorageTrial(Drill):
     """The base class of the storage drills, which propose these actions."""
 
+    affects = "crash point"
     _work: Work
     _background: Background | None = None
     _interrupted: tuple[str, float] = WRITES, BATCH
@@ -67,7 +68,11 @@ class StorageTrial(Drill):
         """Perform the steps, restart the victim, and read new and old data."""
         reading = stream(random.random(), "trial")  # a replay draws nothing for its steps
         self._work = Work(cluster, self.ledger, cluster.nodes[0])
+        coverage = cluster.stats.crash_points
+        struck_before = coverage.met.total()
         await super().perform_trial(cluster, random)
+        # Neither the survey nor a plain restart is what the drill is meant to test.
+        cluster.count_effect(coverage.met.total() - struck_before)
         is_restarting = self._background is not None
         await self._finish_background()
         if not is_restarting and not cluster.running(self._work.victim):
@@ -101,7 +106,7 @@ class StorageTrial(Drill):
     ) -> None:
         """Perform work without a fault, and note the crash points that it reaches."""
         victim, survey = self._victim(cluster), cluster.stats.survey
-        cluster.begin(victim, details={"work": work, "amount": amount}, step="survey")
+        cluster.note("survey", victim, work=work, amount=amount)
         await self._prepare(cluster, random, work, drops_cache=drops_cache)
         disk = cluster.disks(victim)[0]
         before = await disk.crash_points()
@@ -109,7 +114,6 @@ class StorageTrial(Drill):
         survey.points[work] += await disk.crash_points() - before
         survey.amounts[work] += amount
         await self._work.read(round(amount / 2) if work == WRITES else BATCH, random)
-        cluster.end()
 
     async def _prepare(
         self, cluster: ClusterControl, random: Random, work: str, *, drops_cache: bool

@@ -47,7 +47,7 @@ def check_coverage(run: EndedRun) -> Iterator[Finding]:
     first = min((fault.start for fault in run.timeline.faults), default=None)
     # A varied run may draw a rate at which only a few requests precede the first fault.
     rate_min = 0.0 if options.vary else min(1.0, (options.rate or inf) / 2)
-    is_paced = run.topology.has_short_operations
+    is_paced = run.topology.has_short_operations and not stats.survey.amounts  # a survey may idle
     too_light = (
         too_little_contention(operations)
         or too_slow_before(operations, first if is_paced else None, rate=rate_min)
@@ -154,11 +154,13 @@ def _weak_kills(options: RunOptions, stats: FaultStats) -> list[str]:
     in_flight_min = min(IN_FLIGHT_MIN, options.clients)
     for number, kill in enumerate(stats.kills, start=1):
         if kill.new_leader_s is None:
-            found.append(f"after kill {number} no leader with a higher ballot was seen")
+            found.append(f"gong saw no new leader after kill {number}, so it tested no failover")
         elif kill.in_flight < in_flight_min:
-            in_flight = count_of(kill.in_flight, "operation was", "operations were")
-            required = count_of(in_flight_min, "is required", "are required")
-            found.append(f"at kill {number} only {in_flight} in flight, but {required}")
+            found.append(
+                f"kill {number} of the leader interrupted only "
+                f"{count_of(kill.in_flight, 'request')}, and gong counts a kill as a test of "
+                f"unfinished requests if it interrupts {in_flight_min}; raise --rate"
+            )
     return found
 
 

@@ -25,7 +25,7 @@ from gong.harness.planning.options import RunOptions, Stage
 from gong.harness.run.display import showing_phase
 from gong.harness.run.monitoring import run_monitored
 from gong.harness.run.preparation import PreparedRun
-from gong.harness.run.result import RunResult
+from gong.harness.run.result import FindingKind, RunResult
 from gong.harness.run.set_up.sources import UsedFiles, digest_of, read_used_files, state_of
 from gong.harness.run.stored.directory import RunDirectory
 from gong.harness.run.supervised.child import FOLDER, Inputs
@@ -56,6 +56,8 @@ class Description(msgspec.Struct, kw_only=True):
     is_lasting: bool = False
     """Whether later commands may rely on it."""
     why_unrepeatable: str | None = None
+    crashes: list[str] = []
+    """The crashes in the runs that have produced and tried it, which are not kept."""
 
 
 class Interrupted(BaseException):
@@ -122,7 +124,7 @@ class Producer:
         if stage == "set-up" and not description.problem and self.relist is None:
             phase = "trying the application after a restart"
             with showing_phase(phase) if self.shows_progress else nullcontext():
-                description.problem = replace(self, shows_progress=False)._try(archive)  # noqa: SLF001
+                description.problem = replace(self, shows_progress=False)._try(archive, description)  # noqa: SLF001
             if not self.is_current(description):
                 description.problem = "files of the project changed while it was running"
         if description.problem:
@@ -154,19 +156,23 @@ class Producer:
                 # The set-up may have read a file before the user edited it.
                 is_lasting=changed <= {*map(os.fsdecode, used.written)},
                 why_unrepeatable=report.why_unrepeatable,
+                crashes=_crashes_in(result),
             )
-            if result.outcome == "failed" or not (path / ARCHIVE.name).exists():
+            if result.failures:  # the outcome does not show them, because the run has no load
+                description.problem = result.failures[0].partition("\n")[0]
+            elif result.outcome == "failed" or not (path / ARCHIVE.name).exists():
                 description.problem = _reason_of(result)
             else:
                 shutil.copyfile(path / ARCHIVE.name, f"/proc/self/fd/{archive}")
             return description
 
-    def _try(self, archive: int) -> str:
+    def _try(self, archive: int, description: Description) -> str:
         """Return what goes wrong in a run that starts from the archive, or ""."""
         with self._scratch_run(_SEED + 1) as (run, directory):
             supply(archive, directory.path)
             result = self._perform(run, directory)
             operations = load(directory.history).operations
+        description.crashes += _crashes_in(result)
         if result.outcome != "passed":
             return f"a run without faults did not pass after a restart ({_reason_of(result)})"
         served = {each.f for each in operations if each.outcome is Outcome.OK}
@@ -221,6 +227,12 @@ def _shown_to_search(run: Path, out: Path) -> Iterator[None]:
             (link := out / f"{SET_UP_PREFIX}{os.getpid()}").symlink_to(run)
             undo.callback(link.unlink, missing_ok=True)
         yield
+
+
+def _crashes_in(result: RunResult) -> list[str]:
+    return [
+        f.text for f in result.findings if f.kind in {FindingKind.CRASH, FindingKind.SERVER_EXITED}
+    ]
 
 
 def _reason_of(result: RunResult) -> str:

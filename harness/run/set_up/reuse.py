@@ -50,6 +50,7 @@ class Start:
     archive: int | None = None
     description: Description = field(default_factory=Description)
     notes: list[str] = field(default_factory=list)
+    crashes: list[str] = field(default_factory=list)
 
     @contextmanager
     def supplied(self, directory: Path) -> Iterator[None]:
@@ -68,6 +69,7 @@ class Start:
         """Tell the user how the run has started."""
         if not observed.problem:  # otherwise the set-up has probably met the same problem
             observed.notes += self.notes
+        observed.warnings += (f"in a separate run of the set-up: {each}" for each in self.crashes)
         if self.archive is not None:
             observed.reused = self.run.options.start_from
         if self.description.why_unrepeatable:
@@ -105,8 +107,10 @@ def starting_point(
     try:
         for stage in stages:
             with _shared_archive(producer, stage, start.notes) as (archive, description):
+                start.crashes += description.crashes
                 if not description.problem:
-                    yield Start(_starting_from(stage, run), archive, description, start.notes)
+                    run = _starting_from(stage, run)
+                    yield replace(start, run=run, archive=archive, description=description)
                     return
             start.notes.append(f"Each run repeats the {stage}, because {description.problem}.")
     except Interrupted as interruption:

@@ -55,9 +55,14 @@ def load_reference(reference: str, kind: type[_T]) -> _T:
         if issubclass(class_of(value), kind) and value is not kind
     }
     if not defined and kind.__name__ == "Test" and (adapters := adapters_in(module)):
+        if name in adapters or len(adapters) == 1:
+            meant = name if name in adapters else next(iter(adapters))
+            raise InputError(
+                f"{file} defines an adapter, but no gong.Test; run it with --system {file}:{meant}"
+            )
         raise InputError(
-            f"{file} defines an adapter, but no gong.Test; run it with --system "
-            f"{file}:{list(adapters)[-1]}"
+            f"{file} defines adapters, but no gong.Test; run one with --system {file}:NAME, where "
+            f"NAME is one of {', '.join(adapters)}"
         )
     if name not in defined:
         raise InputError(

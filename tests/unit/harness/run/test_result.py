@@ -163,7 +163,7 @@ def test_one_weak_kill_among_others_is_a_warning(run):
     observed = Observed(fault_stats=FaultStats({"kill-leader": 2}, kills))
     result, _ = result_of(run, observed, nemesis=("kill-leader",))
     assert result["outcome"] == "passed"
-    assert result["warnings"][0].startswith("at kill 2 only 3 operations")
+    assert result["warnings"][0].startswith("kill 2 of the leader interrupted only 3 requests")
 
 
 @pytest.mark.parametrize(("faults", "outcome"), [({}, "undecided"), ({"pause": 1}, "passed")])

@@ -81,11 +81,14 @@ def test_an_aborted_run_is_undecided_regardless_of_its_history(run: RunDirectory
         (FaultStats(), "kill-leader was never injected"),
         (
             FaultStats({"kill-leader": 1}, [Kill(1, "1.1", 15, None, "kill-leader")]),
-            "after kill 1 no leader with a higher ballot was seen",
+            "gong saw no new leader after kill 1, so it tested no failover",
         ),
         (
             FaultStats({"kill-leader": 1}, [Kill(1, "2.1", 3, 0.4, "kill-leader")]),
-            "at kill 1 only 3 operations were in flight, but 10 are required",
+            (
+                "kill 1 of the leader interrupted only 3 requests, and gong counts a kill as a test of "
+                "unfinished requests if it interrupts 10; raise --rate"
+            ),
         ),
     ],
     ids=["no kill", "no new leader", "no crowd"],
