@@ -12,7 +12,6 @@ from pathlib import Path
 from signal import raise_signal
 from typing import Any, TypeAlias
 
-import msgspec
 import trio
 
 from gong.harness.errors import InputError
@@ -38,7 +37,7 @@ from gong.harness.run.runner import run_cluster
 from gong.harness.run.set_up.reuse import starting_point
 from gong.harness.run.stored.directory import RunDirectory
 from gong.harness.run.stored.masking import mask_files, masked_result
-from gong.harness.run.supervised.inputs import SHELL, preloaded_runner
+from gong.harness.run.supervised.inputs import preloaded_runner, store_real_shell
 from gong.harness.run.supervised.parent import (
     run_in_sandbox,
     run_virtually,
@@ -48,8 +47,6 @@ from gong.harness.run.user_tests.definition import Test
 from gong.harness.run.user_tests.pickling import pickled_test
 from gong.harness.run.user_tests.references import UNNAMED, is_loading_a_file, reference_to
 from gong.harness.run.verdicts import judge
-from gong.harness.virtual.shell import shell_of
-from gong.harness.virtual.supervisor import environment
 from gong.node.runtime.descriptors import raise_limit
 
 _Keep: TypeAlias = Callable[
@@ -296,9 +293,8 @@ def save(
     secrets = secrets or Secrets()
     if result.outcome == "passed" and not keeps_data:
         directory.remove_data()
-    if result.outcome == "failed" and not (directory.path / SHELL).exists():
-        # The check of a fix needs the names of the variables, also after a run in real time.
-        (directory.path / SHELL).write_bytes(msgspec.json.encode(shell_of(environment(), ())))
+    if result.outcome == "failed" and result.virtual_time is None:
+        store_real_shell(directory.path)
     mask_files(directory.path, secrets)
     return _store(directory, result, secrets, report)
 

@@ -46,7 +46,7 @@ TIMED_OUT: Final = f"{KILLED_BY_GONG} at its time limit"
 _OUTPUT_MAX: Final = 2000
 """The history has so many characters of a command's output, and the log has all."""
 _PROBES_MAX, _PROBE_PAUSE_S = 3, 10.0
-_UNREAD: Final = assertions.output_file(Path("/dev/shm/probe.log"), 0)  # noqa: S108 - the container's own
+_UNREAD: Final = assertions.output_file(Path("/dev/shm/probe.log"), 0)  # noqa: S108
 """The file for the assertions of a probe, which may follow a command that has destroyed the data."""
 _SETUP_POLL_S: Final = 0.5
 

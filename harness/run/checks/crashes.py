@@ -22,8 +22,9 @@ def check_crashes(run: EndedRun) -> Iterator[Finding]:
     if nodes := run.observed.with_unwatched_processes:
         yield Finding(
             Level.NOTE,
-            f"In real time, gong sees only how the main process of a node ends. A crash of another "
-            f"process of {', '.join(nodes)} shows only if a log mentions it; --virtual-time sees all.",
+            "In real time, gong sees only how the main process of a node ends. A crash of another "
+            f"process of {', '.join(nodes)} shows only if a log mentions it. In virtual time, gong "
+            "sees every process.",
             ["passed"],
             kind=FindingKind.COVERAGE,
             untested="crashes of child processes",

@@ -24,7 +24,7 @@ from gong.harness.virtual.fingerprint import (
     has_code_changed,
     with_paths,
 )
-from gong.harness.virtual.shell import Restored, Shell, restored
+from gong.harness.virtual.shell import Restored, Shell, restored, shell_of
 from gong.harness.virtual.snapshot import Program, preloaded
 
 FINGERPRINT: Final = Path(child.FOLDER, "fingerprint.json")
@@ -112,11 +112,18 @@ def stored_shell(run: PreparedRun) -> Shell | None:
     return read_shell(run.replayed)
 
 
+def store_real_shell(run: Path) -> None:
+    """Record which variables a run in real time had. The check of a fix needs them too."""
+    shell = shell_of(supervisor.environment(), ())
+    (run / Path(SHELL).name).write_bytes(msgspec.json.encode(shell))
+
+
 def read_shell(run: Path) -> Shell | None:
     """Return the environment of a stored run, if it has recorded that. Raises InputError."""
-    if not (run / SHELL).exists():
+    path = next(filter(Path.exists, (run / SHELL, run / Path(SHELL).name)), None)
+    if path is None:
         return None
-    shell = read_json(run / SHELL, Shell, expected=EXPECTED)
+    shell = read_json(path, Shell, expected=EXPECTED)
     files = map(RunDirectory(run).relocation().path, shell.files)
     return msgspec.structs.replace(shell, files=[*files])
 

@@ -86,8 +86,8 @@ def test_an_aborted_run_is_undecided_regardless_of_its_history(run: RunDirectory
         (
             FaultStats({"kill-leader": 1}, [Kill(1, "2.1", 3, 0.4, "kill-leader")]),
             (
-                "kill 1 of the leader interrupted only 3 requests, and gong counts a kill as a test of "
-                "unfinished requests if it interrupts 10; raise --rate"
+                "kill 1 of the leader interrupted only 3 requests, and gong counts a kill as a "
+                "test of unfinished requests if it interrupts 10; raise --rate"
             ),
         ),
     ],

@@ -359,13 +359,13 @@ def test_the_data_of_a_trusted_server_starts_with_the_contents_of_its_bind_mount
 ):
     text = "  api: {image: app, command: x}\n  db: {image: etcd, command: etcd, volumes: ['%s:/d']}"
     (data := tmp_path / "data").mkdir()
-    for expected in None, data:
+    for _ in range(2):  # an empty one still has an owner and a mode
         [volume] = (
             read_with_images(text % data, etcd={"Volumes": {"/d": {}}})
             .deployment.containers["db"]
             .mounts
         )
-        assert (volume.seed, volume.replaces) == (expected, data)
+        assert (volume.seed, volume.replaces) == (data, data)
         (data / "member").touch()
 
 
