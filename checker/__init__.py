@@ -18,6 +18,7 @@ if TYPE_CHECKING:
         assert_consistent as assert_consistent,
         assert_linearizable as assert_linearizable,
     )
+    from gong.checker.assumptions import Assumptions as Assumptions
     from gong.checker.budget import Budget as Budget, peak_resident_mb as peak_resident_mb
     from gong.checker.check import (
         CONSISTENCIES as CONSISTENCIES,
@@ -75,6 +76,7 @@ else:
         __name__,
         {
             "assertion": "ConsistencyError assert_consistent assert_linearizable",
+            "assumptions": "Assumptions",
             "budget": "Budget peak_resident_mb",
             "models.by_name": "find_model",
             "models.classes.model": "model_of",

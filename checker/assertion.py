@@ -53,6 +53,8 @@ def assert_linearizable(
     partitioned: bool = True,
     executor: "Executor | None" = None,
     proposed: Sequence[Operation | int] | None = None,
+    trust_stamps: bool | None = None,
+    effect_within_s: float | None = None,
 ) -> Linearizable | Valid:
     """Call `check` with the same arguments, and return the verdict if the history passes.
 
@@ -78,6 +80,8 @@ def assert_linearizable(
         partitioned=partitioned,
         executor=executor,
         proposed=proposed,
+        trust_stamps=trust_stamps,
+        effect_within_s=effect_within_s,
     )
     if isinstance(verdict, Linearizable | Valid):
         return verdict

@@ -5,8 +5,10 @@ from collections.abc import Iterable, Sequence
 from typing import TYPE_CHECKING, Final
 
 from gong.checker import pipeline
+from gong.checker.assumptions import Assumptions
 from gong.checker.budget import Budget, sharing_memory, with_memory_limit
 from gong.checker.errors import ModelWarning, UnsupportedError
+from gong.checker.guarantee import GuaranteeModel
 from gong.checker.input.arguments import validate_arguments, validate_budget
 from gong.checker.linearizability.search import NATIVE, REFERENCE
 from gong.checker.model import Model
@@ -45,6 +47,8 @@ def check(
     partitioned: bool = True,
     executor: "Executor | None" = None,
     proposed: Sequence[Operation | int] | None = None,
+    trust_stamps: bool | None = None,
+    effect_within_s: float | None = None,
 ) -> Verdict:
     """Check whether a history is linearizable with respect to `model`, or has the model's guarantee.
 
@@ -68,12 +72,16 @@ def check(
             executor is not shut down.
         proposed: an order of the operations or of their indices, to try first. It is replayed like any
             other order, and ignored if it is invalid.
+        trust_stamps: declares that the `stamp` of a response gives its place in the order of its shard.
+        effect_within_s: declares that an operation with an unknown outcome takes effect within this time
+            of its call, or never. By default, both facts are as the history's header declares them.
+            False and `math.inf` withdraw such a declaration.
 
     Raises:
         OperationError: an item is not an operation, does not fit the model, or is ambiguous.
         ModelError: the model broke its contract.
         UnsupportedError: this build does not have the engine, or the model cannot check the
-            consistency.
+            consistency, or cannot use a declared fact.
 
     Warns:
         ModelWarning: the history passed, but the model appears unable to reject anything.
@@ -83,17 +91,30 @@ def check(
     validate_budget(budget)
     if not isinstance(initial, Initial):
         model = model.with_initial(initial)
+    header = getattr(history, "header", {})
+    facts = Assumptions.declared(header, trust_stamps=trust_stamps, effect_within_s=effect_within_s)
     options = pipeline.Options(
         engine=engine, consistency=model.guarantee(consistency), shrink=shrink,
         partitioned=partitioned, executor=executor,
-        proposed=None if proposed is None else indices_of(proposed),
+        proposed=None if proposed is None else indices_of(proposed), assumptions=facts,
     )  # fmt: skip
+    reject_unusable(options.assumptions, model, options.consistency)
     with sharing_memory(_processes(executor)):
         budget = with_memory_limit(budget)
     verdict = pipeline.run(history, model, budget, options)
     if isinstance(verdict, Linearizable) and verdict.caveat:
         warnings.warn(verdict.caveat, ModelWarning, stacklevel=2)
     return verdict
+
+
+def reject_unusable(facts: Assumptions, model: Model, consistency: str) -> None:
+    """Raise `UnsupportedError` if a check of this model and guarantee would ignore the facts."""
+    if facts and isinstance(model, GuaranteeModel):
+        raise UnsupportedError(f"{facts.flags[0]} does not apply to the model {model.name}")
+    if facts and consistency != "linearizable":
+        raise UnsupportedError(
+            f"{facts.flags[0]} applies only to linearizability, not to {consistency}"
+        )
 
 
 def _processes(executor: "Executor | None") -> int:

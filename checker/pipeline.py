@@ -20,9 +20,11 @@ from typing import TYPE_CHECKING, Final, Protocol
 
 from msgspec import Struct, structs
 
+from gong.checker.assumptions import NO_ASSUMPTIONS, Assumptions, carried_deadline_s
 from gong.checker.budget import Budget, Meter, is_resident_below
 from gong.checker.errors import ModelError, OperationError
 from gong.checker.explain.explanation import Anomaly
+from gong.checker.explain.hard_keys import HardKey, Suspicion
 from gong.checker.guarantee import GuaranteeModel
 from gong.checker.input.arguments import validate_operations
 from gong.checker.input.interpretation import interpreted
@@ -84,6 +86,8 @@ class Options(Struct, frozen=True, kw_only=True):
     partitioned: bool = True
     executor: "Executor | None" = None
     proposed: Sequence[int] | None = None
+    assumptions: Assumptions = NO_ASSUMPTIONS
+    """The declared facts. They require linearizability and a model with a `step`."""
     distrusts_model: bool = True
     """Whether a user's model is examined for mistakes, and its violation is confirmed. Checks that only
     add to a verdict skip both.
@@ -122,12 +126,15 @@ def run(
         and options.consistency != "linearizable"
         and not (verdict.counterexample.steps or verdict.counterexample.window)
     )
-    if options.distrusts_model and not (is_built_in(model) or is_of_other_order):
+    is_verified = isinstance(verdict, NotLinearizable) and bool(verdict.assumptions)
+    if options.distrusts_model and not (is_built_in(model) or is_of_other_order or is_verified):
         verdict = _confirmed(verdict, decision, names.history, model, meter)
     if isinstance(verdict, NotLinearizable | Invalid):
         verdict = _with_refused_write(verdict, names.history, model, meter)
     if isinstance(verdict, NotLinearizable) and isinstance(history, History):
         verdict = _with_caveat(verdict, history, model, meter, options)
+    if isinstance(verdict, Undecided) and verdict.hard_keys:
+        verdict = _with_helpful_facts(verdict, names.history, options)
     return with_counts(verdict, names.history)
 
 
@@ -185,10 +192,14 @@ def _decide(
             )
             if options.distrusts_model and not is_built_in(model):
                 load("input.model_mistakes:reject_mistakes")(_listed(valid), model)
+            if options.assumptions and why_nothing_to_check(valid) is None:
+                return _under_facts(valid, history, model, meter, options)
             verdict = _without_engines(valid, model, meter, options)
             if verdict is not None:
                 return verdict
             task, engines = new_task(valid, model, meter, options)
+            if hints := _hints(valid, options):
+                return _guided(task, engines, hints)
             decision = run_plan(task, (*engines, plan.PER_KEY))
             assert decision is not None
             return decision
@@ -208,6 +219,70 @@ def _recheck(
     """Check a valid history again with another model or other options, within the same budget."""
     options = structs.replace(options, **({"proposed": None, "distrusts_model": False} | changes))
     return shrink(_decide(history, model, meter, options, ObjectNames(model)), options)
+
+
+# Use stamps and deadlines
+
+
+def _under_facts(
+    valid: History | list[Operation], given: object, model: Model, meter: Meter, options: Options
+) -> Verdict:
+    from gong.checker.linearizability.facts import decide  # noqa: PLC0415 - see above
+
+    operations, facts = _listed(valid), options.assumptions
+    decide.reject_missing_facts(operations, facts, has_times=getattr(given, "has_times", True))
+    reject_ambiguous_results(valid, model)
+    plainly = partial(_recheck, valid, options, model, assumptions=NO_ASSUMPTIONS)
+    return decide.under_facts(operations, model.reading(operations), facts, meter, plainly)
+
+
+def _hints(history: History | list[Operation], options: Options) -> Assumptions:
+    """Return the facts that a history carries. They guide only the automatic choice of engines."""
+    if options.engine != "auto":
+        return NO_ASSUMPTIONS
+    if isinstance(history, History) and history.columns is not None:
+        has_stamps = history.columns.native.stamp is not None
+    else:
+        has_stamps = any(operation.stamp is not None for operation in _listed(history))
+    is_timed = isinstance(history, History) and history.has_times
+    deadline_s = carried_deadline_s(history.header) if isinstance(history, History) else None
+    return Assumptions(trust_stamps=has_stamps, effect_within_s=deadline_s if is_timed else None)
+
+
+def _guided(task: Task, engines: Sequence[str], hints: Assumptions) -> Verdict | Unshrunk:
+    """Run the plan, but try the order that the hints suggest before the keys are searched."""
+    from gong.checker.linearizability.facts.decide import guided  # noqa: PLC0415 - see above
+
+    if (decision := run_plan(task, engines)) is not None:
+        return decision
+    reject_ambiguous_results(task.history, task.model)
+    found = guided(_listed(task.history), task.model, hints)
+    if isinstance(found, Linearizable):
+        return found
+    decision = run_plan(task, (plan.PER_KEY,))
+    assert decision is not None
+    if found is None or not isinstance(decision, Undecided):
+        return decision
+    return replace(decision, hard_keys=_suspecting(decision.hard_keys, found, task))
+
+
+def _suspecting(hard: Sequence[HardKey], found: Suspicion, task: Task) -> tuple[HardKey, ...]:
+    """Prefer the suspicion that the facts give to those of the searches, if its key is undecided."""
+    key = next(o.key for o in task.history.operations if o.index == found.operation)
+    own = next((one for one in hard if one.key in (key, None)), None)
+    if own is None:
+        return tuple(hard)
+    return tuple(replace(one, suspicion=found if one is own else None) for one in hard)
+
+
+def _with_helpful_facts(
+    verdict: Undecided, history: History | list[Operation], options: Options
+) -> Undecided:
+    from gong.checker.linearizability.facts.decide import helpful_facts  # noqa: PLC0415 - see above
+
+    if options.consistency != "linearizable":
+        return verdict
+    return replace(verdict, helpful_facts=helpful_facts(_listed(history), options.assumptions))
 
 
 # Validate
@@ -552,7 +627,7 @@ def _with_caveat(
     verdict: NotLinearizable, history: History, model: Model, meter: Meter, options: Options
 ) -> NotLinearizable:
     """Add what the file's ignored fields say about the violation, unless the model has its own objects."""
-    if history.extra_fields is None or defines(model, "partition"):
+    if history.extra_fields is None or defines(model, "partition") or verdict.assumptions:
         return verdict
     from gong.checker.input.ignored_fields import caveat  # noqa: PLC0415 - see above
 

@@ -19,6 +19,7 @@ from dataclasses import dataclass, field, replace
 from enum import StrEnum
 from typing import Any, ClassVar, Literal, NoReturn, Protocol, Self
 
+from gong.checker.assumptions import NO_ASSUMPTIONS, Assumptions
 from gong.checker.errors import ModelError, UndecidedError
 from gong.checker.explain.explanation import Anomaly, Explanation, TimelineStep
 from gong.checker.explain.hard_keys import HardKey, Suspicion, advice, suspicion_among
@@ -196,6 +197,8 @@ class Linearizable(_Passed):
     statistics: Statistics = field(default_factory=Statistics, compare=False)
     caveat: str | None = field(default=None, compare=False)
     """A warning, if a user's model appears unable to reject anything."""
+    assumptions: Assumptions = field(default=NO_ASSUMPTIONS, compare=False)
+    """The declared facts, which the order of each object respects too."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -220,6 +223,8 @@ class NotLinearizable(_Failed):
     """For a user's model, whether the independent verifier confirmed the violation in the time that it
     had. It is None for built-in models and for other guarantees than linearizability.
     """
+    assumptions: Assumptions = field(default=NO_ASSUMPTIONS, compare=False)
+    """The declared facts on which the violation rests. Without them, the history may have an order."""
 
     @property
     def confirmation(self) -> str | None:
@@ -277,6 +282,17 @@ class Undecided:
     """What a `GuaranteeModel` found although it could not decide."""
     hard_keys: tuple[HardKey, ...] = field(default=(), compare=False)
     """If the keys were checked one by one: all that are undecided. The others are linearizable."""
+    assumptions: Assumptions = field(default=NO_ASSUMPTIONS, compare=False)
+    """The declared facts."""
+    helpful_facts: tuple[str, ...] = field(default=(), compare=False)
+    """A sentence for each further fact whose declaration would shorten the search."""
+
+    @property
+    def advice(self) -> list[str]:
+        """Lines of text that say where the history is hard, and what to change in the test."""
+        lines = advice(self.hard_keys, self.statistics.partitions)
+        bullet = "- " if lines and lines[-1].startswith("- ") else ""
+        return [*lines, *(f"{bullet}{fact}" for fact in self.helpful_facts)]
 
     @property
     def suspicion(self) -> Suspicion | None:
@@ -286,7 +302,7 @@ class Undecided:
     @property
     def explanation(self) -> str:
         """The reason, followed by where the history is hard and what to change in the test."""
-        return "\n".join([self.reason, *advice(self.hard_keys, self.statistics.partitions)])
+        return "\n".join([self.reason, *self.advice])
 
     def __bool__(self) -> NoReturn:
         """Raise `UndecidedError`, because both True and False would be misleading."""

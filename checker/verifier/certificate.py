@@ -14,6 +14,7 @@ from typing import Any, Final
 import msgspec
 from msgspec import UNSET, Struct, UnsetType
 
+from gong.checker.assumptions import Assumptions
 from gong.checker.errors import CheckerError
 from gong.checker.models.trusted_files import remember
 from gong.checker.support.shrink_steps import Step
@@ -74,6 +75,17 @@ class CoreEvidence(Struct, frozen=True, kw_only=True, tag="core", forbid_unknown
     """The explanation for human readers. It is not verified."""
 
 
+class FactsEvidence(Struct, frozen=True, kw_only=True, tag="facts", forbid_unknown_fields=True):
+    """The evidence that a history has no linearization that respects the certificate's assumptions."""
+
+    operation: int
+    """The index of an operation whose object has no such order, unless the stamps contradict real time."""
+    found: tuple[int, ...]
+    """The operations that the explanation lists. They are not verified."""
+    explanation: str
+    """The explanation for human readers. It is not verified."""
+
+
 class Certificate(Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
     """One verdict on one history, with its evidence."""
 
@@ -86,12 +98,14 @@ class Certificate(Struct, frozen=True, kw_only=True, forbid_unknown_fields=True)
     """The value of `--initial`, or absent for the model's default initial state."""
     key_fields: tuple[str, ...] | UnsetType = UNSET
     """The value of `--key-fields`, or absent if the key's fields were not named."""
+    assumptions: Assumptions | UnsetType = UNSET
+    """The declared facts that the order respects, or on which the violation rests."""
     consistency: str
     operations: int
     """The number of operations in the history, including failed operations."""
     digest: str
     """The digest of the operations; see `digest_of`."""
-    evidence: OrderEvidence | CoreEvidence | Evidence
+    evidence: OrderEvidence | CoreEvidence | FactsEvidence | Evidence
     checksum: str = ""
     """The checksum of all other fields; see `checksum_of`."""
 
@@ -131,10 +145,14 @@ def certify(
             f"there are no certificates for the consistency model {consistency}, only for "
             "linearizable"
         )
-    evidence: OrderEvidence | CoreEvidence | Evidence
+    evidence: OrderEvidence | CoreEvidence | FactsEvidence | Evidence
     match verdict:
         case Linearizable(witness):
             evidence = OrderEvidence(operations=tuple(witness.order))
+        case NotLinearizable(found) if verdict.assumptions:
+            evidence = FactsEvidence(
+                operation=found.operation, found=found.operations, explanation=found.explanation
+            )
         case NotLinearizable(found):
             if not found.core:
                 raise CertificateError(
@@ -164,6 +182,7 @@ def certify(
         model=model,
         initial=initial,
         key_fields=tuple(key_fields) or UNSET,
+        assumptions=getattr(verdict, "assumptions", None) or UNSET,
         consistency=consistency,
         operations=len(operations),
         digest=digest_of(operations),
@@ -197,9 +216,10 @@ def checksum_of(certificate: Certificate) -> str:
 
 
 def digest_of(operations: Iterable[Operation]) -> str:
-    """Return the SHA-256 of everything that a verdict can depend on.
+    """Return the SHA-256 that identifies the operations.
 
-    That includes ranks, but not timestamps, nodes or errors.
+    That includes ranks, but not nodes or errors. It omits times and stamps, which the verifier reads
+    from the history itself.
     """
     digest = hashlib.sha256()
     rows = (

@@ -5,7 +5,8 @@ linearizable", each step from the whole history to the core is checked against i
 all orders of the core are searched. A sound step never turns a linearizable history into a
 violating one, so a core without a linearization refutes the whole history.
 
-`gong.checker.verifier.transactions` verifies the verdicts on transactions.
+`gong.checker.verifier.transactions` verifies the verdicts on transactions, and
+`gong.checker.verifier.facts` those that rest on declared facts.
 
 For linearizability, the verifier trusts:
 
@@ -15,6 +16,7 @@ For linearizability, the verifier trusts:
 - the independence of the objects that the model's `partition` defines;
 - for the rule `PART`, what `gong.checker.models.source` derives from the source of a user's `step`, which is compared
   with `step` for the operations of the core and a sample of the others;
+- for trusted stamps, which shards have batches (`gong.checker.stamps`);
 - the soundness arguments in `gong.checker.linearizability.shrink.deletions`.
 """
 
@@ -23,6 +25,7 @@ from typing import Final
 
 from msgspec import Struct
 
+from gong.checker.assumptions import Assumptions
 from gong.checker.budget import Meter, with_memory_limit
 from gong.checker.input.scope import without_annotations
 from gong.checker.limits import LimitReached, limited
@@ -36,11 +39,13 @@ from gong.checker.verifier.brute_force import has_order
 from gong.checker.verifier.certificate import (
     Certificate,
     CoreEvidence,
+    FactsEvidence,
     OrderEvidence,
     checksum_of,
     digest_of,
 )
 from gong.checker.verifier.conditions import RemainingHistory
+from gong.checker.verifier.facts import TooLarge, flaw_under_facts, has_order_under_facts
 from gong.checker.verifier.transactions.verdicts import flaw_of
 from gong.checker.verifier.versions import has_versions, is_contradiction
 from gong.history import Operation, Outcome
@@ -74,7 +79,11 @@ def verify(
         return Flaw("the certificate was modified after it was created: its checksum is wrong")
     if certificate.operations != len(operations) or certificate.digest != digest_of(operations):
         return Flaw("the certificate belongs to another history: the digests differ")
-    if not isinstance(certificate.evidence, OrderEvidence | CoreEvidence):
+    if certificate.assumptions and not isinstance(
+        certificate.evidence, OrderEvidence | FactsEvidence
+    ):
+        return Flaw("the certificate names assumptions that its evidence does not use")
+    if not isinstance(certificate.evidence, OrderEvidence | CoreEvidence | FactsEvidence):
         is_valid = {VerdictKind.VALID: True, VerdictKind.INVALID: False}.get(certificate.verdict)
         reason = flaw_of(
             with_distinct_ranks(operations), certificate.evidence, model=model.name,
@@ -86,10 +95,18 @@ def verify(
             f"certificates for the consistency model {certificate.consistency} are not supported"
         )
     operations = list(without_annotations(with_distinct_ranks(operations), model))
-    model = model.reading(operations)
+    return _flaw_of_evidence(operations, certificate, model.reading(operations), configurations_max)
+
+
+def _flaw_of_evidence(
+    operations: list[Operation], certificate: Certificate, model: Model, configurations_max: int
+) -> Flaw | None:
+    facts = certificate.assumptions or None
     match certificate.verdict, certificate.evidence:
         case VerdictKind.LINEARIZABLE, OrderEvidence(operations=order):
             reason = _flaw_of_order(operations, model, order)
+            if reason is None and facts:
+                reason = flaw_under_facts(operations, model, facts, order)
             return None if reason is None else Flaw(reason)
         case VerdictKind.NOT_LINEARIZABLE, CoreEvidence() as core:
             try:
@@ -97,10 +114,31 @@ def verify(
                     return flaw_of_core(operations, model, core, configurations_max)
             except LimitReached as why:
                 return Flaw(f"{why} while the orders of the core were tried", is_undecided=True)
+        case VerdictKind.NOT_LINEARIZABLE, FactsEvidence(operation=index) if facts:
+            return _flaw_of_facts(operations, model, facts, index, configurations_max)
         case verdict, _:
             return Flaw(
                 f"the certificate has the wrong kind of evidence for the verdict {verdict.value}"
             )
+
+
+def _flaw_of_facts(
+    operations: Sequence[Operation], model: Model, facts: Assumptions, index: int, most: int
+) -> Flaw | None:
+    happened = [o for o in operations if o.outcome is not Outcome.FAILED]
+    named = next((o for o in happened if o.index == index), None)
+    if named is None:
+        return Flaw("the evidence names an operation that is not in the history")
+    if (misfit := _invalid_operation(happened, model)) is not None:
+        return Flaw(misfit)
+    try:
+        with limited(Meter(with_memory_limit(None))):
+            is_valid = has_order_under_facts(happened, model, facts, named, most)
+    except TooLarge:
+        return Flaw(f"trying all orders takes more than {most} configurations", is_undecided=True)
+    except LimitReached as why:
+        return Flaw(f"{why} while the orders were tried", is_undecided=True)
+    return Flaw("the object has an order that respects the assumptions") if is_valid else None
 
 
 def _invalid_operation(operations: Iterable[Operation], model: Model) -> str | None:

@@ -2,6 +2,7 @@
 
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from functools import partial
+from math import inf
 from pathlib import Path
 from typing import Any, Final, NamedTuple
 
@@ -30,7 +31,7 @@ from gong.harness.cli.files import (
     load_history,
 )
 from gong.harness.cli.models import Specification, named_model, specification
-from gong.harness.cli.numbers import POSITIVE, SECONDS
+from gong.harness.cli.numbers import POSITIVE, SECONDS, Seconds
 from gong.harness.cli.scheduler import connect, portable_name, scheduler_options
 from gong.harness.cli.stored_run import with_run_result
 from gong.harness.formatting.terminal import echo
@@ -104,6 +105,18 @@ def history_options(function: _Command) -> _Command:
     return function
 
 
+class _Deadline(Seconds):
+    """A time in seconds, or `inf`."""
+
+    def convert(
+        self,
+        value: Any,  # noqa: ANN401 - the signature is click's
+        param: click.Parameter | None,
+        ctx: click.Context | None,
+    ) -> float:
+        return inf if value == "inf" else super().convert(value, param, ctx)
+
+
 def _assumption(name: str, claim: str) -> Callable[[_Command], _Command]:
     return click.option(f"--{name}", is_flag=True, help=f"For {_REGISTERS}: assume that {claim}.")
 
@@ -117,6 +130,22 @@ def _assumption(name: str, claim: str) -> Callable[[_Command], _Command]:
     type=HistoryFile(),
 )
 @history_options
+@click.option(
+    "--trust-stamps/--no-trust-stamps",
+    default=None,
+    help="Declare that the stamp of a response gives its place in the order of its shard. An "
+    "update has its own number, and a read has that of the last update before it. Numbers may have "
+    "gaps.  [default: as the history's header declares]",
+)
+@click.option(
+    "--effect-within",
+    "effect_within_s",
+    metavar="S",
+    type=_Deadline(min=0, min_open=True),
+    help="Declare that an operation with an unknown outcome takes effect within this many seconds "
+    "of its call, or never. inf withdraws the declaration of a header.  [default: as the history's "
+    "header declares]",
+)
 @click.option(
     "--engine",
     type=click.Choice(ENGINES),
@@ -237,6 +266,8 @@ class CheckOptions(NamedTuple):
     needs_certificate: bool = False
     passes_unproved: bool = False
     assumptions: tuple[str, ...] = ()
+    trust_stamps: bool | None = None
+    effect_within_s: float | None = None
 
     def load(self, files: str | Sequence[str]) -> History:
         """Read the one history that these files hold."""
@@ -255,6 +286,8 @@ class CheckOptions(NamedTuple):
             load=self.load if loaded is None else lambda _: loaded,
             specify=partial(self._specify, None if name is None else named_model(name, initial)),
             engine=self.engine,
+            trust_stamps=self.trust_stamps,
+            effect_within_s=self.effect_within_s,
             trace=_print_trace if self.trace_engines else None,
             budget=Budget(
                 time_limit_s=self.time_limit_s,

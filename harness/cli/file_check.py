@@ -72,6 +72,8 @@ def check_files(
     engine: str,
     trace: Callable[[str], None] | None,
     budget: Budget,
+    trust_stamps: bool | None = None,
+    effect_within_s: float | None = None,
 ) -> Checked:
     """Check the one history that these files hold.
 
@@ -97,11 +99,14 @@ def check_files(
             showing_suspicions(partial(_print_suspicion, name)),
             catch_warnings(action="ignore", category=ModelWarning),
         ):
-            verdicts = _verdicts(history, specified, engine=engine, budget=budget)
+            verdicts = _verdicts(
+                history, specified, budget, engine=engine, trust_stamps=trust_stamps,
+                effect_within_s=effect_within_s,
+            )  # fmt: skip
         valid, name = {each: holds(verdicts[each]) for each in verdicts}, worst(verdicts)
         verdict, specified = verdicts[name], specified._replace(consistency=name, others=())
         check_s = monotonic() - started
-        if isinstance(verdict, NotLinearizable):
+        if isinstance(verdict, NotLinearizable) and not verdict.assumptions:
             check_s -= verdict.shrinking_s
             verdict = _with_extent(
                 verdict, history, specified, engine=engine, budget=budget, started=started
@@ -127,14 +132,17 @@ def _print_suspicion(name: str, explanation: str) -> None:
 
 
 def _verdicts(
-    history: History, specified: Specification, *, engine: str, budget: Budget
+    history: History,
+    specified: Specification,
+    budget: Budget,
+    **options: Any,  # noqa: ANN401 - the arguments of `check`
 ) -> dict[str, Verdict]:
     """Check each guarantee, with an equal share of the time limit."""
     names = specified.consistency, *specified.others
     if budget.time_limit_s is not None:
         budget = replace(budget, time_limit_s=budget.time_limit_s / len(names))
     return {
-        name: check(history, specified.model, engine=engine, budget=budget, consistency=name)
+        name: check(history, specified.model, budget=budget, consistency=name, **options)
         for name in names
     }
 

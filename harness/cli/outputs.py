@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING
 
 from msgspec import UNSET
 
+from gong.checker.assumptions import Assumptions
 from gong.checker.input.interpretation import interpreted
 from gong.harness.cli import InputError
 from gong.harness.cli.file_check import Checked
@@ -88,6 +89,7 @@ def _write_html(
     again += ["--initial", specified.initial] if specified.initial is not None else []
     if result["consistency"] != "linearizable":
         again += ["--consistency", result["consistency"]]
+    again += Assumptions(**result.get("assumptions") or {}).flags
     if history.key_fields:
         again += ["--key-fields", ",".join(history.key_fields)]
     if keyed is not None:

@@ -38,6 +38,9 @@ def in_words(
     if numbers.engines:
         judged += f", {' and '.join(numbers.engines)} engine"
     match verdict:
+        case Linearizable() if verdict.assumptions:
+            flags = " ".join(verdict.assumptions.flags)
+            return f"{consistency} ({judged})\n  The order agrees with what was declared: {flags}."
         case Linearizable():
             return f"{consistency} ({judged})"
         case NotLinearizable(counterexample):

@@ -14,6 +14,7 @@ from gong.checker.verifier.certificate import (
     Certificate,
     CertificateError,
     CoreEvidence,
+    FactsEvidence,
     OrderEvidence,
     read,
 )
@@ -82,6 +83,8 @@ def command(
     For a linearizable history, the certificate contains an order of the operations, which gong
     replays. For a violation, it contains a few operations that no order explains, and the steps
     that reduce the history to those operations. gong checks each step and then tries every order.
+    If the verdict rests on --trust-stamps or --effect-within, the certificate names that, and gong
+    tries every order that those facts allow.
 
     For transactions, it contains a schedule, which gong replays, or an anomaly, for which gong
     checks each read and each edge.
@@ -141,6 +144,8 @@ def _model_of(certificate: Certificate, named: str | None) -> Model:
 
 def _in_words(certificate: Certificate, model: str) -> str:
     claim = f"{certificate.consistency} as a {model}"
+    if certificate.assumptions:
+        claim += f", assuming {certificate.assumptions}"
     match certificate.evidence:
         case OrderEvidence():
             return f"{claim}; the order of its operations was replayed and respects real time"
@@ -148,6 +153,11 @@ def _in_words(certificate: Certificate, model: str) -> str:
             return (
                 f"NOT {claim}; no order explains the operations {', '.join(map(str, operations))} "
                 "(counted from 0), and every step that reduces the history to them is sound"
+            )
+        case FactsEvidence(operation=operation):
+            return (
+                f"NOT {claim}; no order that respects this explains operation {operation} (counted "
+                "from 0) and the others"
             )
         case Schedule(order=order):
             return f"{claim}; a schedule of {len(set(order))} transactions was replayed"

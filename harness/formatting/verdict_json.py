@@ -4,9 +4,11 @@ from collections.abc import Iterable
 from dataclasses import asdict, replace
 from typing import Any
 
+from msgspec import structs
+
 from gong.checker import Counterexample, Invalid, NotLinearizable, Undecided, Valid, Verdict
 from gong.checker.explain.explanation import TimelineStep
-from gong.checker.explain.hard_keys import HardKey, advice
+from gong.checker.explain.hard_keys import HardKey
 
 
 def explanation_json(found: Counterexample) -> dict[str, Any]:
@@ -29,7 +31,12 @@ def _steps_json(steps: Iterable[TimelineStep]) -> list[dict[str, Any]]:
 
 
 def findings_json(verdict: Verdict) -> dict[str, Any]:
-    """Return the fields for hard keys, or those that a model with a guarantee of its own adds."""
+    """Return the declared facts, and the fields for hard keys or of a model with its own guarantee."""
+    facts = None if isinstance(verdict, Valid | Invalid) else verdict.assumptions
+    return _findings_json(verdict) | ({"assumptions": structs.asdict(facts)} if facts else {})
+
+
+def _findings_json(verdict: Verdict) -> dict[str, Any]:
     if isinstance(verdict, Undecided) and verdict.hard_keys:
         return _hard_keys_json(verdict)
     if not isinstance(verdict, Valid | Invalid | Undecided) or verdict.findings is None:
@@ -47,7 +54,7 @@ def _hard_keys_json(verdict: Undecided) -> dict[str, Any]:
             (_suspicion_json(one) for one in hard if one.suspicion is suspicion), None
         ),
         "linearizable_keys": keys - len(hard),
-        "summary": advice(hard, keys),
+        "summary": verdict.advice,
     }
 
 
@@ -109,5 +116,6 @@ def as_json(verdict: Verdict) -> dict[str, Any]:
         "violated_keys": keys,
         "also": verdict.also if isinstance(verdict, NotLinearizable) else None,
         "reason": reason,
+        "assumptions": None,
         **findings_json(verdict),
     }

@@ -216,6 +216,8 @@ def test_the_verifier_shares_nothing_with_what_it_verifies() -> None:
         "gong.checker.models.source.tracing",
         "gong.checker.verdict",
         "gong.checker.verifier.known_models",
+        "gong.checker.verifier.facts",
+        "gong.checker.assumptions",
         "gong.history",
         "gong.history.ranks",
     }

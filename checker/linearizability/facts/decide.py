@@ -1,0 +1,164 @@
+"""Decide a history under declared facts, or use the facts that it carries as hints."""
+
+from collections.abc import Callable, Sequence
+from dataclasses import replace
+from typing import Final
+
+from gong.checker.assumptions import Assumptions
+from gong.checker.budget import Meter
+from gong.checker.errors import ModelError, OperationError, StepError
+from gong.checker.explain.hard_keys import Suspicion
+from gong.checker.limits import LimitReached, watched
+from gong.checker.linearizability.facts.objects import FactCheck
+from gong.checker.linearizability.search.prepare import validate_against_model
+from gong.checker.linearizability.witness import validate_order
+from gong.checker.model import Model
+from gong.checker.models.built_in import is_built_in
+from gong.checker.verdict import Linearizable, NotLinearizable, Undecided, Verdict, Witness
+from gong.checker.verifier.facts import TooLarge, flaw_under_facts, has_order_under_facts
+from gong.history import Operation
+
+_TURN: Final = 100
+"""The work for each operation in one turn. With both facts, `benchmarks/facts.py` needs a tenth of it."""
+
+_CONFIRMING: Final = 2_000
+"""The configurations that the verifier may try beyond the work of the search itself."""
+
+
+def reject_missing_facts(
+    operations: Sequence[Operation], facts: Assumptions, *, has_times: bool
+) -> None:
+    """Refuse a declaration that could have no effect on this history.
+
+    Raises:
+        OperationError: the history lacks the stamps or the times.
+    """
+    if facts.trust_stamps and all(o.stamp is None for o in watched(operations)):
+        raise OperationError(
+            "--trust-stamps: no response has a stamp; expected a field such as "
+            '"stamp": [0, 17], with the shard and the number'
+        )
+    if facts.effect_within_s is None:
+        return
+    if not has_times:
+        raise OperationError("--effect-within: the history has no times, only an order of events")
+    if any(isinstance(o.call_time, float) for o in watched(operations)):
+        raise OperationError(
+            "--effect-within: the times are not whole nanoseconds; name their unit in the file, "
+            "as in call_s and return_s"
+        )
+
+
+def under_facts(
+    operations: Sequence[Operation],
+    model: Model,
+    facts: Assumptions,
+    meter: Meter,
+    check_plainly: Callable[[Meter], Verdict],
+) -> Verdict:
+    """Return the verdict under declared facts. `check_plainly` checks the history without them.
+
+    If the first turn decides nothing, the specialized engines of a built-in model get half of the time,
+    because they decide many histories that are too hard for a general search.
+    """
+    validate_against_model(operations, model)
+    check = FactCheck(operations, model, facts)
+    try:
+        is_valid = check.advance(_TURN)
+        if is_valid is None and is_built_in(model):
+            left_s, end = meter.left_s(), meter.deadline
+            half = None if left_s is None or end is None else end - left_s / 2
+            plain = check_plainly(Meter(meter.budget, deadline=half))
+            if isinstance(plain, NotLinearizable):
+                return plain
+            order = plain.witness.order if isinstance(plain, Linearizable) else None
+            if order is not None and flaw_under_facts(operations, model, facts, order) is None:
+                return Linearizable(Witness(order), plain.statistics, assumptions=facts)
+        while is_valid is None:
+            is_valid = check.advance(_TURN)
+    except LimitReached as why:
+        reason = f"{why} before the search ended"
+        return Undecided(reason, check.statistics, hard_keys=check.hard_keys(), assumptions=facts)
+    if is_valid:
+        order = _replayed(check, operations, model)
+        return Linearizable(Witness(order), check.statistics, assumptions=facts)
+    return _violation(check, operations, model)
+
+
+def _replayed(check: FactCheck, operations: Sequence[Operation], model: Model) -> tuple[int, ...]:
+    order = check.order()
+    wrong = validate_order(operations, model, order)
+    if wrong is not None and not is_built_in(model):
+        raise ModelError(
+            f"the model {model.name} allowed an order during the search, but not when it was "
+            f"replayed: {wrong}. `step` must depend only on the state and the action, and equal "
+            "states must behave identically"
+        )
+    assert wrong is None, f"the search returned an order that is not a linearization: {wrong}"
+    return order
+
+
+def _violation(check: FactCheck, operations: Sequence[Operation], model: Model) -> Verdict:
+    """Explain the violation. For a user's model, the independent verifier checks it too."""
+    found, facts = check.counterexample(is_declared=True), check.needed
+    verdict = NotLinearizable(found, check.statistics, assumptions=facts)
+    if is_built_in(model):
+        return verdict
+    culprit = next(o for o in operations if o.index == found.operation)
+    try:
+        if not has_order_under_facts(operations, model, facts, culprit, check.work + _CONFIRMING):
+            return replace(verdict, is_confirmed=True)
+    except (TooLarge, LimitReached, StepError):
+        return replace(verdict, is_confirmed=False)
+    reason = (
+        "the search reported a violation, but gong's independent verifier found a valid order. "
+        "Check that `step` depends only on the state and the action. If so, this is a bug in gong"
+    )
+    return Undecided(reason, check.statistics, assumptions=facts)
+
+
+def guided(
+    operations: Sequence[Operation], model: Model, facts: Assumptions
+) -> Linearizable | Suspicion | None:
+    """Search for one turn with facts that are not declared, and that therefore cannot convict.
+
+    Return the verdict if there is an order, or the violation that a declaration would prove.
+
+    Raises:
+        LimitReached: see `gong.checker.limits`.
+    """
+    validate_against_model(operations, model)
+    check = FactCheck(operations, model, facts)
+    is_valid = check.advance(_TURN)
+    if is_valid is None:
+        return None
+    if is_valid:
+        return Linearizable(Witness(_replayed(check, operations, model)), check.statistics)
+    found, needed = check.counterexample(is_declared=False), check.needed
+    assert found.details is not None
+    return Suspicion(
+        operation=found.operation,
+        operations=found.operations,
+        details=found.details,
+        assumption=f"{needed}. To declare that, pass {' '.join(needed.flags)}",
+        declarations="",
+        obstacle=None,
+    )
+
+
+def helpful_facts(operations: Sequence[Operation], declared: Assumptions) -> tuple[str, ...]:
+    """Return a sentence for each fact that is not declared, and that would shorten the search."""
+    advice = []
+    if not declared.trust_stamps:
+        advice.append(
+            "If the stamps give the server's order of execution, declare that with --trust-stamps."
+            if any(o.stamp is not None for o in operations)
+            else "If the server returns a revision or a log index, record it as the `stamp` of "
+            "each response, and declare that with --trust-stamps."
+        )
+    if declared.effect_within_s is None and any(o.return_ is None for o in operations):
+        advice.append(
+            "If a request cannot take effect later than some time after its call, declare that "
+            "with --effect-within SECONDS."
+        )
+    return tuple(advice)

@@ -1,0 +1,91 @@
+"""What trusted stamps say about an order. The search and the verifier each implement these rules.
+
+1. The stamped operations of a shard take effect in the order of their numbers.
+2. An operation with an unknown outcome that changes the state takes a number of its own, which is
+   greater than the numbers before it. It therefore fits only into a gap.
+3. An observer repeats the number of the last update. If an object's first operation with some number
+   is an observer or has an unknown outcome, no later operation with that number changes the object.
+
+An update that changes nothing, such as a refused transfer, may repeat a number as an observer does. The
+second and third rule apply to each object separately, so the numbers of other objects count as gaps.
+They do not apply to a shard that gives one number to a batch of updates, and the second rule does not
+apply to an object whose stamps name several shards.
+"""
+
+from collections.abc import Hashable, Iterable, Iterator, Sequence
+from itertools import groupby, pairwise
+
+from msgspec import structs
+
+from gong.checker.errors import StepError
+from gong.checker.limits import watched
+from gong.checker.model import ILLEGAL, UNKNOWN, Action, Model, State
+from gong.history import Operation
+from gong.history.event import Stamp
+
+Shard = int | str
+
+
+def batching_shards(operations: Iterable[Operation], model: Model) -> frozenset[Shard]:
+    """Return the shards in which two concurrent updates that changed the state have the same number.
+
+    A number that is used again after a failover is no batch, because those updates are not concurrent.
+    """
+    updates = [
+        operation
+        for operation in watched(operations)
+        if operation.stamp is not None and not model.is_observer(model.action(operation))
+    ]
+    shards = _shards_with_overlap(updates)
+    replayed = effects([o for o in updates if stamp_of(o)[0] in shards], model)
+    return _shards_with_overlap([update for update, changes in replayed if changes])
+
+
+def stamp_of(operation: Operation) -> Stamp:
+    """Return the stamp of an operation that is known to have one."""
+    assert operation.stamp is not None
+    return operation.stamp
+
+
+def _shards_with_overlap(operations: Sequence[Operation]) -> frozenset[Shard]:
+    sharing: dict[Stamp, list[tuple[int, int]]] = {}
+    for operation in watched(operations):
+        span = operation.call, operation.return_ or 0
+        sharing.setdefault(stamp_of(operation), []).append(span)
+    return frozenset(
+        shard
+        for (shard, _), spans in sharing.items()
+        if any(call < end for (_, end), (call, _) in pairwise(sorted(spans)))
+    )
+
+
+def effects(updates: Iterable[Operation], model: Model) -> Iterator[tuple[Operation, bool | None]]:
+    """Replay stamped updates by their numbers, and yield each with whether it changed its object.
+
+    The replay lacks the operations with unknown outcomes. If that makes a result impossible, the update
+    is applied without its result, and yielded with None.
+    """
+    objects: dict[tuple[Shard, Hashable], list[Operation]] = {}
+    for update in watched(updates):
+        objects.setdefault((stamp_of(update)[0], model.partition(update)), []).append(update)
+    for part in objects.values():
+        state = model.initial
+        for _, group in groupby(watched(sorted(part, key=stamp_of)), key=stamp_of):
+            left = list(group)
+            while left:
+                tried = ((one, _after(model, state, model.action(one))) for one in left)
+                update, after = next((t for t in tried if t[1] is not ILLEGAL), (left[0], ILLEGAL))
+                yield update, None if after is ILLEGAL else after != state
+                if after is ILLEGAL:
+                    after = _after(
+                        model, state, structs.replace(model.action(update), output=UNKNOWN)
+                    )
+                state = state if after is ILLEGAL else after
+                left.remove(update)
+
+
+def _after(model: Model, state: State, action: Action) -> State:
+    try:
+        return model.after(state, action)
+    except StepError:  # the model need not expect the states of this replay
+        return ILLEGAL
