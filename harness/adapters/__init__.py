@@ -8,6 +8,7 @@ from gong.harness.cluster.in_image import ContainerImage
 from gong.harness.cluster.interface import DEFECTS, Node, NotExecuted, System, search_path
 from gong.harness.cluster.session import DualMethod
 from gong.harness.errors import StartError
+from gong.history.recording.stamps import set_stamp
 
 __all__ = [
     "DEFECTS",
@@ -18,4 +19,5 @@ __all__ = [
     "StartError",
     "System",
     "search_path",
+    "set_stamp",
 ]

@@ -26,7 +26,7 @@ from pathlib import Path
 from typing import Any, ClassVar, Final
 
 from gong.harness import adapters
-from gong.harness.adapters import Node
+from gong.harness.adapters import Node, set_stamp
 from gong.harness.adapters.connection import (
     TIMEOUT_S,
     Declined,
@@ -204,7 +204,7 @@ class Client:
         return self.ask("/v3/kv/txn", transaction)
 
     def ask(self, path: str, body: object) -> dict[str, Any]:
-        """Post a request.
+        """Post a request. The store's revision becomes the stamp of the current operation.
 
         After errors other than Unreachable and Declined, the outcome is unknown.
         """
@@ -220,6 +220,8 @@ class Client:
         if response.status != 200:
             kind = Declined if answer.get("code") in _DEFINITE else ConnectionError
             raise kind(answer.get("message") or answer.get("error"))
+        if path.startswith("/v3/kv/"):
+            set_stamp(int(answer["header"]["revision"]))
         return answer
 
     def close(self) -> None:

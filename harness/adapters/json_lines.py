@@ -9,7 +9,7 @@ from typing import Any, Final
 import msgspec
 from msgspec import UNSET
 
-from gong.harness.adapters import NotExecuted
+from gong.harness.adapters import NotExecuted, set_stamp
 
 _QUOTED_BYTES: Final = 200
 
@@ -32,6 +32,7 @@ class _Line(msgspec.Struct, forbid_unknown_fields=True):
     """Whether an embedded store gives this client a connection of its own."""
     id: int | None = None
     result: Any = UNSET
+    stamp: int | tuple[int | str, int] | None = None
     error: str | None = None
     definite: bool = False
     bug: bool = False
@@ -88,6 +89,9 @@ class JsonLinesClient(ABC):
             raise _invalid(line, f'expected either "result", which may be null, or "error" for {f}')
         if response.error is not None:
             raise _error_of(response)
+        if (stamp := response.stamp) is not None:
+            shard, number = (0, stamp) if isinstance(stamp, int) else stamp
+            set_stamp(number, shard=shard)
         return response.result
 
 

@@ -71,28 +71,29 @@ class Commands:
 
     def get(self, key: str) -> str | None:
         """Return the key's value, or None if it is absent."""
-        found: str | None = self._ask("GET", key)
+        found: str | None = self.ask("GET", key)
         return found
 
     def put(self, key: str, value: str) -> None:
         """Set the key's value."""
-        self._ask("SET", key, value)
+        self.ask("SET", key, value)
 
     def cas(self, key: str, old: str | None, new: str) -> bool:
         """Set the key to `new` if its value is `old`. None stands for an absent key."""
         if old is None:
-            return self._ask("SET", key, new, "NX") is not None
-        return bool(self._ask("EVAL", _CAS, "1", key, old, new))
+            return self.ask("SET", key, new, "NX") is not None
+        return bool(self.ask("EVAL", _CAS, "1", key, old, new))
 
     def delete(self, key: str) -> bool:
         """Delete the key, and return whether it existed."""
-        return bool(self._ask("DEL", key))
+        return bool(self.ask("DEL", key))
 
     def append(self, key: str, text: str) -> None:
         """Add to the end of the value."""
-        self._ask("APPEND", key, text)
+        self.ask("APPEND", key, text)
 
-    def _ask(self, *words: str) -> Any:  # noqa: ANN401 - any RESP value
+    def ask(self, *words: str) -> Any:  # noqa: ANN401 - any RESP value
+        """Send any command to the master, and return its reply."""
         try:
             return ask(self._master, *words)
         except Declined:

@@ -32,6 +32,7 @@ from gong.harness.virtual.client_stalls import client_task
 from gong.harness.virtual.usage import as_client
 from gong.harness.workloads import Request
 from gong.history import MISMATCH, Info, Invocation, Ok, Recorder, Response
+from gong.history.recording.stamps import Stamping, StampSlot
 
 READS: Final = frozenset({"contains", "dequeue", "get", "peek", "poll", "pop", "read", "txn"})
 """Operations whose return value is recorded as their result."""
@@ -201,6 +202,7 @@ class _Call:
         self.error: BaseException | None = None
         self._session: Session | None = None
         self._lock = Lock()
+        self._slot = StampSlot()
         self._invocation: Invocation | None = None
         self._response: Response | None = None
 
@@ -225,11 +227,13 @@ class _Call:
 
     def _call(self, method: Callable[..., object]) -> None:
         if self._begin():
-            self._answer(method(*self._arguments_for(method)))
+            with Stamping(self._slot):
+                self._answer(method(*self._arguments_for(method)))
 
     async def _await(self, method: Callable[..., Awaitable[object]]) -> None:
         if self._begin():
-            self._answer(await client_task(method(*self._arguments_for(method))))
+            with Stamping(self._slot):
+                self._answer(await client_task(method(*self._arguments_for(method))))
 
     def _arguments_for(self, method: Callable[..., object]) -> tuple[object, ...]:
         """Spread a list over the parameters of a method that needs several, as a class model's does."""
@@ -274,7 +278,7 @@ class _Call:
         self._respond(write, said)
 
     def _answer(self, answer: object) -> None:
-        recorder, request = self._client.recorder, self._request
+        recorder, request, stamp = self._client.recorder, self._request, self._slot.stamp
         if self._client.keys:
             answer = self._client.keys.answer(request, answer)
         if problem := _invalid_result(request, answer):
@@ -282,7 +286,7 @@ class _Call:
                 answer.close()  # avoids Python's "never awaited" warning
             self._fail(TypeError(problem))
         elif request.f == "cas" and not answer:
-            self._respond(recorder.fail, MISMATCH)
+            self._respond(partial(recorder.fail, stamp=stamp), MISMATCH)
         else:
             says = (
                 isinstance(answer, bool)
@@ -293,7 +297,8 @@ class _Call:
             result = answer if is_result else request.value
             try:
                 self._respond(
-                    recorder.ok, as_json_value(result) if self._client.converts else result
+                    partial(recorder.ok, stamp=stamp),
+                    as_json_value(result) if self._client.converts else result,
                 )
             # A history cannot store this value; the operation is still in flight.
             except (TypeError, ValueError) as why:

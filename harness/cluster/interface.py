@@ -176,6 +176,12 @@ class System(ABC):
     progress_within_s: ClassVar[float | None] = None
     """The promise that a connected majority serves writes within this time while the other nodes
     are down, paused or cut off. Without a promise, a stall is only a warning."""
+    trust_stamps: ClassVar[bool] = False
+    """The declaration that the numbers which clients pass to `gong.set_stamp` give the order in which
+    the operations took effect."""
+    effect_within_s: ClassVar[float | None] = None
+    """The declaration that an operation with an unknown outcome takes effect within this time of its
+    call, or never."""
     interruptible: ClassVar[bool] = False
     """Whether gong may call a blocking client's `close` from another thread, to end a call that
     has timed out. By default, a client is created, used and closed on one thread."""
@@ -236,7 +242,8 @@ class System(ABC):
 
         A client that chooses its own server should have an attribute `served_by`: the `Node` that
         received its latest request, that node's name, or None if it is unknown. Otherwise, gong
-        records `node` for each operation.
+        records `node` for each operation. If the server returns a revision or a log index, the method
+        can pass it to `gong.set_stamp`.
         """
 
     def environment(self, node: Node) -> Mapping[str, str]:

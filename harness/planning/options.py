@@ -183,6 +183,20 @@ class Options:
         shown_default="what a SQL database documents for its --isolation, or else the default of "
         "the workload's model",
     )
+    trust_stamps: bool = option(
+        False,
+        VERDICT,
+        "Declare that the positions which the clients pass to gong.set_stamp give the order in "
+        "which the operations took effect.",
+        shown_default="what the adapter declares",
+    )
+    effect_within_s: float | None = option(
+        None,
+        VERDICT,
+        "Declare that an operation with an unknown outcome takes effect within this many seconds "
+        "of its call, or never.",
+        shown_default="what the adapter declares",
+    )
     max_unavailable_s: float | None = option(
         None,
         VERDICT,
@@ -436,6 +450,8 @@ class PartialOptions(TypedDict, total=False):
     network: Literal["direct", "proxies", "namespaces"]
     disk_model: Literal["ext4", "posix"]
     consistency: str | None
+    trust_stamps: bool
+    effect_within_s: float | None
     max_unavailable_s: float | None
     progress_within_s: float | None
     known_failure: str | None

@@ -25,6 +25,7 @@ from gong.harness.planning.variation import varied
 from gong.harness.run.factories.configuration import fault_names
 from gong.harness.run.factories.from_options import load_system, load_test
 from gong.harness.run.factories.images import with_image_ids
+from gong.harness.run.facts import why_facts_are_unused
 from gong.harness.run.job import Allowance, Job, RunSpec
 from gong.harness.run.stored import secret_settings
 from gong.harness.run.stored.changes import CHANGES, Changes, read_changes
@@ -90,6 +91,7 @@ def decide(job: Job, system: SystemFactory, given: PartialOptions) -> RunSpec:
     _refuse_misplaced(given, system)
     options = with_image_ids(system.configure(varied(given, system, job.experience)), system.images)
     system.apply(options)  # the faults that a system supports may depend on its options
+    _refuse_unused_facts(given, system, options)
     if options.virtual_time:
         _refuse_virtual_time(system)
     elif options.start_time:
@@ -221,6 +223,14 @@ def _keeps_options(stored: RunOptions, options: RunOptions, given: Mapping[str, 
         and options.test == stored.test
         and options.image_ids == stored.image_ids
     )
+
+
+def _refuse_unused_facts(given: PartialOptions, system: SystemFactory, options: RunOptions) -> None:
+    """An adapter's own declaration, or a workload that a search has drawn, gets a note instead."""
+    is_given = given.get("trust_stamps") or given.get("effect_within_s")
+    is_drawn = options.vary and "workload" not in given
+    if is_given and not is_drawn and (why := why_facts_are_unused(system, options)):
+        raise InputError(why)
 
 
 def _refuse_virtual_time(system: SystemFactory) -> None:

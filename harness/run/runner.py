@@ -31,6 +31,7 @@ from gong.harness.faults.plan import Plan
 from gong.harness.faults.selection import never_injected
 from gong.harness.faults.traits import Need
 from gong.harness.files.log_times import timing_logs
+from gong.harness.run.facts import declared_facts, why_facts_are_unused
 from gong.harness.run.job import Allowance
 from gong.harness.run.observations import DRAINING, Observed, Progress
 from gong.harness.run.phases.blocked_loop import interrupting_hangs
@@ -73,6 +74,8 @@ async def run_cluster(
     observed.fault_stats.survey = _new_survey(run)
     directory.write_plan(_faults_of(run, directory))
     header = _header_of(run)
+    if why := why_facts_are_unused(run.system, options):
+        observed.notes.append(f"The declared facts are not used: {why}.")
     waits_for_quiet = run.system.topology.waits_for_quiet(run.test.own_workload)
 
     def is_idle() -> bool:
@@ -137,6 +140,8 @@ def _header_of(run: PreparedRun) -> dict[str, Any]:
         header["virtual_time"] = True
     if options.consistency:
         header["consistency"] = options.consistency
+    if why_facts_are_unused(run.system, options) is None:
+        header |= declared_facts(options).header
     return header
 
 

@@ -19,6 +19,7 @@ from gong.harness.testing.loop import LoopThread
 from gong.harness.testing.recording import has_key, warning_first
 from gong.harness.workloads import Request
 from gong.harness.workloads.load import TXN
+from gong.history.recording.stamps import Stamping, StampSlot, current_slot
 
 _MODELS_BY_METHOD: Final = {
     "acquire": "mutex",
@@ -57,15 +58,22 @@ class SessionClient:
 
         @wraps(method)
         async def call(*args: object, **named: object) -> object:
+            return await forward(current_slot(), args, named)
+
+        async def forward(
+            slot: StampSlot | None, args: tuple[Any, ...], named: dict[str, Any]
+        ) -> object:
             send, restore = self._translated(name, method, args, named)
-            return restore(await (session.on_loop if is_async else session.in_thread)(send))
+            if is_async:
+                return restore(await session.on_loop(partial(_await_stamping, slot, send)))
+            return restore(await session.in_thread(partial(_call_stamping, slot, send)))
 
         @wraps(method)
         def call_blocking(*args: object, **named: object) -> object:
             if loop is not None:
-                return loop.run(call, *args, **named)
+                return loop.run(forward, current_slot(), args, named)
             send, restore = self._translated(name, method, args, named)
-            return restore(session.submit(send).result())
+            return restore(session.submit(partial(_call_stamping, current_slot(), send)).result())
 
         return call if is_async and loop is None else call_blocking
 
@@ -85,6 +93,16 @@ class SessionClient:
                 first = next(iter(named))
                 named = named | {first: keys.key(named[first])}
         return partial(method, *args, **named), lambda answer: answer
+
+
+def _call_stamping(slot: StampSlot | None, send: Callable[[], object]) -> object:
+    with Stamping(slot):
+        return send()
+
+
+async def _await_stamping(slot: StampSlot | None, send: Callable[[], Any]) -> object:
+    with Stamping(slot):
+        return await send()
 
 
 class CheckedClient:

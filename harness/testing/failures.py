@@ -107,6 +107,8 @@ class Failures:
         self._make(path.parent)
         name = "MODEL" if model is None else model.name
         history = _history(operations, model_name(model) or UNNAMED)
+        if facts := getattr(verdict, "assumptions", None):  # the file must get the same verdict
+            history = replace(history, header={**history.header, **facts.header})
         try:
             save(path, history)
         except (ValueError, TypeError):  # JSON cannot represent every Python value

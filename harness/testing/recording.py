@@ -15,6 +15,7 @@ from typing import Any, Final, TypeVar
 from msgspec.structs import replace
 
 from gong.checker import Budget, Model, find_model
+from gong.checker.assumptions import NO_ASSUMPTIONS, Assumptions
 from gong.harness.testing.errors import Misuse, UncheckedCall
 from gong.history import Call, Operation, Recorder, Recording, pair
 from gong.history.formats.merge import in_one_order
@@ -49,6 +50,8 @@ class SharedRecording(Recording[Any]):
         the history itself."""
         self.consistency = "linearizable"
         """The guarantee that the model checks."""
+        self.assumptions = NO_ASSUMPTIONS
+        """The declared facts. With a system, they begin as those of its adapter."""
         self.budget = Budget(time_limit_s=60)
         """The limits for checking each of the test's histories. If one is reached, the test fails."""
         self.was_read = False
@@ -65,6 +68,8 @@ class SharedRecording(Recording[Any]):
         refuses: tuple[type[BaseException], ...] = (),
         consistency: str | None = None,
         node: str | Callable[[], str | None] | None = None,
+        trust_stamps: bool | None = None,
+        effect_within_s: float | None = None,
     ) -> T:
         """Return a proxy for `client` that records its operations. All clients share one history.
 
@@ -79,8 +84,11 @@ class SharedRecording(Recording[Any]):
             consistency: the guarantee to check, as for `gong.check`. It requires `model`.
             node: the name of the node that serves the client, for explanations and reports, or a
                 function that returns the name after each call.
+            trust_stamps: see `declare`.
+            effect_within_s: see `declare`.
         """
         __tracebackhide__ = True
+        self.declare(trust_stamps=trust_stamps, effect_within_s=effect_within_s)
         if model is not None:
             self.judge_by(model, consistency)
         elif consistency is not None:
@@ -121,6 +129,20 @@ class SharedRecording(Recording[Any]):
         if self.model is None or consistency is not None:
             self.consistency = model.guarantee(consistency)
         self.model = model
+
+    def declare(
+        self, *, trust_stamps: bool | None = None, effect_within_s: float | None = None
+    ) -> None:
+        """Declare facts for the whole history, as for `gong.check`. None leaves a fact as it is."""
+        __tracebackhide__ = True
+        self.assumptions = Assumptions.declared(
+            self.assumptions.header, trust_stamps=trust_stamps, effect_within_s=effect_within_s
+        )
+
+    @property
+    def header(self) -> dict[str, Any]:
+        """The header of the history, which has the declared facts."""
+        return super().header | self.assumptions.header
 
     @property
     def load(self) -> Recorder:

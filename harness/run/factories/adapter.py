@@ -120,8 +120,12 @@ class Adapted(SystemFactory):
 
     @property
     def recommended(self) -> PartialOptions:
-        """The adapter's recommendations, and its promise of progress."""
-        promise = PartialOptions(progress_within_s=self.adapter.progress_within_s)
+        """The adapter's recommendations, and what it declares about the system."""
+        promise = PartialOptions(
+            progress_within_s=self.adapter.progress_within_s,
+            trust_stamps=self.adapter.trust_stamps,
+            effect_within_s=self.adapter.effect_within_s,
+        )
         validate(promise)
         return promise | partial_options(self.adapter.recommended)
 

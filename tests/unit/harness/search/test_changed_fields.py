@@ -55,6 +55,8 @@ VALUES = {
 }
 """For each field that suits the system, its value in the test and another one."""
 UNSUITABLE = {
+    "trust_stamps": True,
+    "effect_within_s": 2,
     "isolation": "serializable",
     "hosts": ["no such host"],
     "transport": "env",

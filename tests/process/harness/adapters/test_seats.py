@@ -1,0 +1,63 @@
+"""An ordinary class checks real servers by the positions that they return."""
+
+import json
+from dataclasses import replace
+from runpy import run_path
+
+import pytest
+
+import gong
+from gong.harness import cli
+from tests.support.needed import is_missing
+from tests.support.paths import ROOT
+
+pytestmark = pytest.mark.process
+
+EXAMPLE = ROOT / "examples/seats.py"
+
+
+def main(arguments):
+    with pytest.raises(SystemExit) as end:
+        cli.main(arguments)
+    return end.value.code
+
+
+@pytest.mark.parametrize(("name", "outcome"), [("test", "passed"), ("redis", "failed")])
+def test_leader_kills_lose_bookings_in_redis_but_not_in_etcd(tmp_path, capsys, name, outcome):
+    test = run_path(str(EXAMPLE))[name]
+    if missing := test.system().missing():
+        is_missing(missing)
+    finished = gong.run(replace(test, time_limit_s=6, nemesis_interval_s=2), out=tmp_path)
+    assert finished.outcome == outcome, finished
+    assert finished.result["faults"]["kill-leader"]
+    assert finished.result["assumptions"]["trust_stamps"]
+
+    history, certificate = str(finished.path / "history.jsonl"), str(tmp_path / "certificate.json")
+    model = ["--model", f"{EXAMPLE}:Seats"]
+    capsys.readouterr()
+    main(["check", history, *model, "--json", "--certificate", certificate])
+    checked = json.loads(capsys.readouterr().out)
+    assert (checked["valid"], checked["engines"]) == (outcome == "passed", {"facts": 1})
+    assert main(["verify", history, certificate, *model]) == 0
+
+
+def test_a_pytest_test_gets_the_stamps_and_the_declaration_of_its_adapter(pytester):
+    if missing := run_path(str(EXAMPLE))["Etcd"]().missing():
+        is_missing(missing)
+    pytester.makepyfile(
+        """
+        import gong
+        from gong.harness.adapters import etcd
+
+        class Etcd(etcd.System):
+            nodes, trust_stamps = 1, True
+
+        def test_revisions(system, recording):
+            client = system(Etcd).client()
+            client.put("x", "1")
+            client.get("x")
+            assert [o.stamp for o in recording.operations] == [(0, 2), (0, 2)]
+            assert recording.assumptions.trust_stamps
+        """
+    )
+    pytester.runpytest_subprocess().assert_outcomes(passed=1)
