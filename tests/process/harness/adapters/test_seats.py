@@ -8,6 +8,7 @@ import pytest
 
 import gong
 from gong.harness import cli
+from gong.harness.adapters import etcd
 from tests.support.needed import is_missing
 from tests.support.paths import ROOT
 
@@ -41,23 +42,16 @@ def test_leader_kills_lose_bookings_in_redis_but_not_in_etcd(tmp_path, capsys, n
     assert main(["verify", history, certificate, *model]) == 0
 
 
-def test_a_pytest_test_gets_the_stamps_and_the_declaration_of_its_adapter(pytester):
-    if missing := run_path(str(EXAMPLE))["Etcd"]().missing():
+class Trusted(etcd.System):
+    nodes, trust_stamps = 1, True
+
+
+def test_a_pytest_test_gets_the_stamps_and_the_declaration_of_its_adapter(system, recording):
+    if missing := Trusted().missing():
         is_missing(missing)
-    pytester.makepyfile(
-        """
-        import gong
-        from gong.harness.adapters import etcd
-
-        class Etcd(etcd.System):
-            nodes, trust_stamps = 1, True
-
-        def test_revisions(system, recording):
-            client = system(Etcd).client()
-            client.put("x", "1")
-            client.get("x")
-            assert [o.stamp for o in recording.operations] == [(0, 2), (0, 2)]
-            assert recording.assumptions.trust_stamps
-        """
-    )
-    pytester.runpytest_subprocess().assert_outcomes(passed=1)
+    client = system(Trusted).client()
+    client.put("x", "1")
+    client.put("x", "2")
+    client.get("x")
+    assert [o.stamp for o in recording.operations] == [(0, 2), (0, 3), (0, 3)]
+    assert gong.check(recording, recording.model).assumptions.trust_stamps
