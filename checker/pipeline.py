@@ -11,7 +11,7 @@ more modules, so they are imported only when a history needs them.
 
 from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Sequence
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from contextvars import ContextVar
 from dataclasses import replace
 from functools import partial
@@ -22,7 +22,7 @@ from msgspec import Struct, structs
 
 from gong.checker.assumptions import NO_ASSUMPTIONS, Assumptions, carried_deadline_s
 from gong.checker.budget import Budget, Meter, is_resident_below
-from gong.checker.errors import ModelError, OperationError
+from gong.checker.errors import ModelError, OperationError, VariantError
 from gong.checker.explain.explanation import Anomaly
 from gong.checker.explain.hard_keys import HardKey, Suspicion
 from gong.checker.guarantee import GuaranteeModel
@@ -233,7 +233,9 @@ def _under_facts(
     decide.reject_missing_facts(operations, facts, has_times=getattr(given, "has_times", True))
     reject_ambiguous_results(valid, model)
     plainly = partial(_recheck, valid, options, model, assumptions=NO_ASSUMPTIONS)
-    return decide.under_facts(operations, model.reading(operations), facts, meter, plainly)
+    with suppress(VariantError):
+        return decide.under_facts(operations, model.reading(operations), facts, meter, plainly)
+    return decide.under_facts(operations, model, facts, meter, plainly)
 
 
 def _hints(history: History | list[Operation], options: Options) -> Assumptions:
@@ -339,7 +341,8 @@ def _without_engines(
     if not isinstance(chosen, Model):
         return chosen
     if chosen is not model:
-        return recheck(chosen, meter.rest(), proposed=options.proposed)
+        with suppress(VariantError):  # the model itself is checked then
+            return recheck(chosen, meter.rest(), proposed=options.proposed)
     if options.consistency == CAUSAL:
         from gong.checker.causal.decide import check_causal  # noqa: PLC0415 - see above
 

@@ -21,12 +21,14 @@ For linearizability, the verifier trusts:
 """
 
 from collections.abc import Hashable, Iterable, Sequence
+from contextlib import suppress
 from typing import Final
 
 from msgspec import Struct
 
 from gong.checker.assumptions import Assumptions
 from gong.checker.budget import Meter, with_memory_limit
+from gong.checker.errors import VariantError
 from gong.checker.input.scope import without_annotations
 from gong.checker.limits import LimitReached, limited
 from gong.checker.model import Model, Running
@@ -95,7 +97,10 @@ def verify(
             f"certificates for the consistency model {certificate.consistency} are not supported"
         )
     operations = list(without_annotations(with_distinct_ranks(operations), model))
-    return _flaw_of_evidence(operations, certificate, model.reading(operations), configurations_max)
+    with suppress(VariantError):
+        variant = model.reading(operations)
+        return _flaw_of_evidence(operations, certificate, variant, configurations_max)
+    return _flaw_of_evidence(operations, certificate, model, configurations_max)
 
 
 def _flaw_of_evidence(

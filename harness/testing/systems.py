@@ -232,6 +232,10 @@ class Systems:
                 await testbed.sync_disks()
                 assert isinstance(testbed.tested, AdapterRun)
                 run.recording = self._evidence.recording_of_system()
+                run.recording.declare(
+                    trust_stamps=prepared.options.trust_stamps or None,
+                    effect_within_s=prepared.options.effect_within_s,
+                )
                 running = RunningSystem(
                     testbed.tested.cluster,
                     run,

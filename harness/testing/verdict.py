@@ -83,9 +83,6 @@ class ManualRun:
     ) -> Self:
         """Create the run directory. `needs` says which faults the test may inject."""
         options = prepared.options
-        recording.declare(
-            trust_stamps=options.trust_stamps or None, effect_within_s=options.effect_within_s
-        )
         context = RunContext(
             test=prepared.test,
             options=options,
