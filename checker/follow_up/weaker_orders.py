@@ -11,7 +11,7 @@ from dataclasses import replace
 from typing import Final
 
 from gong.checker.budget import Budget, Meter, meter_since
-from gong.checker.errors import StepError
+from gong.checker.errors import StepError, VariantError
 from gong.checker.follow_up.time_allowance import allowed_work
 from gong.checker.input.scope import without_annotations
 from gong.checker.limits import LimitReached, limited
@@ -53,7 +53,9 @@ def with_weaker_orders(
     meter, kept = meter_since(budget, started).allowing(work), None
     if not meter.is_late() and len(operations) <= OPERATIONS_MAX:
         judged = list(without_annotations(with_distinct_ranks(list(operations)), model))
-        with suppress(StepError):  # the model need not expect orders that contradict real time
+        with suppress(
+            StepError, VariantError
+        ):  # the model need not expect orders that contradict real time
             kept = _is_sequential(judged, model.reading(judged), meter, engine)
     return replace(verdict, also={**verdict.also, "sequential": kept})
 

@@ -21,6 +21,7 @@ from gong.checker.explain.hard_keys import Suspicion, hard_key
 from gong.checker.limits import LimitReached, limited, watched
 from gong.checker.linearizability.shrink.cut_down import cut_down_within
 from gong.checker.model import ILLEGAL, UNKNOWN, Action, Model, State, defines
+from gong.checker.models.classes.model import class_model
 from gong.checker.support.shrink_steps import Rule
 from gong.checker.support.user_code import place_of_definition
 from gong.checker.values import Value, token
@@ -172,11 +173,14 @@ def _object_of(
 
 def _refutation(flaw: Flaw, model: Model, declared: list[str]) -> str:
     suspects = "that `step` depends only on the state and the action"
-    if declared:
+    place = place_of_definition(model.step)
+    if (own := class_model(model)) is not None:
+        suspects, place = f"that the methods of {own.name} are deterministic", own.place("__init__")
+    elif declared:
         suspects = f"the model's declarations ({', '.join(declared)}), and {suspects}"
     return (
         "the search reported a violation, but gong's independent verifier rejected it: "
-        f"{flaw.reason}. Check {suspects} ({place_of_definition(model.step)}). If the model is "
+        f"{flaw.reason}. Check {suspects} ({place}). If the model is "
         "right, this is a bug in gong"
     )
 

@@ -20,7 +20,14 @@ from gong.checker.linearizability.search.guided import AdditiveSearch
 from gong.checker.linearizability.search.in_parts import InParts
 from gong.checker.linearizability.search.like_collections import AsCollection
 from gong.checker.linearizability.search.suspicions import suspicion_of
-from gong.checker.linearizability.search.turns import Entry, Result, Search, Slices, take_turns
+from gong.checker.linearizability.search.turns import (
+    TURN,
+    Entry,
+    Result,
+    Search,
+    Slices,
+    take_turns,
+)
 from gong.checker.linearizability.search.windows import search_windows
 from gong.checker.linearizability.search.wing_gong import SearchStopped
 from gong.checker.models.source.rewriting import is_users
@@ -35,7 +42,7 @@ _LOOKING_AHEAD_WORK: Final = 50_000
 _LOOKING_AHEAD_SHARE: Final = 8
 """The share of the exhaustive search of such a model."""
 
-_STUCK_WORK: Final = 100_000
+_STUCK_WORK: Final = 200_000
 """After this much work without progress, the response that the greedy search cannot get past is a suspect."""
 
 
@@ -88,10 +95,10 @@ class _Searches:
         is_promising = self._guesser.has_overwrites or self._guesser.has_growth
         entries = [guessed, exhaustive] if is_promising else [exhaustive, guessed]
         entries += [
-            Entry(self._collection, 4),
+            Entry(self._collection, 4, debt=TURN),
             Entry(_Steps(self._proving), 2),
-            Entry(self._additive, 2),
-            Entry(_Steps(self._greedily, self._greedy_reached), 2),
+            Entry(self._additive, 2, debt=TURN),
+            Entry(_Steps(self._greedily, self._greedy_reached), 4, debt=2 * TURN),
             Entry(_Steps(self._in_windows)),
         ]
         # A stage such as shrinking checks an excerpt. No traced proof is verified there, and no suspect matters.
@@ -146,7 +153,7 @@ class _Searches:
                 event, patience, self._stuck = greedy.event, _STUCK_WORK, None
             elif patience <= 0 and found is None:
                 self._note_stuck(greedy)
-                patience = 4 * _STUCK_WORK  # the other searches may have learned more by then
+                patience = 2 * _STUCK_WORK  # the other searches may have learned more by then
             yield found
             before = meter.spent
         self._note_stuck(greedy)

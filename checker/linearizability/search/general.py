@@ -45,6 +45,7 @@ from gong.checker.linearizability.search.wing_gong import (
 )
 from gong.checker.model import Model, as_written, defines
 from gong.checker.models.built_in import is_built_in
+from gong.checker.models.classes.model import class_model
 from gong.checker.models.source.projection import Projection
 from gong.checker.support.native_part import no_native_engine
 from gong.checker.values import show
@@ -124,7 +125,7 @@ def _undeclared(table: TransitionTable) -> dict[str, list[str]]:
     A model that wrongly declares `overwrites` may get a false violation, so that needs evidence.
     """
     model = table.model
-    if is_built_in(model):
+    if is_built_in(model) or class_model(model) is not None:
         return {}
     names = ["is_observer", "only_in", "overwrites", "grows"]
     if not _has_seen_overwrite(table):

@@ -29,6 +29,7 @@ from gong.checker.linearizability.search.pasted_declarations import Guess
 from gong.checker.linearizability.search.reachability import Reachability
 from gong.checker.linearizability.search.table import IMPOSSIBLE, TransitionTable
 from gong.checker.model import ANYWHERE, UNKNOWN, Action, State, defines
+from gong.checker.models.classes.model import class_model
 from gong.history.operation import is_transaction
 
 _SAMPLES: Final = 6
@@ -215,6 +216,8 @@ class Guesser:
 
     def missing_by_family(self) -> list[Guess]:
         """Return the guesses for the methods that the model does not have."""
+        if class_model(self.table.model) is not None:
+            return []  # an ordinary class has no such methods
         guessed, _ = self.declared()
         relation, found = self._growth[0], list[Guess]()
         tests: dict[str, Callable[[Family, int], object]] = {

@@ -1,7 +1,7 @@
 """Let several searches of one object take turns, until one of them has a result.
 
 Turns are measured in counted work (`gong.checker.budget`), so the same search wins in every run. The search with the
-least *debt* goes next. Work adds to its debt, and progress through the history pays it off.
+least *debt* goes next. Work adds to its debt, at a lower price while it makes progress through the history.
 """
 
 from collections.abc import Iterator, Sequence
@@ -14,11 +14,11 @@ from gong.checker.linearizability.search.wing_gong import SearchAccepted, Search
 TURN: Final = 10_000
 """The work of one turn."""
 
-_PER_RESPONSE: Final = 1_000
-"""The debt that getting past one more response pays off. A search that needs less work than that keeps its turn."""
+_PER_RESPONSE: Final = 3_000
+"""A search that gets past one more response for this much work pays half the price, and a faster one less."""
 
-_CREDIT_MAX: Final = 50_000
-"""The most work that a search can save up by its progress, and spend when it is stuck."""
+_MEMORY: Final = 0.7
+"""The weight of the earlier turns in the progress of a search, which often comes in bursts."""
 
 _PATIENCE: Final = 5_000_000
 """With each multiple of this work, a search that may never decide gets a smaller share."""
@@ -49,6 +49,8 @@ class Entry(NamedTuple):
     share: float = 1.0
     is_complete: bool = False
     """Whether it decides every history in the end."""
+    debt: float = 0
+    """Its debt at the start. A search with long preparations can wait in this way until the others slow down."""
 
 
 def take_turns(entries: Sequence[Entry]) -> Result:
@@ -58,16 +60,14 @@ def take_turns(entries: Sequence[Entry]) -> Result:
         LimitReached: see `gong.checker.limits`.
     """
     assert any(entry.is_complete for entry in entries)
-    running, now = [_Running(entry) for entry in entries], 0.0
+    running = [_Running(entry) for entry in entries]
     while True:
         one = min(running, key=lambda one: one.debt)
-        now = max(now, one.debt)
         try:
             if (found := one.take_turn()) is not None:
                 return found
         except StopIteration:
             running.remove(one)
-        one.debt = max(one.debt, now - _CREDIT_MAX)
         spend(0)
 
 
@@ -75,7 +75,7 @@ class _Running:
     def __init__(self, entry: Entry) -> None:
         self._entry, self._slices = entry, entry.search.slices()
         self._spent = self._reached = 0
-        self.debt = 0.0
+        self.debt, self._speed = entry.debt, 0.0
 
     def take_turn(self) -> Result | None:
         meter, entry = current_meter(), self._entry
@@ -84,9 +84,14 @@ class _Running:
             before = meter.spent
             if (found := next(self._slices)) is not None:
                 return found
-        self._spent += meter.spent - start
+        work = max(TURN, meter.spent - start)
+        # The first turn may be long because of preparations, which say nothing about the search.
+        is_first, self._spent = self._spent == 0, self._spent + meter.spent - start
+        gained = max(0, entry.search.reached - self._reached)
+        self._reached += gained
+        self._speed = _MEMORY * self._speed + (1 - _MEMORY) * gained / work
         price = 1 if entry.is_complete else 1 + self._spent / _PATIENCE
-        progress = max(0, entry.search.reached - self._reached)
-        self._reached += progress
-        self.debt += max(TURN, meter.spent - start) * price / entry.share - _PER_RESPONSE * progress
+        self.debt += (
+            (TURN if is_first else work) * price / entry.share / (1 + _PER_RESPONSE * self._speed)
+        )
         return None

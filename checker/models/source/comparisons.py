@@ -9,6 +9,7 @@ from collections.abc import Callable
 from typing import Any, NamedTuple
 
 from gong.checker.model import ILLEGAL, UNKNOWN, Action, Model, State
+from gong.checker.models.classes.model import class_model
 from gong.checker.models.source.rewriting import Rewriter, hook, is_users
 
 
@@ -82,6 +83,7 @@ class Comparisons:
             rewritten = self._hooks.rewrite(model.step)
         self._step = rewritten or model.after
         self._has_source = rewritten is not None
+        self._class = class_model(model)
 
     def step(self, state: State, action: Action) -> State | FailedComparison:
         """Return the next state, or a `FailedComparison` in place of `ILLEGAL`.
@@ -92,6 +94,9 @@ class Comparisons:
         Raises:
             StepError: as for `Model.after`.
         """
+        if self._class is not None:
+            after, result = self._class.compared(state, action)
+            return FailedComparison(result, action.output) if after is ILLEGAL else after
         hooks = self._hooks
         hooks.begin(action.f)
         try:

@@ -14,9 +14,13 @@ from typing import Any, Final, NamedTuple
 
 from msgspec import Struct
 
+from gong.checker.limits import current_meter
 from gong.checker.support.records import field_names
 
 Data = Any
+
+_ELEMENT_WORK: Final = 4
+"""The work of evaluating one path of a comprehension for one element."""
 
 
 class Constant:
@@ -174,6 +178,7 @@ def _each(term: Each, values: dict[Variable, Data]) -> Data:
     source = evaluate(term.source, values)
     if not isinstance(source, tuple | list | frozenset | set | str):
         return ANY
+    current_meter().spend(_ELEMENT_WORK * len(source) * len(term.paths))
     found = []
     for element in source:
         inner = values | {term.variable: element}

@@ -45,6 +45,7 @@ class GreedySearch:
         self.path = [self.prefixes.root()]
         """The prefixes of the best order."""
         self._successes = Counter[Neighbourhood]()
+        self._work_of_others = 0
 
     @property
     def event(self) -> int:
@@ -60,7 +61,9 @@ class GreedySearch:
         meter = current_meter()
         for _ in self._search():
             meter.spend(STEP_WORK)
+            paused_at = meter.spent
             yield None
+            self._work_of_others += meter.spent - paused_at
         if self.event == self.prefixes.end:
             yield SearchAccepted(self.order())
 
@@ -102,7 +105,7 @@ class GreedySearch:
         costs = [1 / (_PRIOR + self._successes[one]) for one in neighbourhoods]
         heap = sorted((_TURN * cost, which, 0) for which, cost in enumerate(costs))
         doubtful, until, meter = None, inf, current_meter()
-        while heap and meter.spent < until:
+        while heap and meter.spent - self._work_of_others < until:
             spent, which, level = heapq.heappop(heap)
             cost, started = costs[which] * _FURTHER_BACK**level, meter.spent
             if (which, level) not in searches:
@@ -115,7 +118,8 @@ class GreedySearch:
                 meter.spend(STEP_WORK)
                 took = meter.spent - started
                 if found is not None and self._is_out_of_order(_added(path, found)):
-                    doubtful, until = doubtful or found, min(until, started + _DOUBT)
+                    doubtful = doubtful or found
+                    until = min(until, started - self._work_of_others + _DOUBT)
                 elif found is not None:
                     self._successes[neighbourhoods[which]] += 1
                     yield found
