@@ -2,6 +2,7 @@
 
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
+from functools import cache
 from typing import Any, Final
 
 from msgspec import UNSET
@@ -11,7 +12,7 @@ from gong.checker.explain.wording.phrases import all_of, count_of
 from gong.checker.models.isolation import ANOMALIES, LEVELS, IsolationClaim, KeyRule, Level
 from gong.checker.models.predicates import initial_rows
 from gong.checker.transactions.found import Assumption, BadRow, Proof, ReadAnomaly
-from gong.checker.transactions.graph import NOBODY
+from gong.checker.transactions.graph import NOBODY, WW, Edge
 from gong.checker.transactions.row_wording import label
 from gong.checker.transactions.survey import Survey
 from gong.checker.transactions.wording import KIND_NAMES, TransactionAnomaly, Wording
@@ -191,9 +192,48 @@ def examples_of(
     """
     by_name: dict[str, list[ReadAnomaly | BadRow | Proof]] = {}
     for level in claim.levels:
-        for found in sorted(survey.refutations(level), key=lambda f: min(map(_size, f.examples))):
-            by_name.setdefault(found.name, sorted(found.examples, key=_size))
+        shortened = [
+            (found.name, sorted((_shortened(each, survey) for each in found.examples), key=_size))
+            for found in survey.refutations(level)
+        ]
+        for name, examples in sorted(shortened, key=lambda each: _size(each[1][0])):
+            by_name.setdefault(name, examples)
     return [(name, example) for name, examples in by_name.items() for example in examples]
+
+
+def _shortened(
+    example: ReadAnomaly | BadRow | Proof, survey: Survey
+) -> ReadAnomaly | BadRow | Proof:
+    """Skip the writers of a write cycle that only lie between two others in one list.
+
+    The appends of two transactions may interleave there, so the read must show each shortcut.
+    """
+    if not isinstance(example, Proof):
+        return example
+    transaction = cache(survey.analysis.transaction)
+
+    def is_shown(edge: Edge) -> bool:
+        first, second = (transaction(n).writes.get(edge.key, ()) for n in edge[:2])
+        for _, read in transaction(edge.reader).reads():
+            at = next((at for at, value in enumerate(read.values) if value in first), None)
+            if read.key == edge.key and at is not None and {*second} - {*read.values[:at]}:
+                return True
+        return False
+
+    def merged(cycle: list[Edge]) -> list[Edge]:
+        if any(edge.kind != WW for edge in cycle):
+            return cycle
+        kept = cycle[:1]
+        for edge in cycle[1:]:
+            shortcut = kept[-1]._replace(target=edge.target)
+            is_along_list = kept[-1][2:] == edge[2:] and edge.reader != NOBODY == edge.assumes
+            if is_along_list and shortcut.source != shortcut.target and is_shown(shortcut):
+                kept[-1] = shortcut
+            else:
+                kept.append(edge)
+        return kept
+
+    return example._replace(cycles=[*map(merged, example.cycles)])
 
 
 def _size(example: ReadAnomaly | BadRow | Proof) -> int:
