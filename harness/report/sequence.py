@@ -2,7 +2,7 @@
 
 import re
 from collections import Counter
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from enum import IntEnum, auto
 from math import inf
@@ -214,7 +214,9 @@ def request_story(run: Path, history: History, judged: Mapping[str, Any]) -> Req
     anomaly = found.get("anomaly")
     duplicate = _duplicate(calls, ids, cited) if len(subjects) == 1 and anomaly != LOST else ()
     possible = _before(duplicate, everything) if anomaly == DUPLICATE else everything
-    faults = _likeliest_first([*_faults_at(calls, possible, history, duplicate)], calls, duplicate)
+    faults = _likeliest_first(
+        [*_faults_at(calls, possible, history, duplicate, served=causes)], calls, duplicate
+    )
     blamed = [fault for fault, _ in faults]
     if not faults:  # a fault elsewhere may have kept a call from being made
         end = max(each.end or each.start for each in calls) + _SOON
@@ -298,6 +300,7 @@ def _call_rows(
         rank = _Rank.REQUEST if call.caller == CLIENT or call.kind in hit else _Rank.CALL
         if attribution.SUBJECTS_MAX < seen[call.kind] < totals[call.kind] and not call.held:
             rank = _Rank.REPEATED
+        is_alike = any((call.callee, call.kind) == (each.callee, each.kind) for each in duplicate)
         if call in first_of.values():
             rank = _Rank.FIRST_OF_TAG
         was_late = call.held and call.end and call.end >= call.held[1]
@@ -315,11 +318,13 @@ def _call_rows(
             target=visible(call.caller),
             text=answer,
             tag=tag_of[call],
-            rank=_Rank.DUPLICATE if call in duplicate else rank,
+            rank=_Rank.DUPLICATE if is_alike and rank is not _Rank.REPEATED else rank,
         )
         asked = replace(reply, style="call", source=reply.target, target=reply.source, reply=reply)
         at_s = (start - origin) / NS_PER_S
         asked = replace(asked, at_s=at_s, text=call.request, mark=marks.get(call, ""))
+        if call.is_one_way and call.end is None:
+            asked = replace(asked, reply=None)
         yield asked if call.request else reply
 
 
@@ -364,8 +369,13 @@ def _faults_at(
     faults: Sequence[Fault],
     history: History,
     duplicate: Sequence[Exchange],
+    *,
+    served: Collection[Exchange],
 ) -> Iterator[tuple[Fault, _Rank]]:
-    """Yield the faults that hit one of the calls, or a node that had the request in its hands."""
+    """Yield the faults that hit one of the calls, or a node that had the request in its hands.
+
+    `served` are the calls that were made while a client waited. The others are those of workers.
+    """
     stores = history.header.get("dependencies", ())
     for fault in faults:
         near = [each for each in calls if _touches(fault, each)]
@@ -384,7 +394,15 @@ def _faults_at(
                 last += (
                     inf if fault.is_crash and any(n in stores for n in fault.nodes) else _IN_HAND
                 )
-            if is_during or (stops and near and near[0].start <= fault.start <= last + _SOON):
+            # A worker holds a job for any time, until a later call shows that the job has moved on.
+            earlier = [each for each in calls if each.start <= fault.start]
+            is_held = 0 < len(earlier) < len(calls) and earlier[-1] not in served
+            is_held = is_held and stops and earlier[-1].caller in fault.nodes
+            if (
+                is_during
+                or is_held
+                or (stops and near and near[0].start <= fault.start <= last + _SOON)
+            ):
                 yield fault, _Rank.FAULT
 
 

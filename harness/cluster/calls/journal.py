@@ -22,6 +22,10 @@ CLIENT: Final = "client"
 """The caller of the load's requests."""
 EXCHANGES_MAX: Final = 50_000
 _FILE_BYTES_MAX: Final = 16 << 20
+_GOODBYES: Final = (b"X\0\0\0\4", b"\1\0\0\0\1")
+"""PostgreSQL's Terminate and MySQL's COM_QUIT, with which a client closes its connection."""
+_ONE_WAY: Final = ("basic.ack", "basic.nack", "basic.reject", "basic.publish")
+"""AMQP's asynchronous methods. A publisher gets a response only if it has asked for confirms."""
 
 
 class Exchange(msgspec.Struct, kw_only=True, omit_defaults=True, eq=False):
@@ -43,6 +47,8 @@ class Exchange(msgspec.Struct, kw_only=True, omit_defaults=True, eq=False):
     """The period in which a fault held back the request or the response."""
     is_lost: bool = False
     """Whether the connection ended while the response was held back."""
+    is_one_way: bool = False
+    """Whether the protocol owes the request no response."""
 
 
 class StoredCalls(msgspec.Struct):
@@ -86,8 +92,11 @@ class Journal:
         """Store the calls in a run directory. `names` are those of the network's ends."""
         readers, calls, size = defaultdict[int, Reader](Reader), [], 0
         kinds: dict[str, int] = {}
+        is_complete = self.is_complete
         # The calls that gong decrypts are added at once, and the others in batches.
         for each in sorted(self._entries, key=lambda entry: entry.start):
+            if bytes(each.sent) in _GOODBYES and not each.held:
+                continue
             # A secret may have been split between two chunks.
             sent, received = (self._secrets.masked(bytes(d)) for d in (each.sent, each.received))
             request, status, response = (
@@ -107,11 +116,12 @@ class Journal:
                 response=response,
                 held=each.held,
                 is_lost=each.is_lost,
+                is_one_way=request.startswith(_ONE_WAY),
             )
             if (size := size + len(msgspec.json.encode(exchange))) > _FILE_BYTES_MAX:
+                is_complete = False
                 break
             calls.append(exchange)
-        is_complete = self.is_complete and len(calls) == len(self._entries)
         (run / CALLS_FILE).write_bytes(msgspec.json.encode(StoredCalls(calls, is_complete)))
 
 

@@ -31,7 +31,7 @@ from gong.harness.workloads import Load, Request, Worker, Workload, play, time_l
 from gong.history import Response, load
 from gong.node.runtime.nursery import bare_errors
 
-_LAST_CALLS, _COUNT_EVERY_S = 600, 2.3
+_COUNT_EVERY_S: Final = 2.3
 _PATIENCE_MAX_S: Final = 300.0
 """Failing requests cost CPU time, so gong sends them for less time than it waits for lost work."""
 _DAMAGED: Final = (OSError, ValueError)
@@ -174,14 +174,12 @@ class StackRun(ApplicationRun):
         return self._stuck or problem
 
     async def _follow_last_calls(self) -> None:
-        """Record the work after healing, such as a retry, but not all the polls of a long wait."""
+        """Record the work after healing, such as a retry, until the journal is full."""
         if isinstance(network := self.cluster.network, Proxies) and (calls := network.calls):
-            limit = calls.seen.total() + _LAST_CALLS
-            while calls.seen.total() < limit:  # noqa: ASYNC110 - calls are counted in batches
+            while calls.journal and calls.journal.is_complete:
                 await trio.sleep(_COUNT_EVERY_S)
+                calls.catch_up()
             network.stop_following_calls()
-            if calls.journal:
-                calls.journal.is_complete = False
 
     async def _give_new_work(self) -> bool:
         """Probe once the invariants hold. They then also show whether the workers have recovered."""

@@ -170,13 +170,13 @@ def test_refused_requests_and_an_unused_dependency_are_no_pass(run):
     assert ("unused role", "queue") not in kinds_of(finished)
 
 
-def test_calls_are_followed_after_healing_but_not_throughout_a_long_wait(run):
+def test_calls_are_followed_after_healing_throughout_a_long_wait(run):
     finished = run(shop(settle_s=400), ["lose-response:clients-api"], time_limit_s=4)
     finished.assert_passed()
     assert "exited by itself" not in str(finished.result["notes"])  # the connections have survived
     stored = read_calls(finished.path)
-    assert not stored.is_complete
-    assert 600 < len(stored.calls) < 800
+    assert stored.is_complete
+    assert stored.calls[-1].start - stored.calls[0].start > 390e9
 
 
 def kinds_of(finished):

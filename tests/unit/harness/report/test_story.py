@@ -4,7 +4,14 @@ import msgspec
 import pytest
 from hypothesis import given, strategies as st
 
-from gong.harness.cluster.calls.journal import CALLS_FILE, Exchange, Journal, StoredCalls
+from gong.harness.cluster.calls.journal import (
+    CALLS_FILE,
+    Entry,
+    Exchange,
+    Journal,
+    StoredCalls,
+    read_calls,
+)
 from gong.harness.cluster.calls.names import Namer
 from gong.harness.cluster.calls.texts import Reader, public_ids
 from gong.harness.cluster.calls.tracking import Calls, Conversation
@@ -417,3 +424,25 @@ def test_an_operation_that_never_recovers_is_shown_with_the_faults_at_its_first_
         "Faults active at that time:",
         "  - kill on api",
     ]
+
+
+def test_the_story_has_the_kill_of_the_worker_that_held_the_job(tmp_path):
+    calls = [
+        call("client api", 10, 14, "POST job-7"),
+        call("api queue", 11, 12, "PUSH job-7"),
+        call("first queue", 20, 21, "TAKE job-7"),
+        call("second queue", 700, 701, "TAKE job-7"),
+    ]
+    kills = [("api", 300), ("first", 400)]
+    story = told(tmp_path, [("submit", "job-7", 9, 15)], calls, [0], kills=kills, results=[None])
+    assert [str(fault) for fault in story.blamed] == ["kill on first"]
+
+
+@pytest.mark.parametrize("goodbye", [b"X\0\0\0\4", b"\1\0\0\0\1"])
+def test_a_goodbye_is_no_unanswered_call(tmp_path, goodbye):
+    journal = Journal()
+    for sent in (STARTUP, goodbye):
+        journal.add(Entry((0, 1), 0, Namer().name(sent), bytearray(sent)))
+    journal.write(tmp_path, ["api", "db"])
+    stored = read_calls(tmp_path)
+    assert ([each.request for each in stored.calls], stored.is_complete) == (["login"], True)
