@@ -6,7 +6,7 @@ exceed, so each is a value that was measured. A cas mismatch counts as OK becaus
 """
 
 from bisect import bisect_right
-from collections.abc import Iterable, Sequence
+from collections.abc import Collection, Iterable, Sequence
 from dataclasses import dataclass
 from functools import cached_property
 from itertools import compress, count
@@ -160,6 +160,21 @@ class Timings:
         part.returns = list(compress(self.returns, is_chosen))
         part.outcomes = bytes(compress(self.outcomes, is_chosen))
         return part
+
+    def with_outcome(self, outcome: Outcome, places: Iterable[int]) -> "Timings":
+        """Return the same timings, in which the operations at these places have another outcome."""
+        outcomes, changed = bytearray(self.outcomes), Timings(())
+        for place in places:
+            outcomes[place] = OUTCOMES.index(outcome)
+        changed.positions, changed.calls, changed.returns = self.positions, self.calls, self.returns
+        changed.outcomes = bytes(outcomes)
+        return changed
+
+    def places_of(self, positions: Collection[int]) -> Iterable[int]:
+        """Return where the operations with these positions in the given sequence are in the lists."""
+        if isinstance(self.positions, range):
+            return positions
+        return compress(count(), map({*positions}.__contains__, self.positions))
 
     def has(self, outcome: Outcome) -> bytes:
         """Return one byte for each operation, which is 1 if the operation has this outcome."""

@@ -46,6 +46,11 @@ class History:
     """False when `call_time` and `return_time` are positions in the file, not nanoseconds."""
     has_invocations: bool = True
     """False for transactions that the file gives only by their completions, without real time."""
+    unitless_time: str = ""
+    """A field such as `start` from which times were read, if its name does not give their unit."""
+    nil_reads: Sequence[int] = ()
+    """The indices of the reads that returned nil in a Jepsen history. For the checker, their outcome
+    is unknown, but they were answered."""
     columns: Columns | None = field(default=None, compare=False, repr=False)
     """The same operations as columns, if the native module is built and can represent them.
 

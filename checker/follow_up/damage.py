@@ -85,10 +85,12 @@ def with_damage(
             worse = _counterexample_of(loss, parts[loss.key], found, model)
             worse = with_lost_write(worse, history, model, recovery)
             if worse.anomaly is Anomaly.LOST_WRITE:
-                found = _with_line(worse, _describe_first(found, culprit, worse))
+                found = with_line(worse, _describe_first(found, culprit, worse))
     is_told = found.anomaly is Anomaly.LOST_WRITE and sum(len(each.writes) for each in losses) == 1
     counted = "" if is_told else _describe_count(losses, recovery, is_whole=is_whole)
-    return _with_line(found, f"{counted} {stranded}".strip())
+    lost = [(write, value_of(loss.key)) for loss in losses for write in loss.writes]
+    found = replace(found, lost_writes=tuple(sorted(lost, key=lambda each: each[0].index)))
+    return with_line(found, f"{counted} {stranded}".strip())
 
 
 def _earliest(
@@ -296,7 +298,7 @@ def _visibility_by_node(
             yield node, (write, is_seen, is_missed)
 
 
-def _with_line(found: Counterexample, line: str) -> Counterexample:
+def with_line(found: Counterexample, line: str) -> Counterexample:
     """Add a line to the reason. Remarks may follow the reason in the text."""
     if not line or found.details is None:
         return found

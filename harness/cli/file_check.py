@@ -11,6 +11,7 @@ from msgspec.structs import replace
 from gong.checker import (
     Budget,
     CheckerError,
+    Invalid,
     Linearizable,
     Model,
     ModelWarning,
@@ -111,7 +112,7 @@ def check_files(
             verdict = _with_extent(
                 verdict, history, specified, engine=engine, budget=budget, started=started
             )
-        verdict = _with_faults(verdict, history, model)
+        verdict = _with_faults(verdict, history, model, name)
         evidence_s = monotonic() - started - check_s
         warnings = [*specified.warnings, *_warnings(history, model, verdict, [*verdicts])]
     result = {
@@ -192,12 +193,12 @@ def _with_extent(
     return verdict
 
 
-def _with_faults(verdict: Verdict, history: History, model: Model) -> Verdict:
-    if not (history.annotations or isinstance(verdict, NotLinearizable)):
+def _with_faults(verdict: Verdict, history: History, model: Model, consistency: str) -> Verdict:
+    if not isinstance(verdict, NotLinearizable | Invalid):
         return verdict
     from gong.harness.timeline.fault_context import with_faults  # noqa: PLC0415 - only if needed
 
-    return with_faults(verdict, history, model)
+    return with_faults(verdict, history, model, consistency=consistency)
 
 
 def _warnings(history: History, model: Model, verdict: Verdict, guarantees: list[str]) -> list[str]:
@@ -212,7 +213,7 @@ def _warnings(history: History, model: Model, verdict: Verdict, guarantees: list
 
         warnings += loss_warnings(interpreted(history, model), model, guarantees)
     if history.annotations and isinstance(verdict, Linearizable | Valid):
-        from gong.harness.run.checks.coverage import fault_warnings  # noqa: PLC0415 - only with faults
+        from gong.harness.timeline.warnings import fault_warnings  # noqa: PLC0415 - only with faults
 
         warnings += fault_warnings(interpreted(history, model))
     return warnings

@@ -12,12 +12,13 @@ from gong.harness.cli.common_options import single_option
 from gong.harness.cli.files import STDIN, HistoryFile, keep_apart
 from gong.harness.cli.models import names_built_in_model
 from gong.harness.cli.outputs import write_files
+from gong.harness.cli.timeline_options import Declarations, timeline_options
 from gong.harness.errors import as_input_error
 from gong.harness.formatting.terminal import echo
 from gong.harness.overview.page import render_overview
 from gong.harness.overview.scan import scan
 from gong.harness.report import ReportError, write_run_report
-from gong.harness.report.assembly import is_foreign_page, write_page
+from gong.harness.report.assembly import is_foreign_page, own_page, write_page
 from gong.harness.report.excerpt import Excerpt
 from gong.harness.report.history_page import write_report
 from gong.history.files.directories import history_in
@@ -44,13 +45,14 @@ Examples:
 @single_option(
     "--to", "to_s", type=float, metavar="SECONDS", help="Show the operations until this time."
 )
+@timeline_options
 @history_options
 def command(
     run: Path,
     key: str | None,
     from_s: float | None,
     to_s: float | None,
-    **given: Any,  # noqa: ANN401 - fields of `CheckOptions`
+    **given: Any,  # noqa: ANN401 - fields of `Declarations` and `CheckOptions`
 ) -> ExitCode:
     """Build the HTML report of a run, a history or a directory of runs, and print its path.
 
@@ -59,28 +61,34 @@ def command(
 
     Any other history is read and checked as by `gong check`, and so is that of a run if you pass
     options for the check. The report is written next to the history file. If neither --model nor
-    the header names a model, the report shows the operations without a verdict.
+    the header names a model, the report shows the operations without a verdict. If another program
+    has written a page of that name, gong's ends in .gong.html.
 
     The timeline of a large history has the operations around its violation, faults and outages.
-    --key, --from and --to choose others. The verdict and the figures always cover the whole history.
+    --key, --from and --to choose others, for a second page whose name ends in -part.html. The verdict
+    and the figures always cover the whole history.
     """
+    declared = Declarations.taken_from(given)
     options, excerpt = CheckOptions(**given), _excerpt(key, from_s, to_s)
+    is_plain = options == CheckOptions() and declared == Declarations()
     if str(run) == STDIN:
         raise click.UsageError("for a history on standard input, run gong check - --html PATH")
     is_run = (run / "run.json").exists() or (run / "result.json").exists()
     with as_input_error(ReportError):
         if run.is_dir() and history_in(run) is None and _has_runs(run):
-            if options != CheckOptions() or excerpt != Excerpt():
+            if not is_plain or excerpt != Excerpt():
                 raise click.UsageError(
                     f"{run} holds many runs, but the options are for one history"
                 )
             report = run / "index.html"
             _refuse_to_overwrite(report)
             write_page(report, render_overview(run).decode())
-        elif not run.exists() or (is_run and options == CheckOptions()):
+        elif not run.exists() or (is_run and is_plain):
             report = write_run_report(run, excerpt=excerpt)
         else:
-            report = _write_history_report(HistoryFile().convert(run, None, None), options, excerpt)
+            report = _write_history_report(
+                HistoryFile().convert(run, None, None), options, excerpt, declared
+            )
     echo(str(report))
     return ExitCode.VALID
 
@@ -96,11 +104,15 @@ def _excerpt(key: str | None, from_s: float | None, to_s: float | None) -> Excer
     return Excerpt(key=key, from_s=from_s, to_s=to_s)
 
 
-def _write_history_report(file: str, options: CheckOptions, excerpt: Excerpt) -> Path:
+def _write_history_report(
+    file: str, options: CheckOptions, excerpt: Excerpt, declared: Declarations
+) -> Path:
     """Write the page that `gong check --html` would write, and return its path."""
     page = Path(file, "history.html") if Path(file).is_dir() else Path(file).with_suffix(".html")
+    page = own_page(excerpt.page_for(page))
     keep_apart([file], {"the report": page})
-    history = options.load(file)
+    history = declared.applied_to(options.load(file))
+    declared.require_events({event.f for event in history.annotations})
     is_asked = any((options.model_name, options.initial, options.consistency))
     if is_asked or names_built_in_model(history.header):
         judged = options.checker(history)([file])

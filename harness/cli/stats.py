@@ -11,8 +11,9 @@ import click
 import msgspec
 
 from gong.checker.support.garbage import without_gc
-from gong.harness.cli import ExitCode
-from gong.harness.cli.common_options import file_option
+from gong.command_line import Finite
+from gong.harness.cli import ExitCode, InputError
+from gong.harness.cli.common_options import file_option, single_option
 from gong.harness.cli.files import (
     KEY_FIELDS,
     HistoryFile,
@@ -21,25 +22,40 @@ from gong.harness.cli.files import (
     keyed_option,
     load_history,
 )
+from gong.harness.cli.timeline_options import Declarations, timeline_options
 from gong.harness.errors import as_input_error
 from gong.harness.formatting.terminal import echo
 from gong.harness.formatting.text import visible
+from gong.harness.overview.histories import sources_of
 from gong.harness.stats.comparison import Group, caveats_of, groups_of
-from gong.harness.stats.sources import sources_of
+from gong.harness.stats.limits import Limits, judge
+from gong.harness.stats.sources import Skipped, Source
 from gong.harness.stats.summary import Measured, measure
+from gong.harness.stats.tables import difference_of
 from gong.harness.stats.terminal import lines_of
 from gong.history import History
 
 _EPILOG: Final = """\b
 Examples:
   gong stats runs/latest
-  gong stats store/latest/history.edn
+  gong stats store/latest --max-unavailable 5
   gong stats runs-of-old-build runs-of-new-build --html builds.html
 \b
-Exit status: 0 success, whatever the verdicts; 254 invalid arguments or input.
+Exit status: 0 success, whatever the verdicts; 1 a limit is exceeded;
+2 a limit cannot be judged; 254 invalid arguments or input.
 """
 
+_EXIT_CODES: Final = {
+    "passed": ExitCode.VALID,
+    "failed": ExitCode.NOT_VALID,
+    "undecided": ExitCode.UNDECIDED,
+}
 _load: Final = partial(load_history, format_name="auto", keyed=None)
+
+
+def _limit_option(flag: str, name: str, text: str) -> Callable[[Any], Any]:
+    seconds = Finite(min=0, min_open=True)
+    return single_option(flag, name, type=seconds, metavar="SECONDS", help=text)
 
 
 @click.command("stats", epilog=_EPILOG)
@@ -52,6 +68,13 @@ _load: Final = partial(load_history, format_name="auto", keyed=None)
 )
 @file_option("--html", "page", help="Also write a self-contained page with plots.")
 @click.option("--each", is_flag=True, help="Do not group the runs that differ only in their seeds.")
+@_limit_option(
+    "--max-unavailable", "unavailable_s", "Fail if an outage of reads or of writes is longer."
+)
+@_limit_option(
+    "--max-recovery", "recovery_s", "Fail if an outage goes on for longer after a fault has ended."
+)
+@timeline_options
 @format_option("the history files")
 @keyed_option
 @KEY_FIELDS
@@ -62,46 +85,78 @@ def command(
     page: Path | None,
     each: bool,
     as_json: bool,
-    **reading: Any,  # noqa: ANN401 - the options of `load_history`
+    unavailable_s: float | None,
+    recovery_s: float | None,
+    **reading: Any,  # noqa: ANN401 - the options of `Declarations` and of `load_history`
 ) -> ExitCode:
     """Show how a system behaved: its rates, latencies, outages and recoveries from faults.
 
-    RUN_OR_FILE is a run directory or any history that `gong check` reads. A suite, or a directory
-    of runs, stands for all its runs. Several histories are shown side by side, and the runs in one
-    directory that differ only in their seeds are grouped to show their spread.
+    RUN_OR_FILE is a run directory or any history that `gong check` reads. A suite, a directory
+    of runs or a Jepsen store stands for all its runs. Several histories are shown side by side, and
+    the runs in one directory that differ only in their seeds are grouped to show their spread.
     """
-    histories = measure_all(arguments, page=page, load=partial(load_history, **reading))
+    declared = Declarations.taken_from(reading)
+    limits, events = Limits(unavailable_s, recovery_s), set[str | None]()
+
+    def load(file: str) -> History:
+        history = declared.applied_to(load_history(file, **reading))
+        events.update(event.f for event in history.annotations)
+        return history
+
+    limit_s = min(filter(None, limits), default=None)
+    histories, skipped = measure_all(arguments, page=page, load=load, limit_s=limit_s)
+    declared.require_events(events)
     groups = groups_of(histories, joins_seeds=not each)
+    judgement = judge(histories, skipped, limits) if any(limits) else None
     if as_json:
         result = {
             "histories": [history.summary for history in histories],
             "groups": [group.as_json() for group in groups],
+            "difference": difference_of(groups) if groups[1:] else None,
             "caveats": caveats_of(groups),
+            "skipped": skipped,
+            **(judgement._asdict() if judgement else {}),
         }
         echo(json.dumps(msgspec.to_builtins(result)))
     else:
-        echo(stats_text(groups))
+        echo("\n".join((stats_text(groups), *(["", *judgement.lines()] if judgement else ()))))
     if page is not None:
         write_html(page, groups)
-    return ExitCode.VALID
+    return _EXIT_CODES[judgement.outcome if judgement else "passed"]
 
 
 # Operations contain no reference cycles, and the collector would traverse each long list many times.
 @without_gc()
 def measure_all(
-    arguments: Sequence[str], *, page: Path | None, load: Callable[[str], History] = _load
-) -> list[Measured]:
-    """Measure the histories that the arguments stand for, and print their warnings."""
-    sources = [source for argument in arguments for source in sources_of(argument)]
+    arguments: Sequence[str],
+    *,
+    page: Path | None,
+    load: Callable[[str], History] = _load,
+    limit_s: float | None = None,
+) -> tuple[list[Measured], list[Skipped]]:
+    """Measure the histories that the arguments stand for, and print their warnings.
+
+    A damaged run is skipped if the user has named only a directory above it.
+    """
+    runs = [run for argument in arguments for run in sources_of(argument)]
+    sources = [run for run in runs if isinstance(run, Source)]
     files = [HistoryFile().convert(source.name, None, None) for source in sources]
     keep_apart(files, {"--html": page})
-    found = []
+    measuring = partial(measure, is_compared=len(files) > 1, is_plotted=bool(page), limit_s=limit_s)
+    found, skipped = list[Measured](), [run for run in runs if isinstance(run, Skipped)]
     for source, file in zip(sources, files, strict=True):
-        measured = measure(source, load(file), is_compared=len(files) > 1, is_plotted=bool(page))
-        for warning in measured.summary.warnings:
+        try:
+            found.append(measuring(source, load(file)))
+        except InputError as error:
+            if not source.is_found or (not found and source is sources[-1]):
+                raise
+            skipped.append(Skipped(source.name, str(error), has_history=True))
+            continue
+        for warning in found[-1].summary.warnings:
             echo(visible(f"{source.name}: warning: {warning}"), err=True)
-        found.append(measured)
-    return found
+    for run in skipped:
+        echo(visible(f"{run.name}: skipped: {run.reason}"), err=True)
+    return found, skipped
 
 
 def stats_text(groups: Sequence[Group]) -> str:
@@ -112,7 +167,7 @@ def stats_text(groups: Sequence[Group]) -> str:
 def write_html(page: Path, groups: Sequence[Group]) -> None:
     """Write the page with the plots. Raises InputError."""
     from gong.harness.report import ReportError  # noqa: PLC0415 - jinja2, if asked
-    from gong.harness.stats.page import write_stats_page  # noqa: PLC0415
+    from gong.harness.report.stats_page import write_stats_page  # noqa: PLC0415
 
     with as_input_error(ReportError):
         write_stats_page(page, groups, caveats_of(groups))

@@ -200,7 +200,7 @@ def _show_stats(suite: Path, *, is_on_stderr: bool) -> None:
     """Compare the cells. A run without a readable history does not change the suite's outcome."""
     page = suite / "stats.html"
     try:
-        groups = groups_of(measure_all([str(suite)], page=page))
+        groups = groups_of(measure_all([str(suite)], page=page)[0])
         echo(f"\n{stats_text(groups)}", err=is_on_stderr)
         write_html(page, groups)
     except InputError as error:

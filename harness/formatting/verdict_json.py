@@ -9,12 +9,14 @@ from msgspec import structs
 from gong.checker import Counterexample, Invalid, NotLinearizable, Undecided, Valid, Verdict
 from gong.checker.explain.explanation import TimelineStep
 from gong.checker.explain.hard_keys import HardKey
+from gong.history import Operation
 
 
 def explanation_json(found: Counterexample) -> dict[str, Any]:
-    """Return the fields of a counterexample that explain it: the name, the steps and the whole text."""
+    """Return the fields of a counterexample that explain it: the name, the steps, the text and the damage."""
     steps = _steps_json(found.timeline)
-    return {"anomaly": str(found.anomaly), "steps": steps, "explanation": found.explanation}
+    lost = {"lost_writes": _lost_json(found.lost_writes)} if found.lost_writes else {}
+    return {"anomaly": str(found.anomaly), "steps": steps, "explanation": found.explanation, **lost}
 
 
 def _steps_json(steps: Iterable[TimelineStep]) -> list[dict[str, Any]]:
@@ -81,6 +83,21 @@ def _counterexample_json(found: Counterexample) -> dict[str, Any]:
         "operation": found.operation,
         "key": found.key,
     }
+
+
+def _lost_json(writes: Iterable[tuple[Operation, object]]) -> list[dict[str, Any]]:
+    return [
+        {
+            "operation": write.index,
+            "f": write.f,
+            "key": key,
+            "value": write.value,
+            "process": write.process,
+            "node": write.node,
+            "line": None if write.line is None else int(write.line),
+        }
+        for write, key in writes
+    ]
 
 
 def as_json(verdict: Verdict) -> dict[str, Any]:

@@ -34,7 +34,24 @@ def write_page(path: Path, page: str) -> None:
 
 def is_foreign_page(path: Path) -> bool:
     """Return whether there is a file that gong has not written, and so must not replace."""
-    return path.is_file() and b'<meta name="generator" content="gong' not in path.read_bytes()
+    if not path.is_file():
+        return path.is_symlink() or path.exists()
+    try:
+        return b'<meta name="generator" content="gong' not in path.read_bytes()
+    except PermissionError:
+        return True
+
+
+def own_page(path: Path) -> Path:
+    """Return `path` for a page that the user has not named, or another name if that is taken.
+
+    Raises:
+        ReportError: both names belong to files that gong has not written.
+    """
+    other = path.with_suffix(".gong.html")
+    if found := next((each for each in (path, other) if not is_foreign_page(each)), None):
+        return found
+    raise ReportError(f"{path} and {other.name} were not written by gong; move one of them aside")
 
 
 def data_block(data: object) -> str:

@@ -5,6 +5,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from itertools import islice
 from math import inf
+from pathlib import Path
 from typing import Final
 
 from gong.harness.formatting.text import name_text, value_text
@@ -29,6 +30,10 @@ class Excerpt:
     def has_period(self) -> bool:
         """Whether it limits the time."""
         return self.from_s is not None or self.to_s is not None
+
+    def page_for(self, whole: Path) -> Path:
+        """Return the name of this excerpt's page, which must not replace that of the `whole` history."""
+        return whole if self == Excerpt() else whole.with_stem(f"{whole.stem}-part")
 
     def period(self, origin: float) -> tuple[float, float]:
         """Return the first and the last time, on the clock of the history."""

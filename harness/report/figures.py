@@ -1,17 +1,14 @@
 """Build the report's verdict text and key figures from a history and its result."""
 
 from collections import Counter
-from collections.abc import Mapping, Sequence
+from collections.abc import Mapping
 from dataclasses import dataclass, replace
 from typing import Any, Final
 
 from gong.harness.formatting.plurals import duration, milliseconds_text, rate_text
-from gong.harness.formatting.text import detail_text, name_text, visible, visible_lines
-from gong.harness.report.latency import Series
+from gong.harness.formatting.text import detail_text, visible, visible_lines
 from gong.harness.timeline.figures import Figures
 from gong.history.analysis import Latency
-
-_OPERATIONS_MAX: Final = 50
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -221,20 +218,6 @@ def _faults(measured: Figures, judged: Mapping[str, Any]) -> list[Figure]:
         kinds = ", ".join(counted) if len(counted) <= 2 else f"({len(counted)} kinds)"
         figures.append(Figure(name="faults", value=f"{counted.total():,}", note=kinds))
     return figures
-
-
-def latency_rows(
-    measured: Figures, series: Sequence[Series]
-) -> list[tuple[str, int, int, list[str]]]:
-    """Return the name, the series in the chart, the successes and the latencies of each operation."""
-    numbers = {each.name: number for number, each in enumerate(series)}
-    rows = [
-        (name, numbers.get(name, len(series) - 1), each.counts.ok, _latency_texts(each.latency))
-        for f, each in measured.by_operation.items()
-        if each.latency is not None
-        for name in [name_text(f)]
-    ]
-    return sorted(rows, key=lambda row: row[1])[:_OPERATIONS_MAX]
 
 
 def _latency_texts(latency: Latency) -> list[str]:

@@ -3,10 +3,12 @@
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from itertools import islice, zip_longest
+from math import inf
 from pathlib import Path
 from typing import Any, Final, TypeVar
 
 from markupsafe import Markup
+from msgspec.structs import replace
 
 from gong.harness.formatting.text import name_text, visible
 from gong.harness.report.anomalies import drawings
@@ -18,7 +20,6 @@ from gong.harness.report.figures import (
     OWN_MODEL,
     UNNAMED,
     evidence_of,
-    latency_rows,
     read_figures,
     read_verdict,
 )
@@ -33,13 +34,17 @@ from gong.harness.report.tables import (
     event_rows,
     log_data,
     log_rows,
+    lost_rows,
     outage_during,
 )
-from gong.harness.timeline.bands import Faults, read_faults
+from gong.harness.stats.summary import summarize
+from gong.harness.stats.tables import ERRORS, Table, tables_of_history
+from gong.harness.timeline.bands import Faults
 from gong.harness.timeline.declared import FAMILIES
-from gong.harness.timeline.faults import timed_annotations
 from gong.harness.timeline.figures import Figures
 from gong.harness.timeline.timeline import Timeline
+from gong.harness.timeline.warnings import doubts_about
+from gong.history import Operation, Outcome
 from gong.history.analysis import NS_PER_S, Outage, Timings, Unavailability
 from gong.history.history import History
 
@@ -94,8 +99,8 @@ class Shown:
     timings: Timings
     faults: Faults
     outages: Unavailability
-    partial_outages: Mapping[str, Sequence[Outage]]
-    """The outages of the reads and of the writes that are not also in `outages`."""
+    by_kind: Mapping[str, Sequence[Outage]]
+    """The outages of the reads and of the writes, if they have any."""
     suspects: Sequence[int]
     """Indices of the operations of the counterexample, starting with the most important."""
     culprit: int | None = None
@@ -140,9 +145,8 @@ class Shown:
 def render(history: History, judged: Mapping[str, Any], subject: Subject) -> str:
     """Return the HTML of the whole page. Raises ReportError if the excerpt is empty."""
     operations = history.operations
-    faults = read_faults(timed_annotations(history) if history.has_times else ())
-    timings = Timings(operations)
-    timeline = Timeline(history, timings=timings)
+    timeline = Timeline(history)
+    faults, timings = timeline.annotations if history.has_times else Faults(), timeline.timings
     figures = Figures(
         timeline, time_limit_s=subject.time_limit_s, max_unavailable_s=subject.max_unavailable_s
     )
@@ -151,14 +155,18 @@ def render(history: History, judged: Mapping[str, Any], subject: Subject) -> str
         timings=timings,
         faults=faults,
         outages=figures.outages,
-        partial_outages=_partial_outages(figures),
+        by_kind={
+            kind: each.outages.windows
+            for kind, each in figures.by_kind.items()
+            if each.outages.windows
+        },
         series=latency_series(operations, timings) if history.has_times else (),
         suspects=_counterexample(judged, len(operations)),
         culprit=_culprit(judged),
     )
     script, style = script_of(SCRIPTS), "".join(map(asset, _STYLES))
     suspects = [operations[i] for i in shown.suspects[:SUSPECTS_MAX]]
-    warnings = (*history.warnings, *judged.get("warnings", ()))
+    warnings = (*history.warnings, *judged.get("warnings", ()), *doubts_about(timeline))
     return template("report.html").render(
         title=visible(subject.title),
         subtitle=visible(subject.subtitle),
@@ -178,7 +186,8 @@ def render(history: History, judged: Mapping[str, Any], subject: Subject) -> str
         **_timeline(shown, figures, subject),
         **_fault_tables(shown, timeline),
         series=[each.name for each in shown.series],
-        latencies=latency_rows(figures, shown.series),
+        tables=_stats_tables(figures, judged),
+        lost_writes=lost_rows(evidence_of(judged), history, shown.origin),
         errors=[
             (each, name_text(" ".join((each.get("label") or each["message"]).split())))
             for each in judged.get("errors", ())
@@ -194,11 +203,17 @@ def render(history: History, judged: Mapping[str, Any], subject: Subject) -> str
     )
 
 
+def _stats_tables(figures: Figures, judged: Mapping[str, Any]) -> list[Table]:
+    """A run has its own table of errors, which includes those after the load."""
+    tables = tables_of_history(summarize(figures, name="", outcome=None, is_virtual=False))
+    return [each for each in tables if not (each.title == ERRORS and judged.get("errors"))]
+
+
 def _timeline(shown: Shown, figures: Figures, subject: Subject) -> dict[str, Any]:
     """Return the template's variables about the embedded operations and their orders."""
     history, moments = shown.history, _moments(shown, figures)
     selection = select(
-        history.operations,
+        _as_answered(history),
         shown.timings,
         subject.excerpt.ranks(history, shown.timings, shown.origin),
         suspects=shown.suspects[:SUSPECTS_MAX],
@@ -222,13 +237,14 @@ def _timeline(shown: Shown, figures: Figures, subject: Subject) -> dict[str, Any
     }
 
 
-def _partial_outages(figures: Figures) -> dict[str, list[Outage]]:
-    complete = set(figures.outages.windows)
-    return {
-        kind: windows
-        for kind, each in figures.by_kind.items()
-        if (windows := [window for window in each.outages.windows if window not in complete])
-    }
+def _as_answered(history: History) -> Sequence[Operation]:
+    """Return the operations. Only the checker takes a read of nil for one with an unknown outcome."""
+    if not history.nil_reads:
+        return history.operations
+    operations = list(history.operations)
+    for index in history.nil_reads:
+        operations[index] = replace(operations[index], outcome=Outcome.OK)
+    return operations
 
 
 def _moments(shown: Shown, figures: Figures) -> list[float]:
@@ -272,7 +288,6 @@ def _fault_tables(shown: Shown, timeline: Timeline) -> dict[str, Any]:
         ),
         "fault_count": len(covered),
         "outages": shown.outages,
-        "partial_outages": shown.partial_outages,
         "outage_in_faults_s": outage_during(covered, shown.outages.windows),
         "has_leaders": bool(shown.faults.leaders),
         "events": events[:EVENTS_LISTED_MAX],
@@ -349,15 +364,13 @@ def _data(
             {
                 "name": each.name,
                 "time": since(each.time),
+                "killed": None if each.killed == inf else since(each.killed),
                 "detail": each.detail,
                 "shard": each.shard,
             }
             for each in shown.drawn(faults.leaders, lambda leader: leader.time)
         ],
-        "unavailable": _periods(shown, shown.outages.windows),
-        "unavailableFor": {
-            kind: _periods(shown, windows) for kind, windows in shown.partial_outages.items()
-        },
+        "outages": {kind: _periods(shown, each) for kind, each in shown.by_kind.items()},
     }
 
 

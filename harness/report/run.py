@@ -9,7 +9,7 @@ import msgspec
 
 from gong.harness.errors import InputError
 from gong.harness.files.stored_json import read_json
-from gong.harness.report.assembly import ReportError, write_page
+from gong.harness.report.assembly import ReportError, own_page, write_page
 from gong.harness.report.excerpt import Excerpt
 from gong.harness.report.explained import read_explained
 from gong.harness.report.figures import UNNAMED
@@ -93,7 +93,7 @@ def write_run_report(run_dir: Path, *, excerpt: Excerpt | None = None) -> Path:
 
     `result.json` is the object that `gong run --json` printed. A `counterexample`, in that object
     or in its field `check`, has the same form as in `gong check --json`. `excerpt` chooses the
-    operations of the timeline.
+    operations of the timeline, and its page is `report-part.html`.
 
     Raises:
         ReportError: a file is missing or invalid, the excerpt is empty, or the report cannot be written.
@@ -139,7 +139,7 @@ def write_run_report(run_dir: Path, *, excerpt: Excerpt | None = None) -> Path:
         orders=orders,
         excerpt=excerpt or Excerpt(),
     )
-    report = run_dir / "report.html"
+    report = own_page(subject.excerpt.page_for(run_dir / "report.html"))
     write_page(report, render(history, judged, subject))
     return report
 

@@ -9,12 +9,13 @@ drawn from totals over short intervals.
 from bisect import bisect_left
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
-from itertools import compress, groupby, islice
+from itertools import compress, islice
 from typing import Any, Final, TypeVar
 
 from gong.harness.report.assembly import data_block
 from gong.harness.report.columns import Strings, columns, processes
 from gong.harness.report.latency import Series
+from gong.harness.timeline.successes import operations_at
 from gong.history import Operation, Outcome
 from gong.history.analysis import Timings
 from gong.history.columns import OUTCOMES, OperationsView
@@ -86,7 +87,7 @@ def select(
         ranges = _merged(ranges)
         chosen.update(timings.positions[ranks[place]] for places in ranges for place in places)
         indices = sorted(chosen)
-        data = _encoded(_at(operations, indices), origin)
+        data = _encoded(operations_at(operations, indices), origin)
         stretches = [(timings.calls[ranks[r[0]]], timings.calls[ranks[r[-1]]]) for r in ranges]
         selected = Selection(
             data=data, indices=indices, is_complete=count >= len(ranks), stretches=stretches
@@ -146,17 +147,6 @@ def _merged(ranges: Iterable[range]) -> list[range]:
         else:
             merged.append(each)
     return merged
-
-
-def _at(operations: Sequence[Operation], indices: Iterable[int]) -> list[Operation]:
-    """Return the operations at ascending indices. Columns decode consecutive ones faster."""
-    if not isinstance(operations, OperationsView):
-        return [operations[index] for index in indices]
-    found: list[Operation] = []
-    for _, pairs in groupby(enumerate(indices), key=lambda pair: pair[1] - pair[0]):
-        run = [index for _, index in pairs]
-        found += operations.columns.operations(run[0], run[-1] + 1)
-    return found
 
 
 def _encoded(operations: Sequence[Operation], origin: float) -> dict[str, Any]:

@@ -1,7 +1,7 @@
 """Build the rows of the page's tables of events, fault coverage and log lines."""
 
 from bisect import bisect_right
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import asdict, dataclass
 from math import inf
 from pathlib import Path
@@ -14,7 +14,7 @@ from gong.harness.report.logs import LOGS_MAX, log_lines
 from gong.harness.timeline.bands import Band, Faults
 from gong.harness.timeline.coverage import Coverage
 from gong.harness.timeline.faults import Fault
-from gong.history import Operation
+from gong.history import History, Operation
 from gong.history.analysis import NS_PER_S, Outage
 
 _FOLLOWING_MAX: Final = 10_000
@@ -45,6 +45,28 @@ def event_rows(faults: Faults, origin: float) -> list[dict[str, Any]]:
     found += [line(m.time, m.f, m.target, "", m.detail) for m in faults.marks]
     found += [line(each.time, "leads", each.name, "", each.detail) for each in faults.leaders]
     return sorted(found, key=lambda each: int(each["offset"]))
+
+
+def lost_rows(evidence: Mapping[str, Any], history: History, origin: float) -> list[dict[str, Any]]:
+    """Return a row for each of the lost writes that a counterexample lists."""
+    rows = []
+    for each in listed if isinstance(listed := evidence.get("lost_writes"), list) else ():
+        index = each.get("operation") if isinstance(each, Mapping) else None
+        if isinstance(index, int) and 0 <= index < len(history.operations):
+            write = history.operations[index]
+            acknowledged = (write.return_time or write.call_time) - origin
+            rows.append(
+                {
+                    "index": index,
+                    "request": label(write),
+                    "process": process_name(write),
+                    "key": "" if each.get("key") is None else name_text(each["key"]),
+                    "node": "" if write.node is None else name_text(write.node),
+                    "line": write.line or "",
+                    "at": _seconds(acknowledged) if history.has_times else "",
+                }
+            )
+    return rows
 
 
 def coverage_rows(

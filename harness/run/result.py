@@ -166,6 +166,7 @@ class Violation(Struct, frozen=True, kw_only=True):
     anomaly: str | None = None
     steps: list[dict[str, Any]] = []
     explanation: str = ""
+    lost_writes: list[dict[str, Any]] | UnsetType = UNSET
     surplus: list[str] | UnsetType = UNSET
     """The first IDs of effects that match no request."""
     confirmed: bool | UnsetType = UNSET

@@ -52,6 +52,8 @@ class Recoveries(NamedTuple):
     seconds: list[float]
     """Those of the faults that had an outage with an end."""
     without_end: int
+    measured: int
+    """The number of faults that met such operations."""
 
 
 def _latency(name: str) -> Callable[[Summary], float | None]:
@@ -60,8 +62,8 @@ def _latency(name: str) -> Callable[[Summary], float | None]:
 
 def _error_share(summary: Summary) -> float | None:
     load = summary.load
-    errors = load.fail + load.info
-    return round(errors / (errors + load.ok), 6) if errors + load.ok else None
+    errors = load.fail + load.info - sum(each.fail for each in summary.errors if each.is_answer)
+    return round(errors / total, 6) if (total := load.ok + load.fail + load.info) else None
 
 
 MEASURES: Final[dict[str, Callable[[Summary], float | None]]] = {
@@ -99,9 +101,9 @@ class Group:
             each.recovery_s[kind]
             for member in self.members
             for each in member.summary.faults
-            if fault in (None, each.fault)
+            if fault in (None, each.fault) and each.met_requests[kind]
         ]
-        return Recoveries([seconds for seconds in found if seconds], found.count(None))
+        return Recoveries([seconds for seconds in found if seconds], found.count(None), len(found))
 
     def as_json(self) -> dict[str, Any]:
         """Return the group as `gong stats --json` prints it."""
@@ -164,7 +166,13 @@ def _names(groups: Sequence[Group]) -> list[str]:
         f"{w} seed {h.settings.get('seed')}".strip() for w, h in zip(both, firsts, strict=True)
     ]
     are_runs = all(each.run.directory for each in firsts)
-    for names in (described, both, seeds, paths) if are_runs and len(groups) > 1 else (paths,):
+    # In a Jepsen store, a run's folder has the name of its test.
+    tests = _without_common_words([folder.split(" ") for folder in folders])
+    ways: Sequence[list[str]] = (
+        (tests, folders, paths) if all(each.source.is_found for each in firsts) else (paths,)
+    )
+    ways = (described, both, seeds, paths) if are_runs else ways
+    for names in ways if len(groups) > 1 else (paths,):
         if all(names) and len({*names}) == len(names):
             return names
     return [f"{path} ({number})" for number, path in enumerate(paths, start=1)]

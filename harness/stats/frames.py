@@ -29,7 +29,7 @@ def operation_columns(history: History | Source) -> dict[str, list[Any]]:
     """
     figures = _figures(history)
     loaded, period = figures.timeline.history, figures.load
-    operations = list(loaded.operations)
+    operations, nil_reads = list(loaded.operations), {*loaded.nil_reads}
 
     def elapsed(start: float, end: float | None, unit: int) -> float | None:
         return (end - start) / unit if loaded.has_times and end is not None else None
@@ -41,7 +41,7 @@ def operation_columns(history: History | Source) -> dict[str, list[Any]]:
         "key": _uniform([each.key for each in operations]),
         "value": [_json(each.value) for each in operations],
         "output": [_json(o.output) if o.outcome is Outcome.OK else None for o in operations],
-        "outcome": [each.outcome.value for each in operations],
+        "outcome": ["ok" if o.index in nil_reads else o.outcome.value for o in operations],
         "error": _uniform([each.error for each in operations]),
         "access": [Access(code).name.lower() for code in figures.timeline.classified],
         "node": _uniform([each.node for each in operations]),
@@ -56,8 +56,8 @@ def operation_columns(history: History | Source) -> dict[str, list[Any]]:
 def fault_columns(history: History | Source) -> dict[str, list[Any]]:
     """Return the faults of a history, a file or a run, with the times of `operation_columns`.
 
-    `end_s` is None if nothing ended the fault, and a recovery is None if its outage had no end. A
-    history without times has no rows. The errors are those of `operation_columns`.
+    `end_s` is None if nothing ended the fault, and a recovery is None if its outage had no end or
+    the fault met no request. A history without times has no rows. The errors are those of `operation_columns`.
     """
     faults = fault_summaries(_figures(history))
     return {

@@ -1,4 +1,4 @@
-"""Find the histories that an argument stands for, and what their runs have stored about them."""
+"""The histories of `gong stats`, and what their runs have stored about them."""
 
 import os
 from contextlib import suppress
@@ -13,7 +13,6 @@ from gong.harness.files.stored_json import read_json
 from gong.harness.timeline.figures import Figures
 from gong.harness.timeline.timeline import Timeline
 from gong.history import History
-from gong.history.files.directories import history_in
 
 _Seconds = Annotated[float, msgspec.Meta(gt=0)] | None
 
@@ -48,6 +47,16 @@ class Source:
     name: str
     cell: str | None = None
     """The name of the cell of a suite to which the run belongs."""
+    is_found: bool = False
+    """Whether the user has named only a directory above it."""
+
+
+class Skipped(msgspec.Struct, frozen=True):
+    """A run below a directory that has no figures."""
+
+    name: str
+    reason: str
+    has_history: bool = False
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -60,38 +69,19 @@ class StoredRun:
     outcome: str | None = None
     limits: _Limits = field(default_factory=_Limits)
 
-    def figures_of(self, history: History) -> Figures:
-        """Return the figures that the run itself has reported."""
-        return Figures(Timeline(history), **msgspec.structs.asdict(self.limits))
+    def figures_of(self, history: History, *, limit_s: float | None = None) -> Figures:
+        """Return the figures that the run itself has reported, and any outage above `limit_s`."""
+        limits = (self.limits.max_unavailable_s, limit_s)
+        return Figures(
+            Timeline(history),
+            time_limit_s=self.limits.time_limit_s,
+            max_unavailable_s=min(filter(None, limits), default=None),
+        )
 
     def settings_with(self, history: History) -> dict[str, Any]:
         """Return all that is known about how the history was made, including its header."""
         known = {**history.header, **self.settings}
         return {name: value for name, value in known.items() if name not in _INCIDENTAL}
-
-
-def sources_of(argument: str) -> list[Source]:
-    """Return the runs below a suite or a directory of runs, and otherwise the argument itself."""
-    root = Path(argument)
-    if argument == "-" or not root.is_dir() or history_in(root) is not None:
-        return [Source(name=argument)]
-    from gong.harness.overview.scan import scan  # noqa: PLC0415 - it imports the whole harness
-
-    overview = scan(root)
-    cells = {
-        Path(path, f"cell-{number}"): cell.name
-        for path, suite in overview.suites.items()
-        for number, cell in enumerate(suite.cells, start=1)
-    }
-    order = {directory: place for place, directory in enumerate(cells)}
-    paths = [
-        Path(run.path)
-        for run in reversed(overview.runs)
-        if run.outcome != "shrink" and history_in(root / run.path) is not None
-    ]
-    paths.sort(key=lambda path: order.get(path.parent, -1))
-    found = [Source(name=str(root / path), cell=cells.get(path.parent)) for path in paths]
-    return found or [Source(name=argument)]  # loading it says what the directory lacks
 
 
 def stored_run_of(history: History) -> StoredRun:

@@ -7,13 +7,15 @@ from typing import Any, Final
 
 from msgspec import Struct
 
-from gong.harness.formatting.text import name_text
 from gong.harness.stats.sources import Source, StoredRun, stored_run_of
 from gong.harness.timeline.access import Access
+from gong.harness.timeline.client_errors import error_groups
 from gong.harness.timeline.figures import KINDS, Availability, Figures, Performance
 from gong.harness.timeline.shards import victims_of
 from gong.harness.timeline.successes import column_of
-from gong.history import History
+from gong.harness.timeline.units import doubt_about_unit
+from gong.harness.timeline.warnings import doubts_about, listed
+from gong.history import History, Outcome
 from gong.history.analysis import NS_PER_MS, NS_PER_S, Unavailability, nearest_rank
 
 ANY: Final = "any"
@@ -43,7 +45,6 @@ PERCENTILES: Final = (
 _INTERVALS_MAX: Final = 200
 _OPERATIONS_PER_INTERVAL: Final = 20
 """With fewer, the plot of rates would show only noise."""
-_NAMES_MAX: Final = 8
 
 
 class Operations(Struct, kw_only=True):
@@ -76,6 +77,13 @@ class Outages(Struct, kw_only=True):
     outages: dict[str, list[tuple[float, float]]]
 
 
+class AfterEnd(Struct):
+    """How long an outage went on after the end of a fault."""
+
+    seconds: float
+    has_ended: bool
+
+
 class FaultSummary(Struct, kw_only=True):
     """One fault."""
 
@@ -87,9 +95,36 @@ class FaultSummary(Struct, kw_only=True):
     seconds: float | None
     """Its start, and its length, which is None if nothing ended it."""
     recovery_s: dict[str, float | None]
-    """The recovery of `reads` and of `writes`. It is 0 without an outage, and None without an end."""
+    """The recovery of `reads` and of `writes`, from the fault's start. It is 0 without an outage, and
+    None without an end or without a request."""
+    met_requests: dict[str, bool]
+    """Whether any `reads` and `writes` were in flight while the fault lasted."""
+    after_end: dict[str, AfterEnd | None]
+    """For how many `seconds` the `reads` and the `writes` were unavailable after the fault's end, and
+    whether that outage `has_ended` before the next fault. It is None if gong cannot tell."""
+    during: Operations
+    """The fields of `load` for the operations that were called while the fault lasted."""
     shards: dict[str, dict[str, float | None]]
-    """The same recoveries for each shard."""
+    shards_met_requests: dict[str, dict[str, bool]]
+    """`recovery_s` and `met_requests` for each shard."""
+
+
+class Error(Struct, kw_only=True):
+    """The operations of the load that ended with similar errors."""
+
+    error: str | None
+    fail: int
+    info: int
+    is_answer: bool
+
+
+class Unpaired(Struct, kw_only=True):
+    """The annotations with one name that neither begin nor end a fault."""
+
+    event: str
+    count: int
+    first_s: float
+    is_healing: bool
 
 
 class Summary(Struct, kw_only=True):
@@ -129,6 +164,12 @@ class Summary(Struct, kw_only=True):
     """The last three fields for each shard."""
     faults: list[FaultSummary]
     """The faults, in the order of time."""
+    unpaired: list[Unpaired]
+    """Each other `event` with its `count` and the time of the first, `first_s`. `is_healing` says that
+    it would end a fault, but none was in place. It is empty for gong's own runs."""
+    errors: list[Error]
+    """The most frequent kinds of `error`, with their counts `fail` and `info`. `is_answer` says that
+    they count as responses of a working system."""
     leader_changes: int | None
     """How often another node became the leader, or None if the history names no leader."""
     warnings: list[str]
@@ -152,21 +193,30 @@ class Measured:
     run: StoredRun
     summary: Summary
     settings: Mapping[str, Any]
+    is_unit_unknown: bool
     has_sessions: bool
     most_in_flight: int | None
     plots: Plots | None
 
 
-def measure(source: Source, history: History, *, is_compared: bool, is_plotted: bool) -> Measured:
-    """Summarize a history. Raises InputError if the files of its run are damaged."""
+def measure(
+    source: Source,
+    history: History,
+    *,
+    is_compared: bool,
+    is_plotted: bool,
+    limit_s: float | None = None,
+) -> Measured:
+    """Summarize a history, with any outage above `limit_s`. Raises InputError for a damaged run."""
     run = stored_run_of(history)
-    figures, settings = run.figures_of(history), run.settings_with(history)
+    figures, settings = run.figures_of(history, limit_s=limit_s), run.settings_with(history)
     is_virtual = settings.get("virtual_time") is True
     return Measured(
         source=source,
         run=run,
         summary=summarize(figures, name=source.name, outcome=run.outcome, is_virtual=is_virtual),
         settings=settings,
+        is_unit_unknown=doubt_about_unit(history, figures.timeline.timings) is not None,
         has_sessions=is_compared
         and any(each is not None for each in column_of(history, "session")),
         most_in_flight=figures.most_in_flight if is_compared else None,
@@ -205,6 +255,8 @@ def summarize(figures: Figures, *, name: str, outcome: str | None, is_virtual: b
         outages=outages.outages,
         shards={shard: _outages(kinds) for shard, kinds in figures.by_shard.items()},
         faults=fault_summaries(figures),
+        unpaired=_unpaired(figures),
+        errors=_errors(figures),
         leader_changes=figures.leader_changes if figures.timeline.leaders else None,
         warnings=[*figures.timeline.history.warnings, *_warnings(figures)],
     )
@@ -215,7 +267,18 @@ def fault_summaries(figures: Figures) -> list[FaultSummary]:
 
     def recovery(kinds: Mapping[str, Availability], number: int) -> dict[str, float | None]:
         found = {kind: each.recoveries_s[number] for kind, each in kinds.items()}
-        return {kind: _rounded(found.get(kind, 0.0)) for kind in KINDS}
+        return {kind: _rounded(found.get(kind)) for kind in KINDS}
+
+    def met(kinds: Mapping[str, Availability], number: int) -> dict[str, bool]:
+        return {kind: kind in kinds and kinds[kind].met_requests[number] for kind in KINDS}
+
+    def after_end(number: int) -> dict[str, AfterEnd | None]:
+        found = {kind: each.after_ends[number] for kind, each in figures.by_kind.items()}
+        return {
+            kind: after and AfterEnd(round(after.seconds, 3), after.has_ended)
+            for kind in KINDS
+            for after in [found.get(kind)]
+        }
 
     timeline = figures.timeline
     if not (timeline.history.has_times and timeline.faults):
@@ -228,7 +291,11 @@ def fault_summaries(figures: Figures) -> list[FaultSummary]:
             start_s=round((fault.start - origin) / NS_PER_S, 3),
             seconds=None if fault.end == inf else round((fault.end - fault.start) / NS_PER_S, 3),
             recovery_s=recovery(figures.by_kind, number),
+            met_requests=met(figures.by_kind, number),
+            after_end=after_end(number),
+            during=Operations(**_operations(figures.during_faults[number], has_times=True)),
             shards={shard: recovery(kinds, number) for shard, kinds in figures.by_shard.items()},
+            shards_met_requests={s: met(kinds, number) for s, kinds in figures.by_shard.items()},
         )
         for number, fault in enumerate(timeline.faults)
     ]
@@ -268,17 +335,40 @@ def _rounded(seconds: float | None) -> float | None:
     return seconds and max(round(seconds, 3), 0.001)
 
 
+def _errors(figures: Figures) -> list[Error]:
+    answers, found = {*figures.answers}, list[Error]()
+    for is_answer in (False, True):
+        failed = [each for n, each in figures.failures.items() if (n in answers) is is_answer]
+        found += (
+            Error(error=group.label, fail=group.fail, info=group.info, is_answer=is_answer)
+            for group in error_groups(failed)
+        )
+        if silent := [each for each in failed if each.error is None or each.is_mismatch]:
+            info = sum(each.outcome is Outcome.UNKNOWN for each in silent)
+            found.append(Error(error=None, fail=len(silent) - info, info=info, is_answer=is_answer))
+    return sorted(found, key=lambda each: -each.fail - each.info)
+
+
+def _unpaired(figures: Figures) -> list[Unpaired]:
+    found: dict[tuple[str, bool], Unpaired] = {}
+    for mark in figures.timeline.unpaired if figures.timeline.history.has_times else ():
+        first_s = round((mark.time - figures.load.start) / NS_PER_S, 3)
+        new = Unpaired(event=mark.f, count=0, first_s=first_s, is_healing=mark.is_healing)
+        found.setdefault((mark.f, mark.is_healing), new).count += 1
+    return [*found.values()]
+
+
 def _warnings(figures: Figures) -> Iterator[str]:
     timeline = figures.timeline
+    yield from doubts_about(timeline)
     if not figures.counts.total:
         yield "the history has no operations"
     elif not timeline.history.has_times:
         yield "the history has no times, so it shows no rates, latencies, outages or recoveries"
     elif unknown := [f for f in timeline.names if timeline.accesses.of(f) is Access.UNKNOWN]:
-        names = ", ".join(map(name_text, unknown[:_NAMES_MAX]))
         yield (
             f"gong cannot tell whether these operations only read, and counts them as writes: "
-            f"{names}{', …' if unknown[_NAMES_MAX:] else ''}; list the names of the reads in the "
+            f"{listed(unknown)}; list the names of the reads in the "
             "`reads` of the workload or of the history's header"
         )
 

@@ -8,7 +8,7 @@ from math import inf
 from typing import Final, NamedTuple
 
 from gong.harness.formatting.plurals import count_of, duration, milliseconds_text, rate_text, times
-from gong.harness.formatting.text import name_text
+from gong.harness.formatting.text import log_text, name_text
 from gong.harness.stats.comparison import Group, Recoveries, Spread
 from gong.harness.stats.summary import ANY, FaultSummary, Operations, Outages, Summary
 from gong.harness.timeline.bands import CLUSTER
@@ -16,6 +16,8 @@ from gong.harness.timeline.figures import KINDS
 
 _PERCENTILES: Final = ("p50", "p90", "p99", "max")
 _OPERATIONS_COMPARED_MAX: Final = 6
+ERRORS: Final = "Errors"
+_ERRORS_MAX: Final = 12
 _UNKNOWN: Final = "-"
 
 
@@ -28,6 +30,8 @@ class Table(NamedTuple):
     labels: int = 1
     """The number of columns that name a row. The others hold numbers."""
     note: str = ""
+    ends_with_text: bool = False
+    """Whether the last column holds long text instead."""
 
 
 def seconds_text(seconds: float) -> str:
@@ -48,6 +52,18 @@ HEADINGS: Final[dict[str, tuple[str, Callable[[float], str]]]] = {
     "longest_write_outage_s": ("writes", seconds_text),
 }
 """The heading and the format of each of `MEASURES`."""
+_DIFFERENCES: Final = {
+    "longest_write_outage_s": ("the longest outage of writes", " s"),
+    "longest_read_outage_s": ("the longest outage of reads", " s"),
+    "throughput": ("the rate", " ok/s"),
+    "p99_ms": ("the p99 latency", " ms"),
+    "p50_ms": ("the p50 latency", " ms"),
+    "error_share": ("the share of errors", "%"),
+}
+"""The figures that a comparison mentions first, starting with the most important."""
+_DIFFERENCES_MAX: Final = 2
+_NOTABLE: Final = 1.2
+"""A smaller ratio is common between two runs of one test."""
 
 
 def headline(summary: Summary) -> str:
@@ -76,6 +92,9 @@ def tables_of_history(summary: Summary) -> list[Table]:
         _performance("Nodes", "node", nodes, has_times=summary.has_times),
         _outages(summary),
         *_recoveries(summary),
+        _during_faults(summary),
+        _unpaired(summary),
+        _errors(summary),
     ]
     return [table for table in tables if table.rows]
 
@@ -113,30 +132,57 @@ def _outages(summary: Summary) -> Table:
     return Table("Outages", ("of", "count", "total s", "longest s"), rows)
 
 
+def _named(fault: FaultSummary) -> list[str]:
+    target = ", ".join(fault.nodes).replace(", replica ", ", ") or CLUSTER
+    return [fault.fault, target, f"{fault.start_s:.1f}"]
+
+
 def _recoveries(summary: Summary) -> list[Table]:
     kinds = [kind for kind in KINDS if summary.unavailable_s[kind] is not None]
 
-    def named(fault: FaultSummary) -> list[str]:
-        target = ", ".join(fault.nodes).replace(", replica ", ", ") or CLUSTER
-        return [fault.fault, target, f"{fault.start_s:.1f}"]
+    def recovery(found: Mapping[str, float | None], met: Mapping[str, bool]) -> list[str]:
+        return [
+            _UNKNOWN if not met[kind] else "no end" if s is None else seconds_text(s)
+            for kind in kinds
+            for s in [found[kind]]
+        ]
 
-    def recovery(found: Mapping[str, float | None]) -> list[str]:
-        return ["no end" if (s := found[kind]) is None else seconds_text(s) for kind in kinds]
+    def after_end(fault: FaultSummary) -> str:
+        known = [each for each in fault.after_end.values() if each is not None]
+        if (longest := max(known, key=lambda each: each.seconds, default=None)) is None:
+            return _UNKNOWN
+        return ("" if longest.has_ended else "> ") + seconds_text(longest.seconds)
 
     rows = [
-        [*named(f), _UNKNOWN if f.seconds is None else f"{f.seconds:.1f}", *recovery(f.recovery_s)]
-        for f in summary.faults
+        [
+            *_named(fault),
+            _UNKNOWN if fault.seconds is None else f"{fault.seconds:.1f}",
+            *recovery(fault.recovery_s, fault.met_requests),
+            after_end(fault),
+        ]
+        for fault in summary.faults
     ]
     of_shards = [
-        [*named(fault), *(" / ".join(recovery(each)) for each in fault.shards.values())]
+        [
+            *_named(fault),
+            *(
+                " / ".join(recovery(each, fault.shards_met_requests[shard]))
+                for shard, each in fault.shards.items()
+            ),
+        ]
         for fault in summary.faults
         if summary.shards
     ]
     headings = ("fault", "target", "at")
-    note = "A recovery lasts from the fault's start to the end of its outage, if any."
+    note = (
+        "A recovery lasts from the fault's start to the end of its outage, if any. The last column "
+        "is the part after the fault's end."
+    )
+    if idle := sum(not any(fault.met_requests.values()) for fault in summary.faults):
+        note += f" {count_of(idle, 'fault')} met no request."
     note += "".join(_outages_without_fault(summary, kind) for kind in kinds)
     return [
-        Table("Recovery, in seconds", (*headings, "lasted", *kinds), rows, 2, note),
+        Table("Recovery, in seconds", (*headings, "lasted", *kinds, "after end"), rows, 2, note),
         Table(
             f"Recovery of each shard, in seconds ({' / '.join(kinds)})",
             (*headings, *(f"shard {name_text(name)}" for name in summary.shards)),
@@ -146,11 +192,55 @@ def _recoveries(summary: Summary) -> list[Table]:
     ]
 
 
+def _during_faults(summary: Summary) -> Table:
+    rows = [
+        (f"{fault.fault} at {fault.start_s:.1f} s", fault.during)
+        for fault in summary.faults
+        if fault.during.ok or fault.during.fail or fault.during.info
+    ]
+    return _performance("Operations during each fault", "fault", rows, has_times=True)
+
+
+def _unpaired(summary: Summary) -> Table:
+    rows = [
+        [
+            name_text(each.event),
+            "nothing to heal" if each.is_healing else "unknown",
+            f"{each.count:,}",
+            f"{each.first_s:.1f}",
+        ]
+        for each in summary.unpaired
+    ]
+    headings = ("event", "meaning", "count", "first at s")
+    return Table("Events that are part of no fault", headings, rows, labels=2)
+
+
+def _errors(summary: Summary) -> Table:
+    rows = [
+        [
+            f"{each.fail:,}",
+            f"{each.info:,}",
+            "yes" if each.is_answer else "no",
+            "(no message)" if each.error is None else log_text(" ".join(each.error.split())),
+        ]
+        for each in summary.errors[:_ERRORS_MAX]
+    ]
+    note = ""
+    if more := len(summary.errors[_ERRORS_MAX:]):
+        note = f"`gong stats --json` has {count_of(more, 'other error')}. "
+    if any(each.is_answer for each in summary.errors):
+        note += "An answer, such as an absent key, is no sign of an outage."
+    headings = ("failed", "unknown", "answer", "error")
+    return Table(ERRORS, headings, rows, labels=0, note=note.strip(), ends_with_text=True)
+
+
 def _outages_without_fault(summary: Summary, kind: str) -> str:
     """Return a sentence about the outages that are not part of any recovery, if there are some."""
     starts = [fault.start_s for fault in summary.faults]
     ends = (
-        fault.start_s + (inf if (seconds := fault.recovery_s[kind]) is None else seconds)
+        fault.start_s + (fault.recovery_s[kind] or 0)
+        if fault.recovery_s[kind] is not None or not fault.met_requests[kind]
+        else inf
         for fault in summary.faults
     )
     reached = [-inf, *accumulate(ends, max)]
@@ -165,9 +255,27 @@ def _outages_without_fault(summary: Summary, kind: str) -> str:
     seconds, start = max(others)
     which = "it" if len(others) == 1 else "the longest"
     return (
-        f" No recovery includes {count_of(len(others), 'outage')} of {kind}; {which} began at "
+        f" gong found no fault for {count_of(len(others), 'outage')} of {kind}; {which} began at "
         f"{start:.1f} s and lasted {seconds_text(seconds)} s."
     )
+
+
+def difference_of(groups: Sequence[Group]) -> str:
+    """Say in one sentence which of the figures differ between the groups."""
+    found = []
+    for measure, (what, unit) in _DIFFERENCES.items():
+        spreads = [(s, g.name) for g in groups if (s := Spread.of(g.values(measure))) is not None]
+        if len(spreads) < 2:
+            continue
+        (low, lower), (high, higher) = min(spreads), max(spreads)
+        if high.min > low.max and high.median > low.median * _NOTABLE:
+            texts = [HEADINGS[measure][1](each.median) + unit for each in (low, high)]
+            found.append(f"{what} ({texts[0]} in {lower}, {texts[1]} in {higher})")
+    if not found:
+        seeds = ", and by more than its range" if any(g.members[1:] for g in groups) else ""
+        return f"No rate, latency or longest outage differs by more than {_NOTABLE - 1:.0%}{seeds}."
+    named = " and in ".join(found[:_DIFFERENCES_MAX])
+    return f"The main difference{'s are' if found[1:] else ' is'} in {named}."
 
 
 def tables_of_groups(groups: Sequence[Group]) -> list[Table]:
@@ -216,7 +324,9 @@ def _latencies_by_operation(groups: Sequence[Group]) -> Table:
 
 
 def _recoveries_of_groups(groups: Sequence[Group]) -> Table:
-    def cell(found: Recoveries, count: int) -> str:
+    def cell(found: Recoveries) -> str:
+        if not (count := found.measured):
+            return "no requests"
         if not (found.seconds or found.without_end):
             return "no outage"
         parts = [f"{len(found.seconds)} of {count}: {_spread(found.seconds, seconds_text)}"]
@@ -224,11 +334,14 @@ def _recoveries_of_groups(groups: Sequence[Group]) -> Table:
         return ", ".join([*parts, *unended] if found.seconds else unended)
 
     rows = [
-        [group.name, fault, *(cell(group.recoveries(kind, fault), count) for kind in KINDS)]
+        [group.name, fault, *(cell(group.recoveries(kind, fault)) for kind in KINDS)]
         for group in groups
-        for fault, count in group.faults().items()
+        for fault in group.faults()
     ]
-    note = "A cell counts the faults with an outage, and gives their median and range."
+    note = (
+        "Of the faults that met requests, a cell counts those with an outage, and gives their "
+        "median and range."
+    )
     return Table("Recovery, in seconds", ("", "fault", *KINDS), rows, labels=2, note=note)
 
 

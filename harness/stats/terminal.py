@@ -5,7 +5,13 @@ from textwrap import wrap
 from typing import Final
 
 from gong.harness.stats.comparison import Group
-from gong.harness.stats.tables import Table, headline, tables_of_groups, tables_of_history
+from gong.harness.stats.tables import (
+    Table,
+    difference_of,
+    headline,
+    tables_of_groups,
+    tables_of_history,
+)
 
 _ROWS_MAX: Final = 60
 _LABEL_MIN: Final = 12
@@ -20,6 +26,7 @@ def lines_of(groups: Sequence[Group], caveats: Sequence[str], width: int) -> Ite
         tables = tables_of_history(first.members[0].summary)
     else:
         title = f"{sum(len(group.members) for group in groups):,} histories"
+        title = f"{title}. {difference_of(groups)}" if groups[1:] else title
         tables = tables_of_groups(groups)
     yield from _wrapped(title, width, indent="")
     for table in tables:
@@ -49,6 +56,7 @@ def _table_lines(table: Table, width: int) -> Iterator[str]:
         for row in table.rows[:_ROWS_MAX]
     ]
     rows.insert(0, [_shortened(heading, label_max) for heading in table.headings])
+    texts = [row.pop() if table.ends_with_text else "" for row in rows]
     widths = [max(map(len, column)) for column in zip(*rows, strict=True)]
     labels = list(range(table.labels))
     parts = [[*labels, table.labels]]
@@ -60,11 +68,13 @@ def _table_lines(table: Table, width: int) -> Iterator[str]:
     for part in parts:
         if part is not parts[0]:
             yield ""
-        for row in rows:
+        for row, text in zip(rows, texts, strict=True):
             cells = (
                 row[n].ljust(widths[n]) if n in labels else row[n].rjust(widths[n]) for n in part
             )
-            yield _GAP + _GAP.join(cells)
+            line = _GAP + _GAP.join(cells)
+            room = max(width - len(line + _GAP), _LABEL_MIN)
+            yield line + _GAP + _shortened(text, room) if text else line
     if more := len(table.rows[_ROWS_MAX:]):
         yield f"{_GAP}--json has {more:,} more."
     yield from _wrapped(table.note, width, indent=_GAP)

@@ -3,48 +3,39 @@
 An annotation whose value has `"starts": ID` opens a band, and one with `"ends": ID` closes it,
 whatever their names are. Faults can therefore overlap, and a new kind needs no change here.
 
-Other annotations may use any names too, so they are recognised by their first word. An annotation named
-`kill-…` opens a band, which `restart` on the same target closes. The pairs `pause` and `resume`,
-`start-X` and `stop-X`, and `partition` and `heal` work in the same way. A closing word without a
-target closes every matching band, except that a killed replica stays down until its own restart, if
-it has one. Any other annotation is a single event, and `leader` annotations mark the start of a
-leadership.
+The user can name further pairs, and `actions` interprets the remaining annotations by their results
+and their names. An annotation without a target closes every matching band, except that a general heal
+leaves a killed replica down until its own restart, if it has one. Any other annotation is a single
+event, and `leader` annotations mark the start of a leadership.
 
 Jepsen names the faults of a system with several roles `[role fault]`, which gong reads as `db kill`.
 The faults of one role never close those of another, and the role becomes part of the target.
 """
 
+import re
 from collections import defaultdict
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, field, replace
+from math import inf
 from typing import Any, Final
 
 from msgspec import UNSET
 
 from gong.harness.formatting.text import detail_text, name_text
-from gong.harness.timeline.declared import (
-    CRASHES,
-    PAUSES,
-    declared_by,
-    family_of,
-    label_of,
-    words_of,
+from gong.harness.timeline.actions import (
+    Closing,
+    Opening,
+    is_fault,
+    meanings_of,
+    opening_of,
+    victims_in,
 )
+from gong.harness.timeline.declared import declared_by, family_of, is_crash, label_of
 from gong.history import Event, Invocation
 
-OPENING: Final = (
-    CRASHES
-    | PAUSES
-    | {"block", "break", "clog", "corrupt", "cut", "delay", "drop", "duplicate", "fill", "flaky"}
-    | {"isolate", "lose", "partition", "reorder", "skew", "slow", "strobe"}
-)
-CLOSING: Final = {
-    **dict.fromkeys(("restart", "start", "recover", "join"), CRASHES),
-    **dict.fromkeys(("resume", "continue", "cont", "thaw", "unpause"), PAUSES),
-    **dict.fromkeys(("heal", "restore", "reset", "repair", "reconnect", "unblock", "fast"), None),
-    **dict.fromkeys(("stop", "end"), None),
-}
-"""The kinds of fault that each closing word ends. None means any kind."""
+Pairs = Mapping[str, str | None]
+"""The name of the annotation that ends each fault, or None if the fault is a single action."""
+
 LEADERS: Final = frozenset({"leader", "leader-change", "new-leader", "elected"})
 NO_LEADERS: Final = "no-leaders"
 """The annotation that retracts all earlier leaders, because the system turned out to have none."""
@@ -55,6 +46,7 @@ _BOOKKEEPING: Final = ("starts", "ends", "nemesis", "declares")
 """The fields of a value that pair, name and classify faults, and that are not shown as details."""
 CLUSTER: Final = "cluster"
 """The target of a fault that names none."""
+_NUMBERED: Final = re.compile(r"(?:n|node |replica[ -])(\d+)")
 
 
 @dataclass(slots=True, kw_only=True)
@@ -72,6 +64,10 @@ class Band:
     """The value of the annotation that opened the band, if it is a mapping."""
     results: Mapping[str, Any] = field(default_factory=dict, repr=False, compare=False)
     """The value of the annotation with which gong ended it."""
+    effect: str = field(default="", repr=False, compare=False)
+    """For a fault without an ID, `crash`, `pause`, `partition` or `clock`, if that is known."""
+    in_place: int | None = field(default=None, repr=False, compare=False)
+    """When the action that began the fault completed, if the history records that separately."""
 
     @property
     def fault(self) -> str:
@@ -81,7 +77,7 @@ class Band:
     @property
     def family(self) -> str:
         """A key of `FAMILIES`, or "other"."""
-        return declared_by(self.fault, self.value).family or family_of(self.label)
+        return declared_by(self.fault, self.value).family or self.effect or family_of(self.label)
 
     @property
     def label(self) -> str:
@@ -97,16 +93,19 @@ class Mark:
     target: str
     time: int
     detail: str = ""
+    is_healing: bool = field(default=False, compare=False)
+    """Whether it would have ended a fault, but none was in place."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Leader:
-    """`name` leads from `time` on."""
+    """`name` leads from `time` on, until it is killed or another node leads the shard."""
 
     name: str
     time: int
     detail: str = ""
     shard: str = ""
+    killed: float = inf
 
 
 @dataclass(slots=True)
@@ -118,63 +117,92 @@ class Faults:
     leaders: list[Leader] = field(default_factory=list)
 
 
-def read_faults(annotations: Iterable[Event]) -> Faults:
+def read_faults(annotations: Iterable[Event], pairs: Pairs | None = None) -> Faults:
     """Sort annotations into bands, events and leaders; those without a time are left out."""
-    reader = _Reader()
-    for event in annotations:
-        if event.time is not None and event.f is not None:
-            reader.read(event, name=event.f, time=event.time)
+    reader = _Reader(pairs or {})
+    for event, completion in _actions(annotations):
+        assert event.f is not None
+        assert event.time is not None
+        reader.read(event, completion, name=event.f, time=event.time)
     return reader.finish()
+
+
+def node_number(node: str) -> str:
+    """Return a name that is the same for `n2`, `node 2` and `replica 2`."""
+    numbered = _NUMBERED.fullmatch(node)
+    return numbered[1] if numbered else node
+
+
+def _actions(annotations: Iterable[Event]) -> Iterator[tuple[Event, Event | None]]:
+    """Yield each annotation that is no completion, with its completion if it has one."""
+    events: list[Event] = []
+    completions: dict[int, Event] = {}
+    invoked: dict[tuple[object, str], int] = {}
+    for event in annotations:
+        if event.time is None or event.f is None:
+            continue
+        if isinstance(event, Invocation):
+            invoked[event.process, event.f] = len(events)
+        elif (place := invoked.pop((event.process, event.f), None)) is not None:
+            completions[place] = event
+            continue
+        events.append(event)
+    return ((event, completions.get(place)) for place, event in enumerate(events))
+
+
+@dataclass(slots=True, eq=False)
+class _Open:
+    """A band that nothing has ended yet."""
+
+    band: Band
+    opening: Opening
+    nodes: set[str]
+    """The nodes on which it is still in place. There are none if it concerns the whole cluster."""
 
 
 class _Reader:
     """Reads the annotations of one history, in their order."""
 
-    def __init__(self) -> None:
+    def __init__(self, pairs: Pairs) -> None:
+        self._pairs = pairs
         self._faults = Faults()
-        self._open_by_role = defaultdict[str, list[Band]](list)
+        self._open_by_role = defaultdict[str, list[_Open]](list)
         self._roles: list[tuple[Band, str]] = []
         """The bands that belong to a role."""
-        self._invoked: set[tuple[object, str]] = set()
-        """The process and the name of each annotation whose completion is still to come."""
-        self._leading: dict[str, str] = {}
-        """The last leader of each shard."""
+        self._leading: dict[str, int] = {}
+        """The position of each shard's leader among all leaders, until it is killed."""
         self._closing: set[str] = set()
         """The names that have closed a band. A `start` that restarts nodes never opens one."""
 
-    def read(self, event: Event, *, name: str, time: int) -> None:
+    def read(self, event: Event, completion: Event | None, *, name: str, time: int) -> None:
         """Interpret the next annotation."""
         role, f = _role_and_fault(name)
-        opened = self._open_by_role[role]
-        if isinstance(event, Invocation):
-            self._invoked.add((event.process, name))
-        elif (event.process, name) in self._invoked:
-            self._invoked.remove((event.process, name))
-            _confirm(event, f, opened)
-            return
-
-        target, detail = _target(event), _detail(event)
+        target, detail = _target_and_detail(event, completion)
         value = event.value if isinstance(event.value, Mapping) else {}
         band = Band(kind=f, target=target or CLUSTER, start=time, detail=detail, value=value)
+        band.in_place = None if completion is None else completion.time
+        mark = Mark(f=name, target=band.target, time=time, detail=detail)
         if "starts" in value:
-            self._open(band, role)
+            self._open(band, opening_of(f), role)
         elif f in LEADERS:
             if target is not None:
                 shard = detail_text(value.get("shard"))
                 self._add_leader(Leader(name=target, time=time, detail=detail, shard=shard))
         elif f == NO_LEADERS:
             self._faults.leaders.clear()
-        elif "ends" in value and (ended := _with_id(value["ends"], target, opened)):
+            self._leading.clear()
+        elif "ends" in value:
+            ended = _with_id(value["ends"], target, self._open_by_role[role])
             for each in ended:
-                each.results = value
-            self._close(ended, role, time=time, spares_crashes=False)
-        elif "ends" not in value and (ended := _closed_by(f, target, opened)):
-            self._close(ended, role, time=time, spares_crashes=target is None)
-            self._closing.add(f)
-        elif "ends" not in value and f not in self._closing and (kind := _opened_by(f)):
-            self._open_unless_repeated(replace(band, kind=kind), role)
+                each.band.results = value
+                self._close(each, role, time)
+            self._faults.marks += [] if ended else [replace(mark, is_healing=True)]
+        elif name in self._pairs or name in self._pairs.values():
+            self._follow_pairs(band, mark, role)
         else:
-            self._faults.marks.append(Mark(f=name, target=band.target, time=time, detail=detail))
+            # A completion without a value still shows that a nemesis has recorded the action.
+            result = None if completion is None else completion.value or ""
+            self._interpret(band, mark, role, result, is_for_all=_target(event) == _ALL)
 
     def finish(self) -> Faults:
         """Return what the annotations have said."""
@@ -185,34 +213,93 @@ class _Reader:
                 band.end = band.heal
         return self._faults
 
-    def _add_leader(self, leader: Leader) -> None:
-        if self._leading.get(leader.shard) != leader.name:
-            self._leading[leader.shard] = leader.name
-            self._faults.leaders.append(leader)
+    def _follow_pairs(self, band: Band, mark: Mark, role: str) -> None:
+        """Read an annotation that the user has named. It may end one fault and begin another."""
+        ended = [
+            (each, its_role)
+            for its_role, opened in self._open_by_role.items()
+            for each in opened
+            if self._pairs.get(each.opening.subject) == mark.f
+        ]
+        for each, its_role in ended:
+            self._close(each, its_role, mark.time)
+        if mark.f in self._pairs:
+            opened = self._open(band, opening_of(band.kind)._replace(subject=mark.f), role)
+            if self._pairs[mark.f] is None:
+                self._close(opened, role, band.in_place or mark.time)
+        elif not ended:
+            self._faults.marks.append(replace(mark, is_healing=True))
 
-    def _open(self, band: Band, role: str) -> None:
-        self._open_by_role[role].append(band)
+    def _interpret(
+        self, band: Band, mark: Mark, role: str, result: object, *, is_for_all: bool
+    ) -> None:
+        """Read an annotation by its result and its name."""
+        for meaning in meanings_of(band.kind, result):
+            if isinstance(meaning, Closing):
+                if self._heal(meaning, _nodes_of(band), role, mark.time):
+                    self._closing.add(mark.f)
+                    return
+                mark = replace(mark, is_healing=True)
+            elif not (mark.is_healing and (is_for_all or mark.f in self._closing)):
+                band.kind, band.effect = meaning.kind, meaning.effect
+                self._open_unless_repeated(band, meaning, role)
+                return
+        self._faults.marks.append(mark)
+
+    def _heal(self, closing: Closing, nodes: set[str], role: str, time: int) -> bool:
+        """End the matching faults on these nodes, or on all. Return whether there were any."""
+        found = [
+            each
+            for each in self._open_by_role[role]
+            if closing.ends(each.opening)
+            and each.opening.subject not in self._pairs
+            and (not nodes or not each.nodes or nodes & each.nodes)
+        ]
+        for each in found:
+            if closing.subject == "" and not nodes and each.opening.effect == "crash":
+                each.band.heal = time
+            elif nodes and each.nodes - nodes:
+                each.nodes -= nodes
+            else:
+                self._close(each, role, time)
+        return bool(found)
+
+    def _add_leader(self, leader: Leader) -> None:
+        leaders, place = self._faults.leaders, self._leading.get(leader.shard)
+        if place is None or leaders[place].name != leader.name:
+            self._leading[leader.shard] = len(leaders)
+            leaders.append(leader)
+
+    def _open(self, band: Band, opening: Opening, role: str) -> _Open:
+        opened = _Open(band, opening, _nodes_of(band))
+        self._open_by_role[role].append(opened)
         self._faults.bands.append(band)
         if role:
             self._roles.append((band, role))
+        if band.effect == "crash" or is_crash(band.kind, band.value):
+            for shard, place in [*self._leading.items()]:
+                leader = self._faults.leaders[place]
+                if node_number(leader.name) in opened.nodes:
+                    self._faults.leaders[place] = replace(leader, killed=band.start)
+                    del self._leading[shard]
+        return opened
 
-    def _open_unless_repeated(self, band: Band, role: str) -> None:
+    def _open_unless_repeated(self, band: Band, opening: Opening, role: str) -> None:
         """Open a band, unless the same fault is already in place on the same target."""
         opened = self._open_by_role[role]
-        same = [each for each in opened if (each.kind, each.target) == (band.kind, band.target)]
-        if same:
-            if same[0].heal is None:
-                return
-            opened.remove(same[0])  # no restart has followed the general heal, which thus ended it
-        self._open(band, role)
+        for each in opened:
+            if (each.band.kind, each.band.target) == (band.kind, band.target):
+                if each.band.heal is not None:  # no restart followed, so the general heal ended it
+                    opened.remove(each)
+                    break
+                # A nemesis may cut other links, or bump a clock again.
+                if band.in_place is None or (each.nodes and band.effect in ("crash", "pause")):
+                    return
+        self._open(band, opening, role)
 
-    def _close(self, bands: list[Band], role: str, *, time: int, spares_crashes: bool) -> None:
-        for band in bands:
-            if spares_crashes and words_of(band.kind)[0] in CRASHES:
-                band.heal = time
-            else:
-                band.end = time
-                self._open_by_role[role].remove(band)
+    def _close(self, opened: _Open, role: str, time: int) -> None:
+        opened.band.end = time
+        self._open_by_role[role].remove(opened)
 
 
 def _role_and_fault(name: str) -> tuple[str, str]:
@@ -220,57 +307,38 @@ def _role_and_fault(name: str) -> tuple[str, str]:
     parts = name.split(" ")
     if len(parts) == 2:
         for role, f in parts, parts[::-1]:
-            if _is_fault(f) and not _is_fault(role):
+            if is_fault(f) and not is_fault(role):
                 return role, f
     return "", name
 
 
-def _is_fault(f: str) -> bool:
-    verb = words_of(f)[0]
-    return verb in OPENING or verb in CLOSING
+def _nodes_of(band: Band) -> set[str]:
+    """Return the `node_number` of each target. A keyword such as `:majority` names no node."""
+    names = () if band.target == CLUSTER else band.target.split(", ")
+    return {node_number(name) for name in names if not name.startswith(":") or name[-1].isdigit()}
 
 
-def _opened_by(f: str) -> str | None:
-    """Return the kind of the band that an annotation named `f` opens, if it opens one."""
-    verb, *rest = words_of(f)
-    if verb in OPENING:
-        return f
-    if verb == "start":
-        return "-".join(rest) or "fault"
-    return None
-
-
-def _with_id(fault: object, target: str | None, opened: list[Band]) -> list[Band]:
+def _with_id(fault: object, target: str | None, opened: list[_Open]) -> list[_Open]:
     """Return the bands of the fault with this ID: that of the target, or else all of them."""
-    bands = [band for band in opened if band.value.get("starts") == fault]
-    return [band for band in bands if band.target == target] or bands
+    found = [each for each in opened if each.band.value.get("starts") == fault]
+    return [each for each in found if each.band.target == target] or found
 
 
-def _closed_by(f: str, target: str | None, opened: list[Band]) -> list[Band]:
-    """Return the bands that an annotation named `f` closes."""
-    verb, *rest = words_of(f)
-    if verb not in CLOSING or (verb == "start" and family_of(f) != "other"):
-        return []
-    kinds = CLOSING[verb]
-    here = [band for band in opened if target in {None, _ALL} or band.target in {target, CLUSTER}]
-    if kinds is not None:
-        return [band for band in here if words_of(band.kind)[0] in kinds]
-    subject = "-".join(rest) or ("fault" if verb in {"stop", "end"} else "")
-    return [band for band in here if subject in band.kind]
-
-
-def _confirm(event: Event, f: str, opened: list[Band]) -> None:
-    """Take the target of a fault from its completion, if the invocation did not name one.
+def _target_and_detail(event: Event, completion: Event | None) -> tuple[str | None, str]:
+    """Take the target of an action from its completion, if the invocation did not name a node.
 
     Jepsen invokes a kill or a pause with a choice such as `:one`, and returns a result for each node.
     """
-    target = _target(event)
-    results = event.value if target is None and isinstance(event.value, Mapping) else {}
-    for band in opened:
-        if band.kind == f and band.target.startswith(":") and results:
-            band.target = ", ".join(map(name_text, results))
-        if band.kind == f and band.target == CLUSTER and target is not None:
-            band.target, band.detail = target, _detail(event)
+    target, detail = _target(event), _detail(event)
+    if completion is None or not (target is None or target.startswith(":")):
+        return target, detail
+    if isinstance(completion.value, Mapping) and (named := _target(completion)) is not None:
+        return named, _detail(completion)
+    if nodes := victims_in(completion.value):
+        return ", ".join(nodes), detail or _detail(completion)
+    if target is None and (named := _target(completion)) and not named.startswith(":"):
+        return named, _detail(completion)
+    return target, detail or _detail(completion)
 
 
 def _detail(event: Event) -> str:
@@ -297,8 +365,8 @@ def _target(event: Event) -> str | None:
         return None
     if isinstance(value, Mapping):
         for name in TARGETS:
-            if value.get(name) is not None:
-                return _target_name(name, value[name])
+            if (named := value.get(name, value.get(f":{name}"))) is not None:
+                return _target_name(name, named)
         return None
     return _target_name("replica", value) if isinstance(value, int | str) else None
 

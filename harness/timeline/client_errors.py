@@ -7,6 +7,7 @@ contain a digit, such as ports, addresses, IDs and durations.
 import re
 from collections.abc import Collection, Iterable, Sequence
 from dataclasses import dataclass
+from functools import cache
 from pathlib import Path
 from traceback import format_exception
 from typing import Final
@@ -83,11 +84,13 @@ def error_groups(operations: Iterable[Operation]) -> list[ErrorGroup]:
     """Return the most frequent groups of errors, starting with the largest."""
     groups: dict[str, ErrorGroup] = {}
     messages: dict[str, set[str]] = {}
+    pattern_of = cache(pattern)
     for operation in operations:
         if operation.outcome is Outcome.OK or operation.error is None:
             continue
-        message = str(operation.error)[:_MESSAGE_MAX]
-        shared = pattern(message, operation.key)
+        message = _text_of(operation.error)[:_MESSAGE_MAX]
+        key = operation.key if isinstance(operation.key, str) and operation.key in message else None
+        shared = pattern_of(message, key)
         if shared not in groups:
             groups[shared] = ErrorGroup(message=message, pattern=shared, line=operation.line)
         group = groups[shared]
@@ -101,6 +104,11 @@ def error_groups(operations: Iterable[Operation]) -> list[ErrorGroup]:
     for group in largest:
         group.label = _label(messages[group.pattern], group.pattern)
     return largest
+
+
+def _text_of(error: object) -> str:
+    """Jepsen records an error as a vector of a keyword and its details."""
+    return " ".join(map(str, error)).removeprefix(":") if isinstance(error, list) else str(error)
 
 
 def write_tracebacks(

@@ -9,8 +9,8 @@ from dataclasses import dataclass
 from math import inf
 from typing import Final
 
-from gong.harness.timeline.bands import Leader
-from gong.harness.timeline.faults import Fault, node_number
+from gong.harness.timeline.bands import Leader, node_number
+from gong.harness.timeline.faults import Fault
 from gong.harness.timeline.successes import Successes
 from gong.history.analysis import NS_PER_S
 
@@ -87,13 +87,21 @@ def coverage_of(
     return found
 
 
+def by_kind(covered: Sequence[Coverage]) -> dict[str, list[Coverage]]:
+    """Group the faults by their names."""
+    kinds: dict[str, list[Coverage]] = {}
+    for fault in covered:
+        kinds.setdefault(fault.fault, []).append(fault)
+    return kinds
+
+
 def _seconds(nanoseconds: float) -> float:
     return round(nanoseconds / NS_PER_S, 3)
 
 
-def _last_seen(leaders: Sequence[Leader], time: float) -> dict[str, str]:
+def _last_seen(leaders: Sequence[Leader], time: float) -> dict[str, Leader]:
     """Return the node that was last seen as the leader of each shard."""
-    return {leader.shard: leader.name for leader in leaders if leader.time <= time}
+    return {leader.shard: leader for leader in leaders if leader.time <= time}
 
 
 def _start_without_leader(
@@ -101,7 +109,7 @@ def _start_without_leader(
 ) -> list[bool]:
     """Return for each fault whether it started after the leader's crash, with no successor yet.
 
-    A leader that is elected again is not annotated again, but a successful write reveals it.
+    A history may lack the annotation of the successor, but a successful write reveals it.
     """
     leaderless = []
     crash: Fault | None = None
@@ -119,7 +127,7 @@ def _start_without_leader(
     return leaderless
 
 
-def _hit_leader(fault: Fault, leaders: Mapping[str, str], *, is_leaderless: bool) -> bool | None:
+def _hit_leader(fault: Fault, leaders: Mapping[str, Leader], *, is_leaderless: bool) -> bool | None:
     if isinstance(recorded := fault.value.get("leader"), bool):
         return recorded
     if not leaders:
@@ -128,10 +136,13 @@ def _hit_leader(fault: Fault, leaders: Mapping[str, str], *, is_leaderless: bool
         return fault.cut is None  # such a partition left every node with a majority
     if is_leaderless:
         return False
-    return not fault.node_numbers.isdisjoint(map(node_number, leaders.values()))
+    alive = [leader.name for leader in leaders.values() if leader.killed >= fault.start]
+    if not fault.node_numbers.isdisjoint(map(node_number, alive)):
+        return True
+    return False if len(alive) == len(leaders) else None
 
 
-def _has_changed(before: Mapping[str, str], after: Sequence[Leader]) -> bool | None:
+def _has_changed(before: Mapping[str, Leader], after: Sequence[Leader]) -> bool | None:
     if not before:
         return None
-    return any(leader.name != before.get(leader.shard, leader.name) for leader in after)
+    return any(leader.name != before.get(leader.shard, leader).name for leader in after)

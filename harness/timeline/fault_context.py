@@ -8,10 +8,13 @@ from math import inf
 from typing import Any, Final, TypeVar
 
 from gong.checker import Counterexample, Model, Verdict
-from gong.checker.follow_up.damage import with_damage
+from gong.checker.follow_up.before_faults import remark_on_beginning
+from gong.checker.follow_up.damage import with_damage, with_line
 from gong.checker.follow_up.lost_writes import Recovery
 from gong.harness.formatting.plurals import count_of, duration
 from gong.harness.timeline.faults import Fault, faults_of
+from gong.harness.timeline.timeline import Timeline
+from gong.harness.timeline.warnings import listed
 from gong.history import History, Operation, Outcome
 from gong.history.analysis import NS_PER_S
 
@@ -22,7 +25,10 @@ LISTED_MAX: Final = 6
 _UNKNOWN_TIME: Final = (
     "The damage may be older than these operations, and gong cannot tell its time."
 )
-_BEGINNING: Final = re.compile(rf"\n(?:Faults at |Faults active|No fault was|{_UNKNOWN_TIME})")
+_UNKNOWN_EVENTS: Final = "gong cannot tell whether these events were faults:"
+_BEGINNING: Final = re.compile(
+    rf"\n(?:Faults at |Faults active|No fault was|{_UNKNOWN_TIME}|{_UNKNOWN_EVENTS})"
+)
 _ITEM: Final = "  - "
 
 
@@ -31,22 +37,32 @@ def with_faults(
     history: History,
     model: Model | None = None,
     *,
+    consistency: str | None = None,
     is_of_state: bool = False,
     blamed: Sequence[Fault] = (),
 ) -> V:
     """Return the verdict, with `faults_in_words` at the end of the explanation of a violation.
 
     Given the `model`, this also looks for lost writes and counts them, which depends on
-    when the faults ended. `is_of_state` says that the operations may only show earlier damage, as
+    when the faults ended, and for an earlier violation of the `consistency`. `is_of_state` says that the operations may only show earlier damage, as
     those that an invariant names do. `blamed` are faults that are known to have hit those operations.
     """
     found: Any = getattr(verdict, "counterexample", None)
     if found is None:
         return verdict
     if model is not None:
-        found = with_damage(found, history, model, _recovery(history))
+        recovery = _recovery(history)
+        found = with_damage(found, history, model, recovery)
+        if consistency and recovery.faults:
+            first = recovery.faults[0][0]
+            remark = remark_on_beginning(
+                found, history, model, guarantee=consistency, first_fault=first
+            )
+            found = with_line(found, remark)
     lines = faults_in_words(found, history, is_of_state=is_of_state, blamed=blamed)
     evidence = without_faults(found.explanation) if blamed else found.explanation
+    if names := [*dict.fromkeys(m.f for m in Timeline(history).unpaired if not m.is_healing)]:
+        lines.append(f"{_UNKNOWN_EVENTS} {listed(names)}.")
     explained = replace(found, explanation="\n".join((evidence, *lines)))
     return replace(verdict, counterexample=explained)
 
@@ -158,9 +174,9 @@ def _came_before(faults: Sequence[Fault]) -> str:
     """Count the faults by kind. A crash can do lasting damage, so the latest crash comes first."""
     ordered = sorted(faults, key=lambda fault: (not fault.is_crash, -fault.start))
     kinds = Counter(each.action or each.name for each in ordered)
-    listed = ", ".join(f"{name} ({count})" for name, count in [*kinds.items()][:LISTED_MAX])
+    counted = ", ".join(f"{name} ({count})" for name, count in [*kinds.items()][:LISTED_MAX])
     more = " and others" if len(kinds) > LISTED_MAX else ""
-    return f"These faults came before: {listed}{more}. `gong shrink` finds those that matter."
+    return f"These faults came before: {counted}{more}. `gong shrink` finds those that matter."
 
 
 def _likeliest_first(faults: Sequence[Fault], involved: Sequence[Operation]) -> list[Fault]:

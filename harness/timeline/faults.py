@@ -4,14 +4,14 @@ import re
 from collections import Counter, defaultdict
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
-from itertools import count, filterfalse, pairwise
+from itertools import count, filterfalse
 from math import inf
 from typing import Any, Final
 
 from msgspec.structs import asdict, replace
 
 from gong.harness.formatting.text import name_text, visible
-from gong.harness.timeline.bands import CLUSTER, Band, read_faults
+from gong.harness.timeline.bands import CLUSTER, Band, Faults, node_number, read_faults
 from gong.harness.timeline.declared import Declared, declared_by, family_of, is_crash, is_pause
 from gong.history import Event, History, Invocation
 
@@ -19,7 +19,8 @@ CLIENTS: Final = "clients"
 """The end of a link at which the clients are."""
 _LINK: Final = re.compile(r"(.+)→(.+)")
 _LOSSES: Final = ("files_with_lost_data", "lost_names")
-_NUMBERED: Final = re.compile(r"(?:n|node |replica[ -])(\d+)")
+PAIRS: Final = "fault_pairs"
+"""The field of a history's header in which the user names the annotations that belong together."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -84,33 +85,26 @@ class Fault:
         return f"{text} ({self.moment})" if self.moment else text
 
 
+def annotations_of(history: History) -> Faults:
+    """Return what the annotations of a history say."""
+    pairs = history.header.get(PAIRS)
+    return read_faults(timed_annotations(history), pairs if isinstance(pairs, Mapping) else None)
+
+
 def faults_of(history: History) -> list[Fault]:
     """Return the faults of a history, in the order in which they started."""
-    annotations = timed_annotations(history)
-    confirmed = _completion_times(annotations)
     injections: dict[object, list[Band]] = {}
-    for number, band in enumerate(read_faults(annotations).bands):
+    for number, band in enumerate(annotations_of(history).bands):
         identity = repr(band.value["starts"]) if "starts" in band.value else number
         injections.setdefault(identity, []).append(band)
     size = history.header.get("nodes", history.header.get("replicas"))
     if not isinstance(size, int):
         size = 0
-    faults = [_fault_of(bands, size, confirmed) for bands in injections.values()]
+    faults = [_fault_of(bands, size) for bands in injections.values()]
     return sorted(faults, key=lambda fault: fault.start)
 
 
-def _completion_times(annotations: Sequence[Event]) -> dict[int | None, int]:
-    """Map the time of each annotation that is recorded in two events to the time of the second."""
-    return {
-        first.time: second.time
-        for first, second in pairwise(annotations)
-        if (first.process, first.f) == (second.process, second.f)
-        and isinstance(first, Invocation)
-        and second.time is not None
-    }
-
-
-def _fault_of(bands: Sequence[Band], size: int, confirmed: Mapping[int | None, int]) -> Fault:
+def _fault_of(bands: Sequence[Band], size: int) -> Fault:
     """Join the bands of one injection into a cluster of `size` nodes."""
     first = bands[0]
     points = [band.value.get("crash_point") for band in bands]
@@ -119,12 +113,12 @@ def _fault_of(bands: Sequence[Band], size: int, confirmed: Mapping[int | None, i
         name=name_text(first.fault),
         nodes=_nodes(bands, size),
         start=first.start,
-        in_place=confirmed.get(first.start, first.start),
+        in_place=first.in_place or first.start,
         end=max(inf if band.end is None else band.end for band in bands),
         value=first.value,
         steps=tuple(band.start for band in bands[1:]),
-        is_crash=is_crash(first.kind, first.value),
-        is_pause=is_pause(first.kind, first.value),
+        is_crash=first.effect == "crash" or is_crash(first.kind, first.value),
+        is_pause=first.effect == "pause" or is_pause(first.kind, first.value),
         event=visible(max(str(band.value.get("event", "")) for band in bands)),
         action=_action(first),
         cut=_cut(first),
@@ -166,12 +160,6 @@ def _nodes(bands: Sequence[Band], size: int) -> tuple[str, ...]:
         for node in sorted(links_lost)
         if 2 * links_lost[node] >= size or frozenset((node, CLIENTS)) in links
     )
-
-
-def node_number(node: str) -> str:
-    """Return a name that is the same for `n2`, `node 2` and `replica 2`."""
-    numbered = _NUMBERED.fullmatch(node)
-    return numbered[1] if numbered else node
 
 
 def timed_annotations(history: History) -> Sequence[Event]:

@@ -6,21 +6,23 @@ are those of the operations that were called during the load.
 
 from bisect import bisect_left, bisect_right
 from collections import defaultdict
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Hashable, Iterable, Sequence
 from dataclasses import dataclass
 from functools import cached_property
 from itertools import chain, compress, count, pairwise
 from math import inf
-from operator import sub
+from operator import not_, sub
 from typing import Final, TypeVar
 
 from gong.harness.timeline.access import Access
+from gong.harness.timeline.answers import answer_test
 from gong.harness.timeline.load import Load, load_of
-from gong.harness.timeline.recoveries import recoveries_of
+from gong.harness.timeline.lone_failures import LoneFailures, clients_of
+from gong.harness.timeline.recoveries import Aftermath, aftermaths_of, recoveries_of, requests_met
 from gong.harness.timeline.shards import shards_of
-from gong.harness.timeline.successes import column_of, names_of
+from gong.harness.timeline.successes import column_of, names_of, operations_at
 from gong.harness.timeline.timeline import Timeline
-from gong.history import Outcome
+from gong.history import Operation, Outcome
 from gong.history.analysis import (
     NS_PER_S,
     UNAVAILABLE_S,
@@ -34,7 +36,6 @@ from gong.history.analysis import (
     waits_of,
 )
 from gong.history.columns import OUTCOMES
-from gong.history.operation import TAKES, reports_empty
 
 KINDS: Final = {"reads": (Access.READ,), "writes": (Access.WRITE, Access.UNKNOWN)}
 """The kinds of operation whose outages are found separately."""
@@ -60,7 +61,11 @@ class Availability:
 
     outages: Unavailability
     recoveries_s: list[float | None]
-    """For each fault, the time until the end of its outage, or None if there was no end."""
+    """For each fault, the time until the end of its outage. It is None if there was no end, or if the
+    fault met no request."""
+    met_requests: list[bool]
+    after_ends: list[Aftermath | None]
+    """For each fault, what followed its end. It is None without an end, or without later requests."""
 
 
 class Figures:
@@ -82,7 +87,7 @@ class Figures:
     @cached_property
     def counts(self) -> Counts:
         """The outcomes of all operations, including those after the load."""
-        return counts(self.timeline.timings)
+        return counts(self._recorded)
 
     @cached_property
     def load(self) -> Load:
@@ -121,7 +126,7 @@ class Figures:
     @cached_property
     def outages(self) -> Unavailability:
         """The periods in which clients waited, and no operation of any kind succeeded."""
-        return self._outages(self._waits(self._requests))
+        return self._outages(self._waits(self._served))
 
     @cached_property
     def served_share(self) -> float:
@@ -157,7 +162,8 @@ class Figures:
         leading: dict[str, str] = {}
         changes = 0
         for leader in self.timeline.leaders:
-            changes += leader.shard in leading and leader.time >= self.load.start and self._size > 0
+            is_new = leading.get(leader.shard, leader.name) != leader.name
+            changes += is_new and leader.time >= self.load.start and self._size > 0
             leading[leader.shard] = leader.name
         return changes
 
@@ -170,12 +176,57 @@ class Figures:
         ended = (bisect_right(ends, call) for call in compress(timings.calls, is_answered))
         return max(map(sub, count(1), ended), default=0)
 
+    @cached_property
+    def during_faults(self) -> list[Performance]:
+        """The performance of the operations of the load that were called during each fault.
+
+        A fault that nothing ended counts until the next one starts.
+        """
+        faults, timings, found = self.timeline.faults, self._timings, []
+        for fault, following in pairwise([*faults, None]):
+            assert fault is not None
+            end = fault.end if fault.end < inf or following is None else following.start
+            part = slice(bisect_left(timings.calls, fault.start), bisect_left(timings.calls, end))
+            outcomes = timings.outcomes[part]
+            took = map(sub, timings.returns[part], timings.calls[part])
+            latencies = sorted(compress(took, map(not_, outcomes)))  # OK has the index 0
+            ok, fail, unknown = map(outcomes.count, range(len(OUTCOMES)))
+            seconds = (min(end, self.load.end) - max(fault.start, self.load.start)) / NS_PER_S
+            found.append(
+                Performance(
+                    counts=Counts(ok=ok, fail=fail, unknown=unknown),
+                    throughput=ok / seconds if seconds > 0 else 0.0,
+                    latency=latency_of(latencies),
+                )
+            )
+        return found
+
+    @cached_property
+    def failures(self) -> dict[int, Operation]:
+        """The operations of the load that did not succeed, by their places in the order of calls."""
+        timings = self._timings
+        places = [*compress(count(), timings.outcomes)]
+        found = operations_at(
+            self.timeline.history.operations, (timings.positions[n] for n in places)
+        )
+        return dict(zip(places, found, strict=True))
+
+    @cached_property
+    def answers(self) -> list[int]:
+        """The keys of the `failures` that are responses of a working system."""
+        is_answer = answer_test(self.timeline.history)
+        return [
+            place
+            for place, each in self.failures.items()
+            if each.is_mismatch or (each.outcome is Outcome.FAILED and is_answer(each))
+        ]
+
     def rates(self, intervals: int) -> dict[str, list[float]]:
         """Return the responses per second in equal intervals of the load.
 
         There is a series for the successes of each of `KINDS` that the load has, and one for `errors`.
         """
-        load, timings = self.load, self._timings
+        load, timings = self.load, self._served
         step = (load.end - load.start) / intervals
         ends = {kind: each.ok_returns for kind, each in self._kinds.items()}
         ends["errors"] = sorted(compress(timings.returns, timings.outcomes))  # OK has the index 0
@@ -192,8 +243,19 @@ class Figures:
         return bisect_right(self.timeline.timings.calls, self.load.end)
 
     @cached_property
+    def _recorded(self) -> Timings:
+        """All operations. As in Jepsen's own statistics, a mismatch in its histories has failed."""
+        history, timings = self.timeline.history, self.timeline.timings
+        if not history.format.startswith("jepsen"):
+            return timings
+        names, accesses = names_of(history.operations), self.timeline.classified
+        reading = compress(count(), map(Access.READ.__eq__, accesses))
+        mismatches = [n for n in reading if names[n].lower() == "cas"]
+        return timings.with_outcome(Outcome.FAILED, timings.places_of(mismatches))
+
+    @cached_property
     def _timings(self) -> Timings:
-        timings = self.timeline.timings
+        timings = self._recorded
         return timings if self._size == len(timings.calls) else timings.chosen(b"\1" * self._size)
 
     def _of_load(self, column: Sequence[_T]) -> Sequence[_T]:
@@ -210,7 +272,7 @@ class Figures:
     @cached_property
     def _cells(self) -> dict[_Cell, list[float]]:
         """The latencies in each cell. They are sorted once, so that any group only merges them."""
-        timings, nodes = self._timings, self._of_load(column_of(self.timeline.history, "node"))
+        timings, nodes = self._timings, self._of_load(self._nodes)
         cells = defaultdict[_Cell, list[float]](list)
         labels = zip(self._names, nodes, timings.outcomes, strict=True)
         for cell, latency in zip(labels, map(sub, timings.returns, timings.calls), strict=True):
@@ -242,38 +304,31 @@ class Figures:
         )
 
     @cached_property
-    def _answers(self) -> list[int]:
-        """The places of the failures that are a working system's answers, and no sign of an outage.
-
-        Jepsen's clients record a cas that found another value, or an empty queue, as a failure.
-        """
-        history, timings = self.timeline.history, self._timings
-        is_jepsen = history.format.startswith("jepsen")
-        found = []
-        for place in compress(count(), timings.has(Outcome.FAILED)):
-            name = self._names[place].lower()
-            if name in TAKES or (is_jepsen and name == "cas"):
-                error = history.operations[timings.positions[place]].error
-                if error is None if name == "cas" else reports_empty(name, error):
-                    found.append(place)
-        return found
-
-    @cached_property
-    def _requests(self) -> Timings:
-        """The operations of the load that can show an outage."""
-        if not self._answers:
-            return self._timings
-        is_chosen = bytearray(b"\1" * self._size)
-        for place in self._answers:
-            is_chosen[place] = 0
-        return self._timings.chosen(bytes(is_chosen))
+    def _served(self) -> Timings:
+        """The operations of the load, among which the `answers` have succeeded."""
+        timings = self._timings
+        return timings.with_outcome(Outcome.OK, self.answers) if self.answers else timings
 
     @cached_property
     def _accesses(self) -> bytes:
         accesses = bytearray(self._of_load(self.timeline.classified))
-        for place in self._answers:
-            accesses[place] = Access.NONE
+        for place in self.answers:
+            accesses[place] = Access.READ
         return bytes(accesses)
+
+    @cached_property
+    def _clients(self) -> dict[int, Hashable] | list[Hashable]:
+        """The client of each operation of the load, by its position in the history."""
+        history, timings = self.timeline.history, self._timings
+        processes = self._of_load(column_of(history, "process"))
+        unknown = timings.has(Outcome.UNKNOWN)
+        found = clients_of(processes, unknown, history.header.get("concurrency"))
+        is_sorted = isinstance(self.timeline.timings.positions, range)
+        return found if is_sorted else dict(zip(timings.positions, found, strict=True))
+
+    @cached_property
+    def _nodes(self) -> list[str | None]:
+        return column_of(self.timeline.history, "node")
 
     @cached_property
     def _kinds(self) -> dict[str, Timings]:
@@ -285,22 +340,32 @@ class Figures:
             kind: accesses.translate(bytes(code in members for code in range(256)))
             for kind, members in KINDS.items()
         }
-        return {kind: self._timings.chosen(mask) for kind, mask in masks.items() if 1 in mask}
+        return {kind: self._served.chosen(mask) for kind, mask in masks.items() if 1 in mask}
 
     def _availabilities(self, kinds: dict[str, Timings]) -> dict[str, Availability]:
         found = {}
         for kind, timings in kinds.items() if self.timeline.history.has_times else ():
-            waits = self._waits(timings)
+            faults, waits = self.timeline.faults, self._waits(timings)
             recoveries = recoveries_of(
-                self.timeline.faults, waits, timings.ok_returns, threshold_s=self.threshold_s
+                faults, waits, timings.ok_returns, threshold_s=self.threshold_s
             )
-            found[kind] = Availability(outages=self._outages(waits), recoveries_s=recoveries)
+            met = requests_met(faults, timings, threshold_s=self.threshold_s)
+            pairs = list(zip(recoveries, met, strict=True))
+            found[kind] = Availability(
+                outages=self._outages(waits),
+                recoveries_s=[s if has_met or s != 0 else None for s, has_met in pairs],
+                met_requests=[has_met or s != 0 for s, has_met in pairs],
+                after_ends=aftermaths_of(faults, waits, timings, threshold_s=self.threshold_s),
+            )
         return found
 
     def _waits(self, timings: Timings) -> list[Wait]:
         if not self.timeline.history.has_times:
             return []
-        return waits_of(timings, threshold_s=self.threshold_s, end=self.load.end)
+        if not (waits := waits_of(timings, threshold_s=self.threshold_s, end=self.load.end)):
+            return []
+        lone = LoneFailures(timings, self._nodes, self._clients)
+        return [*lone.without(waits, self.threshold_s * NS_PER_S)]
 
     def _outages(self, waits: Sequence[Wait]) -> Unavailability:
         """Keep the parts that lie within the load. A run's start-up lasts until its first success."""

@@ -2,11 +2,12 @@
 
 from bisect import bisect_right
 from collections.abc import Sequence
-from itertools import islice, takewhile
-from typing import Final
+from itertools import accumulate, islice, takewhile
+from math import inf
+from typing import Final, NamedTuple
 
 from gong.harness.timeline.faults import Fault
-from gong.history.analysis import NS_PER_S, Wait
+from gong.history.analysis import NS_PER_S, Timings, Wait
 
 _GRACE_OF_STOP_S: Final = 1.0
 """A killed or paused node stops serving at once. Only its earlier responses may still arrive."""
@@ -64,6 +65,57 @@ def recoveries_of(
         else:
             found.append((chosen.end - fault.start) / NS_PER_S if chosen.has_ended else None)
     return found
+
+
+def requests_met(faults: Sequence[Fault], timings: Timings, *, threshold_s: float) -> list[bool]:
+    """Return for each fault whether a request was in flight at some time while it lasted."""
+    if not faults:
+        return []
+    # A request without a response may have been given up at any time.
+    ends = timings.returns
+    if inf in ends:
+        ends = [call if end == inf else end for call, end in zip(timings.calls, ends, strict=True)]
+    found, latest, seen = {}, -inf, 0
+    untils = [max(each.end, each.in_place + threshold_s * NS_PER_S) for each in faults]
+    for until in sorted(untils):
+        called = bisect_right(timings.calls, until)
+        latest = found[until] = max(latest, max(ends[seen:called], default=-inf))
+        seen = called
+    return [found[until] >= fault.start for fault, until in zip(faults, untils, strict=True)]
+
+
+class Aftermath(NamedTuple):
+    """How long an outage went on after a fault had ended. That is 0 if there was none."""
+
+    seconds: float
+    has_ended: bool = True
+
+
+def aftermaths_of(
+    faults: Sequence[Fault], waits: Sequence[Wait], timings: Timings, *, threshold_s: float
+) -> list[Aftermath | None]:
+    """Return what followed each fault's end, or None if it had none, or no request followed it.
+
+    The outage may also begin with the healing, as it does if a restarted node causes an election. It
+    is not counted beyond the start of the next fault, and not at all while another is in place.
+    """
+    starts, successes = [fault.start for fault in faults], timings.ok_returns
+    latest_ends = [-inf, *accumulate((fault.end for fault in faults), max)]
+
+    def after(end: float) -> Aftermath | None:
+        later = bisect_right(starts, end)
+        until = starts[later] if later < len(starts) else inf
+        place = bisect_right(waits, end, key=lambda wait: wait.end)
+        if place < len(waits) and (wait := waits[place]).start < until:
+            served = bisect_right(successes, wait.start)
+            if not served or successes[served - 1] <= end + threshold_s * NS_PER_S:
+                has_ended = wait.has_ended and wait.end <= until
+                found = Aftermath((min(wait.end, until) - end) / NS_PER_S, has_ended)
+                return None if latest_ends[later] > end else found
+        is_served = bisect_right(successes, until) > bisect_right(successes, end)
+        return Aftermath(0.0) if is_served else None
+
+    return [None if fault.end == inf else after(fault.end) for fault in faults]
 
 
 def _may_cause(fault: Fault, wait: Wait, served: float, slack: float) -> bool:

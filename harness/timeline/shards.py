@@ -2,7 +2,8 @@
 
 from functools import cache
 
-from gong.harness.timeline.faults import Fault, node_number
+from gong.harness.timeline.bands import node_number
+from gong.harness.timeline.faults import Fault
 from gong.harness.timeline.successes import column_of
 from gong.history import History
 

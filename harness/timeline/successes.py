@@ -1,8 +1,8 @@
 """The times at which the reads or the writes of a history succeeded."""
 
 from bisect import bisect_left, bisect_right
-from collections.abc import Sequence
-from itertools import compress
+from collections.abc import Iterable, Sequence
+from itertools import compress, groupby
 from math import inf
 from operator import and_
 from typing import Any, Literal
@@ -37,7 +37,7 @@ def names_of(operations: Sequence[Operation]) -> list[str]:
     return [operation.f for operation in operations]
 
 
-def column_of(history: History, field: Literal["key", "node", "session"]) -> list[Any]:
+def column_of(history: History, field: Literal["key", "node", "process", "session"]) -> list[Any]:
     """Return one field of each operation, without decoding the rest of it."""
     operations = history.operations
     if not isinstance(operations, OperationsView):
@@ -46,6 +46,17 @@ def column_of(history: History, field: Literal["key", "node", "session"]) -> lis
         return [None] * len(operations)
     values = {word: operations.columns.value(word) for word in set(words)}
     return list(map(values.__getitem__, words))
+
+
+def operations_at(operations: Sequence[Operation], indices: Iterable[int]) -> list[Operation]:
+    """Return the operations at these indices. Columns decode consecutive ones faster."""
+    if not isinstance(operations, OperationsView):
+        return [operations[index] for index in indices]
+    found: list[Operation] = []
+    for _, pairs in groupby(enumerate(indices), key=lambda pair: pair[1] - pair[0]):
+        run = [index for _, index in pairs]
+        found += operations.columns.operations(run[0], run[-1] + 1)
+    return found
 
 
 def classified(operations: Sequence[Operation], accesses: Accesses) -> bytes:

@@ -5,29 +5,35 @@ from functools import cached_property
 from math import inf
 
 from gong.harness.timeline.access import Access, Accesses
-from gong.harness.timeline.bands import Leader, read_faults
+from gong.harness.timeline.bands import Faults, Leader, Mark
 from gong.harness.timeline.coverage import Coverage, coverage_of
-from gong.harness.timeline.faults import Fault, faults_of, timed_annotations
+from gong.harness.timeline.faults import Fault, annotations_of, faults_of
+from gong.harness.timeline.load import LOAD_ENDS
 from gong.harness.timeline.successes import Successes, classified, names_of
-from gong.history import History
+from gong.history import History, Outcome
 from gong.history.analysis import Timings
 
 
 class Timeline:
     """The faults, leaders and successful operations of a history. Each is worked out only once."""
 
-    def __init__(
-        self, history: History, *, timings: Timings | None = None, model: object = None
-    ) -> None:
-        """`timings` saves computing them again. A user's `model` may say which operations read."""
+    def __init__(self, history: History, *, model: object = None) -> None:
+        """A user's `model` may say which operations read."""
         self.history = history
-        self._timings = timings
         self._model = model
 
     @cached_property
     def timings(self) -> Timings:
-        """The times of the operations."""
-        return self._timings or Timings(self.history.operations)
+        """The times of the operations. A read that returned nil has succeeded."""
+        timings, nil_reads = Timings(self.history.operations), self.history.nil_reads
+        return (
+            timings.with_outcome(Outcome.OK, timings.places_of(nil_reads)) if nil_reads else timings
+        )
+
+    @cached_property
+    def annotations(self) -> Faults:
+        """The bands, the single events and the leaders."""
+        return annotations_of(self.history)
 
     @cached_property
     def faults(self) -> list[Fault]:
@@ -37,7 +43,14 @@ class Timeline:
     @cached_property
     def leaders(self) -> list[Leader]:
         """Each change of leader that the history records."""
-        return read_faults(timed_annotations(self.history)).leaders
+        return self.annotations.leaders
+
+    @cached_property
+    def unpaired(self) -> list[Mark]:
+        """The events that are part of no fault. Those of a run are gong's own notes, and left out."""
+        marks = self.annotations.marks
+        is_run = "nemesis" in self.history.header or any(mark.f == LOAD_ENDS for mark in marks)
+        return [] if is_run else marks
 
     @cached_property
     def names(self) -> list[str]:

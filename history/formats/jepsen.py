@@ -7,7 +7,9 @@ invocation, the value in the `:ok` is the one that was written. These rules foll
 """
 
 import dataclasses
-from collections.abc import Callable, Hashable, Iterable, Iterator
+from collections.abc import Callable, Hashable, Iterable, Iterator, Sequence
+from itertools import compress
+from operator import ne
 from typing import Any, Final
 
 from msgspec import UNSET
@@ -117,8 +119,9 @@ def as_in_knossos(history: History, *, may_have_floats: bool = True) -> History:
     Unless `may_have_floats` is false, all values are searched for numbers such as 1 and 1.0.
     """
     operations, columns = history.operations, history.columns
-    count, line = 0, None
+    count, line, nil_reads = 0, None, []
     if is_nil_unknown(history):
+        recorded = _outcomes(operations)
         if columns is None:
             operations = list(operations)
             count, line = forget_nil_reads(operations)
@@ -127,12 +130,21 @@ def as_in_knossos(history: History, *, may_have_floats: bool = True) -> History:
             line = columns.line(first) if count else None
             columns = Columns(columns.native)  # the old wrapper may have cached stale ranks
             operations = OperationsView(columns)
+        nil_reads = [*compress(range(len(recorded)), map(ne, recorded, _outcomes(operations)))]
     warnings = list(history.warnings)
     if count:
         warnings.append(_nil_after_write(count, line))
     if may_have_floats and (number := number_twice(operations)) is not None:
         warnings.append(two_numbers(number, "Clojure"))
-    return dataclasses.replace(history, operations=operations, warnings=warnings, columns=columns)
+    return dataclasses.replace(
+        history, operations=operations, warnings=warnings, columns=columns, nil_reads=nil_reads
+    )
+
+
+def _outcomes(operations: Sequence[Operation]) -> Sequence[object]:
+    if isinstance(operations, OperationsView):
+        return bytes(operations.columns.native.outcome)
+    return [operation.outcome for operation in operations]
 
 
 def is_nil_unknown(history: History) -> bool:

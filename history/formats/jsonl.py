@@ -20,7 +20,7 @@ from gong.history.files.columnar import IS_NATIVE, read_into, start_of
 from gong.history.files.lines import decoded_lines, numbered
 from gong.history.files.opening import CBOR_SUFFIX
 from gong.history.history import History
-from gong.history.schema.fields import Record
+from gong.history.schema.fields import Record, unitless_time
 from gong.history.schema.header import VERSION, Records, take_header
 from gong.history.schema.kinds import is_finished
 from gong.history.schema.spellings import spellings
@@ -105,9 +105,10 @@ def read_natively(file: BinaryIO, source: str | None, format: str) -> History | 
         header, records = take_header(objects, source=source)
         if next(records, None) is None:
             number, first = next(lines, (number + 1, b""))
+    record = _record_in(first)
     reader = (
         OperationReader(number - 1, spellings())
-        if _begins_finished(first)
+        if is_finished(record)
         else EventReader(number - 1, bool(header), spellings())
     )
     columns = read_into(reader, file, _OBJECTS, first=first, warnings=warnings)
@@ -125,6 +126,7 @@ def read_natively(file: BinaryIO, source: str | None, format: str) -> History | 
         source=source,
         format=format,
         has_times=columns.native.has_times,
+        unitless_time=unitless_time(record),
         columns=columns,
     )
 
@@ -142,11 +144,11 @@ def _annotations(reader: "EventReader") -> list[Event]:
     return [msgspec.structs.replace(event, time=time) for event, time in times]
 
 
-def _begins_finished(line: bytes) -> bool:
+def _record_in(line: bytes) -> Record:
     try:
-        return is_finished(_OBJECTS.decode(line))
+        return _OBJECTS.decode(line)
     except (ValueError, RecursionError):
-        return False  # the reader reports what is wrong
+        return {}  # the reader reports what is wrong
 
 
 _JSON: Final = msgspec.json.Encoder(enc_hook=float)  # the hook encodes `Double`

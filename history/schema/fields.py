@@ -99,6 +99,20 @@ def plain(name: str) -> str:
     return "".join(filter(str.isalnum, name)).lower()
 
 
+def unitless_time(record: Record) -> str:
+    """Return a field of the record that holds a time in an unknown unit, or "".
+
+    gong's formats define `time`, `call` and `return` as nanoseconds.
+    """
+    scales = TIME | CALL | RETURN
+    for name, value in record.items():
+        is_time = plain(name) in scales and plain(name) not in ("time", "call", "return")
+        is_number = isinstance(value, int | float) or str(value).replace(".", "").isdecimal()
+        if is_time and scales[plain(name)] is None and is_number:
+            return name
+    return ""
+
+
 def describe_fields(names: Iterable[str]) -> str:
     """Format names as `the field a` or `the fields a and b`."""
     *others, last = names

@@ -4,6 +4,7 @@ The readers of all record-based formats use this module, so a field means the sa
 an array and in a table.
 """
 
+import dataclasses
 import re
 from collections.abc import Callable, Iterator
 from fractions import Fraction
@@ -18,7 +19,7 @@ from gong.history.event import KINDS, Event, Value
 from gong.history.history import History, history_of
 from gong.history.pairing import NEMESIS
 from gong.history.schema.dialects import Dialect, EventDialect, FinishedDialect
-from gong.history.schema.fields import Record, describe_fields
+from gong.history.schema.fields import Record, describe_fields, unitless_time
 from gong.history.schema.finished import Finished, ranked
 from gong.history.schema.header import Records, take_header
 from gong.history.schema.kinds import is_finished
@@ -56,6 +57,7 @@ def read_records(
     first = next(records, None)
     if first is not None:
         records = chain([first], records)
+    unitless = unitless_time(first[1]) if first else ""
     if first is not None and is_finished(first[1]):
         reader = _Reader(FinishedDialect, source, understand)
         operations = ranked(reader.finished(records), source=source)
@@ -66,6 +68,7 @@ def read_records(
             warnings=warnings,
             source=source,
             format=format,
+            unitless_time=unitless,
         )
     reader = _Reader(EventDialect, source, understand)
     events = in_order(reader.events(records), source=source, warnings=warnings)
@@ -74,7 +77,7 @@ def read_records(
         history.operations, has_times=history.has_times, source=source
     )
     warnings += [reader.contradiction] if reader.contradiction else []
-    return history
+    return dataclasses.replace(history, unitless_time=unitless)
 
 
 def events_of_records(records: Records) -> list[Event]:

@@ -18,7 +18,7 @@ def test_the_page_has_plots_and_no_markup_from_a_name(tmp_path):
     files, page = [tmp_path / HOSTILE, tmp_path / "other"], tmp_path / "stats.html"
     for file in files:
         generate(file, seed=2)
-    write_html(page, groups_of(measure_all([*map(str, files)], page=page)))
+    write_html(page, groups_of(measure_all([*map(str, files)], page=page)[0]))
     document = open_page(page, tmp_path / "profile")
     assert {"svg", "path", "table"} <= set(document.tags)
     assert {"img", "script"}.isdisjoint(document.tags)

@@ -1,8 +1,8 @@
 // Latency (log scale), throughput, and the overview, all on the shared time axis.
 
-const LATENCY_HEIGHT = 180;
-const RATE_HEIGHT = 84;
-const OVERVIEW_HEIGHT = 46;
+const LATENCY_HEIGHT = 96;
+const RATE_HEIGHT = 52;
+const OVERVIEW_HEIGHT = 34;
 const AXIS_HEIGHT = 22;
 
 const BUCKET_MIN = 3; // the minimum number of operations for meaningful quantiles
@@ -179,16 +179,8 @@ function drawRate(canvas) {
   wash(pen, RATE_HEIGHT);
   timeGrid(pen, RATE_HEIGHT);
   pen.translate(0, 8);
-  const { perSecond } = rateBars(pen, view.from, view.to, (t) => view.x(t), RATE_HEIGHT - 14, bucketPixels());
+  const { perSecond } = rateBars(pen, view.from, view.to, (t) => view.x(t), RATE_HEIGHT - 12, bucketPixels());
   pen.translate(0, -8);
-  const { reads = [], writes = [] } = data.unavailableFor;
-  for (const [periods, colour] of [[reads, ink.read], [writes, ink.ok], [data.unavailable, ink.text]]) {
-    pen.fillStyle = colour;
-    for (const [start, end] of periods) {
-      const from = view.x(start);
-      pen.fillRect(from, RATE_HEIGHT - 4, Math.max(view.x(end) - from, 2), 4);
-    }
-  }
   pen.restore();
   gutterText(pen, formatRate(perSecond), 9);
   gutterText(pen, "0", RATE_HEIGHT - 8);

@@ -7,7 +7,7 @@ const FAULT_LANES_MAX = 7; // of one name; further bands overlap
 const bandEnd = (band) => (band.end === null ? EXTENT.to : band.end);
 const bandInk = (band) => ink["fault-" + band.family];
 
-/** Rows of the fault panel: the leaders of each shard, then each name, with more rows where its bands overlap. */
+/** Rows of the fault panel: the outages, the leaders of each shard, then each name, with more rows where its bands overlap. */
 function faultRows() {
   const emptyRow = (name) => ({ name, bands: [], marks: [] });
   const byName = new Map();
@@ -29,7 +29,8 @@ function faultRows() {
     ...emptyRow(shards.length > 1 && shard ? `shard ${shard} leader` : "leader"),
     leaders: data.leaders.filter((leader) => leader.shard === shard),
   }));
-  return leaders.concat(...byName.values());
+  const outages = Object.entries(data.outages).map(([kind, periods]) => ({ ...emptyRow(`${kind} unavailable`), periods }));
+  return outages.concat(leaders, ...byName.values());
 }
 
 const FAULT_ROWS = faultRows();
@@ -57,6 +58,7 @@ function drawFaults(canvas) {
   timeGrid(pen, FAULTS_HEIGHT);
   FAULT_ROWS.forEach((row, position) => {
     const top = position * LANE + 3;
+    if (row.periods) drawOutages(pen, row.periods, top);
     if (row.leaders) drawLeaders(pen, row.leaders, top);
     drawBands(pen, row.bands, top);
     drawMarks(pen, row.marks, top);
@@ -64,11 +66,19 @@ function drawFaults(canvas) {
   pen.restore();
 }
 
+function drawOutages(pen, periods, top) {
+  pen.fillStyle = ink.text;
+  for (const [start, end] of periods) {
+    const from = view.x(start);
+    pen.fillRect(from, top + 3, Math.max(view.x(end) - from, 2), LANE - 10);
+  }
+}
+
 function drawLeaders(pen, leaders, top) {
   leaders.forEach((leader, position) => {
     const from = view.x(leader.time);
     const next = leaders[position + 1];
-    const to = view.x(next ? next.time : EXTENT.to);
+    const to = view.x(leader.killed ?? (next ? next.time : EXTENT.to));
     pen.fillStyle = position % 2 ? ink["leader-other"] : ink.leader;
     pen.fillRect(from, top, Math.max(to - from - 1, 1), LANE - 4);
     boxText(pen, leader.name, from, to, top, ink.text);
@@ -126,6 +136,8 @@ function faultAt(x, y) {
     const until = band.end === null ? "to the end" : `for ${formatDuration(band.end - band.start)}`;
     return `${band.kind} on ${band.target} ${band.detail} at ${formatTime(band.start)}, ${until}`;
   }
+  const period = row.periods?.find(([start, end]) => start - near < time && time < end + near);
+  if (period) return `${row.name} at ${formatTime(period[0])}, for ${formatDuration(period[1] - period[0])}`;
   const leader = row.leaders && row.leaders.findLast((each) => each.time <= time);
-  return leader ? `${leader.name} leads from ${formatTime(leader.time)} ${leader.detail}` : "";
+  return leader && time < (leader.killed ?? Infinity) ? `${leader.name} leads from ${formatTime(leader.time)} ${leader.detail}` : "";
 }

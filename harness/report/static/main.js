@@ -4,7 +4,8 @@ const element = (id) => document.getElementById(id);
 const page = document.documentElement;
 const scroller = element("scroller");
 const grouping = element("grouping");
-const ROWS_HEIGHT_MIN = 180;
+const STACK_MARGINS = 40;
+const ROWS_HEIGHT_MIN = 144;
 const ROWS_HEIGHT_MAX = 560;
 const FAULTS_KEPT_MAX = 110; // how much of the fault panel stays on the screen above the rows
 const KEYS_MAX = 500; // the maximum number of keys to suggest; other keys can be typed
@@ -14,7 +15,8 @@ for (const id of operations.key) if (id >= 0) keyIds.set(text(id), id);
 
 /** Give the rows the height that leaves room on the screen for the table below them, and return it. */
 function resizeRows() {
-  const others = element("toolbar").offsetHeight + Math.min(FAULTS_HEIGHT, FAULTS_KEPT_MAX) + AXIS_HEIGHT;
+  const charts = element("charts").offsetHeight + OVERVIEW_HEIGHT + STACK_MARGINS;
+  const others = element("toolbar").offsetHeight + charts + Math.min(FAULTS_HEIGHT, FAULTS_KEPT_MAX) + AXIS_HEIGHT;
   const room = window.innerHeight - others - (element("panels")?.offsetHeight ?? 0);
   const most = Math.min(Math.max(room, ROWS_HEIGHT_MIN), ROWS_HEIGHT_MAX);
   const height = Math.min(Math.max(shown.lanes * PITCH, PITCH) + 2, most);

@@ -18,11 +18,11 @@ from gong.harness.planning.options import RunOptions
 from gong.harness.run.checks.findings import UNLESS_FAILED, EndedRun, Finding, Level, findings
 from gong.harness.run.result import FindingKind
 from gong.harness.run.topology import REPLICAS, Topology
-from gong.harness.timeline.coverage import Coverage
+from gong.harness.timeline.coverage import Coverage, by_kind
 from gong.harness.timeline.timeline import Timeline
 from gong.harness.workloads.transactions import too_little_contention
 from gong.harness.workloads.validity import too_few_successes, too_slow_before
-from gong.history import History, Outcome
+from gong.history import Outcome
 
 SPECIAL_FAULTS: Final = "special faults"
 """The subject of a run that is too quiet, and has only faults for which many systems offer no target."""
@@ -220,18 +220,6 @@ def _cause(options: RunOptions) -> str:
     return f": {_BYPASS}" if options.network == "proxies" else ""
 
 
-def fault_warnings(history: History) -> Iterator[str]:
-    """Yield a warning for each kind of fault during which no operation started and succeeded."""
-    for kind, faults in _by_kind(Timeline(history).coverage).items():
-        if not any(each.reads or each.writes for each in faults):
-            fault = "the fault" if kind == "fault" else f'the fault "{kind}"'
-            yield (
-                f"no operation succeeded during {fault}, which the history marks "
-                f"{times(len(faults))}, so the verdict says nothing about requests that are served "
-                "during that fault"
-            )
-
-
 def run_warnings(
     timeline: Timeline,
     *,
@@ -244,7 +232,7 @@ def run_warnings(
     unread, unstopped = timeline.unread_clocks, _unstopped(timeline)
     of_failovers = {fault.name for fault in timeline.faults if fault.declared.tests_failover}
     warnings = []
-    for kind, faults in _by_kind(timeline.coverage).items():
+    for kind, faults in by_kind(timeline.coverage).items():
         gaps: list[_Gap] = []
         # Nothing can succeed while all nodes are down. Such a fault tests the recovery.
         if any(topology.may_serve_without(len(each.nodes), size) for each in faults):
@@ -336,10 +324,3 @@ def _missing_operations(faults: Sequence[Coverage], timeline: Timeline) -> list[
             )
         ]
     return []
-
-
-def _by_kind(covered: Sequence[Coverage]) -> dict[str, list[Coverage]]:
-    kinds: dict[str, list[Coverage]] = {}
-    for fault in covered:
-        kinds.setdefault(fault.fault, []).append(fault)
-    return kinds

@@ -6,8 +6,7 @@ from itertools import pairwise
 from math import inf
 
 from gong.harness.faults.interface import Kill
-from gong.harness.timeline.bands import Leader
-from gong.harness.timeline.faults import node_number
+from gong.harness.timeline.bands import Leader, node_number
 from gong.history.analysis import NS_PER_S
 
 

@@ -190,7 +190,7 @@ def guarantees_of(
 def _check_model(model: Model, history: History, guarantee: str, budget: Budget) -> Verdict:
     try:
         verdict = check(history, model, budget=budget, consistency=guarantee)
-        return with_faults(verdict, history, model)
+        return with_faults(verdict, history, model, consistency=guarantee)
     except (Exception, SystemExit) as why:
         cause = (isinstance(why, CheckerError) and why.__cause__) or why
         if not is_built_in(model) and place_in_user_code(cause):

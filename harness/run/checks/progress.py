@@ -18,7 +18,8 @@ from gong.harness.formatting.plurals import count_of
 from gong.harness.run.checks.findings import UNLESS_FAILED, EndedRun, Finding, Level
 from gong.harness.run.result import FindingKind
 from gong.harness.timeline.access import Access
-from gong.harness.timeline.faults import CLIENTS, Fault, node_number
+from gong.harness.timeline.bands import node_number
+from gong.harness.timeline.faults import CLIENTS, Fault
 from gong.harness.timeline.timeline import Timeline
 from gong.history import Outcome
 from gong.history.analysis import NS_PER_S

@@ -42,12 +42,13 @@ async def _record(cluster: SystemCluster, context: RunContext) -> None:
     known = None
 
     def has_changed() -> bool:
-        return cluster.leader not in (None, known)
+        return cluster.leader != known
 
     while True:
         await until(has_changed)
-        known = cluster.leader
-        assert known is not None
+        # A node that leads again after a crash is recorded again, because the crash ended its lead.
+        if (known := cluster.leader) is None:
+            continue
         named = cluster.named(known)
         context.progress.leader = str(named["node"])
         context.recorder.annotate("nemesis", "leader", dict(named))

@@ -204,6 +204,9 @@ class RunDirectory:
 
     def _link_latest(self) -> None:
         link = self.path.parent / "latest"
+        # gong's link names a sibling. Anything else, such as the link of a Jepsen store, is the user's.
+        if len(link.readlink().parts) > 1 if link.is_symlink() else link.exists():
+            return
         fresh = self.path.parent / f".latest-{os.getpid()}"
         fresh.unlink(missing_ok=True)
         fresh.symlink_to(self.path.name)

@@ -50,7 +50,7 @@ def report(tmp_path):
 
 def test_the_figure_the_chart_and_the_table_show_the_same_outages(report):
     result, page, data = report
-    ((begin, end),) = data["unavailable"]
+    ((begin, end),) = data["outages"]["reads"]
     assert round((end - begin) / 1e9, 3) == result["unavailable_s"]
     assert "<dt>unavailable</dt><dd>3.0 s" in page
     assert "Of 3.0 s in total, 2.0 s were during faults." in page
@@ -71,9 +71,8 @@ def test_the_chart_marks_an_outage_of_the_writes_alone(tmp_path):
     directory.write_result(RunResult.of(result))
     page = write_run_report(directory.path).read_text()
     data = json.loads(re.search(r'id="data">(.*?)</script>', page)[1])
-    ((begin, end),) = data["unavailableFor"].pop("writes")
-    assert (round((end - begin) / 1e9), data["unavailable"], data["unavailableFor"]) == (1, [], {})
-    assert "unavailable for writes</i>" in page
+    ((begin, end),) = data["outages"].pop("writes")
+    assert (round((end - begin) / 1e9), data["outages"]) == (1, {})
 
 
 def test_faults_have_the_same_names_times_and_count_everywhere(report):

@@ -128,11 +128,11 @@ def test_start_and_stop_pair_by_their_subject() -> None:
             note(1, "start-partition"),
             note(2, "start-skew"),
             note(3, "stop-partition"),
-            note(4, "bump-clock"),
+            note(4, "check-offsets"),
         ]
     )
     assert [(band.kind, band.end) for band in faults.bands] == [("partition", 3), ("skew", None)]
-    assert faults.marks == [Mark(f="bump-clock", target="cluster", time=4)]
+    assert faults.marks == [Mark(f="check-offsets", target="cluster", time=4)]
 
 
 def test_a_pause_ends_with_a_resume_of_the_same_replica() -> None:

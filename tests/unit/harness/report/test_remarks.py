@@ -71,7 +71,7 @@ async def test_skipped_faults_warnings_and_notes_are_shown_with_any_verdict(tmp_
         for part in ("power-cut, disk-full: install FUSE", "beware", "7 lost writes"):
             assert part in text, place
         assert "\x1b" not in text
-    assert "<i>" not in shown["report"]
+    assert "beware &lt;i&gt;" in shown["report"]
 
 
 @pytest.mark.parametrize("other", [{}, {"last_read": STALE}, {"stuck": "down"}, {"problem": "x"}])

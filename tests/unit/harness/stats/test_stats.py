@@ -69,7 +69,7 @@ def test_the_terminal_the_json_and_the_page_show_an_outage_of_writes(gong):
     text = gong("stats", "run", "--html", "page.html").out
     assert "220 operations in 11 s (not counting 1 after the load), 1 fault" in text
     page = re.sub(r"<t[dh][^>]*>|</?tr>", " ", Path("page.html").read_text())
-    for row in ("writes 1 10.0 10.0", "kill n1 0.5 - 0 10.0", "get 110 0 0 10 1 1 1 1"):
+    for row in ("writes 1 10.0 10.0", "kill n1 0.5 - 0 10.0 -", "get 110 0 0 10 1 1 1 1"):
         assert row.split() in rows(text)
         assert row.split() in rows(page)
 
@@ -226,7 +226,9 @@ def test_an_outage_that_no_fault_began_is_mentioned(gong, tmp_path):
             run.wait(3)
             run.put(1)
     text = " ".join(gong("stats", str(run.history)).out.split())
-    assert "No recovery includes 1 outage of writes; it began at 4.0 s and lasted 2.00 s." in text
+    assert (
+        "gong found no fault for 1 outage of writes; it began at 4.0 s and lasted 2.00 s." in text
+    )
 
 
 def test_a_kill_names_the_replicas_of_all_shards_in_its_process(gong):

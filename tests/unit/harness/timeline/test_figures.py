@@ -11,6 +11,7 @@ from gong.harness.timeline.faults import faults_of
 from gong.harness.timeline.figures import Figures
 from gong.harness.timeline.timeline import Timeline
 from gong.history import load
+from tests.support.harness.jepsen_histories import history_of, operation
 from tests.support.harness.scripted_run import ScriptedRun
 
 
@@ -152,8 +153,8 @@ def jepsen(*events):
     [("cas", "nil", 0), ("cas", ":timeout", 3), ("dequeue", ":empty", 0), ("dequeue", ":down", 3)],
 )
 def test_a_failure_that_is_an_answer_is_no_outage(f, error, outage_s):
-    request = f":process 0, :f :{f}, :value {'[1 2]' if f == 'cas' else 'nil'}"
-    history = jepsen(*[f":type :invoke, {request}", f":type :fail, {request}, :error {error}"] * 2)
+    value = "[1 2]" if f == "cas" else "nil"
+    history = history_of(*(operation(ms, f, value, end="fail", error=error) for ms in (0, 2_995)))
     assert Figures(Timeline(history)).outages.total_s == outage_s
 
 

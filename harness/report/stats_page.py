@@ -11,12 +11,13 @@ from markupsafe import Markup
 
 from gong.harness.formatting.text import name_text, visible
 from gong.harness.report.assembly import asset, content_hash, template, write_page
+from gong.harness.report.stats_plots import WIDTH, Plot, colour, dot_plot, latency_plot, rate_plot
 from gong.harness.stats.comparison import Group
-from gong.harness.stats.plots import WIDTH, Plot, colour, dot_plot, latency_plot, rate_plot
 from gong.harness.stats.summary import Measured
 from gong.harness.stats.tables import (
     HEADINGS,
     Table,
+    difference_of,
     headline,
     seconds_text,
     tables_of_groups,
@@ -26,7 +27,6 @@ from gong.harness.timeline.figures import KINDS
 
 _RUNS_MAX: Final = 12
 """The number of runs of each group whose own plots and tables the page has."""
-_ROWS_MAX: Final = 300
 _DOT_PLOTS: Final = {
     "throughput": "Successful operations per second",
     "p50_ms": "p50 latency, ms",
@@ -59,6 +59,7 @@ def write_stats_page(path: Path, groups: Sequence[Group], caveats: Sequence[str]
     page = template("stats.html").render(
         title=groups[0].name if len(groups) == 1 else f"{len(histories):,} histories",
         is_single=is_single,
+        difference=difference_of(groups) if groups[1:] else "",
         caveats=caveats,
         warnings=[
             visible(f"{each.summary.name}: {warning}")
@@ -76,7 +77,6 @@ def write_stats_page(path: Path, groups: Sequence[Group], caveats: Sequence[str]
             for number, (group, members) in enumerate(zip(groups, shown, strict=True))
         ],
         width=WIDTH,
-        rows_max=_ROWS_MAX,
         style=Markup(style),  # noqa: S704 - our own files
         style_hash=content_hash(style),
         script_hash=content_hash(""),
@@ -92,7 +92,7 @@ def _dot_plots(groups: Sequence[Group]) -> list[Plot | None]:
         found = group.recoveries(kind)
         if found.without_end:
             return f"{found.without_end:,} without an end"
-        return "" if found.seconds else "no outage"
+        return "" if found.seconds else "no outage" if found.measured else "no fault met requests"
 
     return [
         *(

@@ -1,0 +1,41 @@
+"""Say what a history does not show about its faults and its times."""
+
+from collections.abc import Iterator, Sequence
+from typing import Final
+
+from gong.harness.formatting.plurals import times
+from gong.harness.formatting.text import name_text
+from gong.harness.timeline.coverage import by_kind
+from gong.harness.timeline.timeline import Timeline
+from gong.harness.timeline.units import doubt_about_unit
+from gong.history import History
+
+_NAMES_MAX: Final = 8
+
+
+def fault_warnings(history: History) -> Iterator[str]:
+    """Yield a warning for each kind of fault during which no operation started and succeeded."""
+    for kind, faults in by_kind(Timeline(history).coverage).items():
+        if not any(each.reads or each.writes for each in faults):
+            fault = "the fault" if kind == "fault" else f'the fault "{kind}"'
+            yield (
+                f"no operation succeeded during {fault}, which the history marks "
+                f"{times(len(faults))}, so the verdict says nothing about requests that are served "
+                "during that fault"
+            )
+
+
+def doubts_about(timeline: Timeline) -> Iterator[str]:
+    """Yield a warning for each thing that gong could not interpret, and that the user can declare."""
+    if doubt := doubt_about_unit(timeline.history, timeline.timings):
+        yield doubt
+    if names := [*dict.fromkeys(mark.f for mark in timeline.unpaired if not mark.is_healing)]:
+        yield (
+            f"gong cannot tell whether these events begin or end a fault: {listed(names)}; pass "
+            "--pair START=END for each fault, or --pair NAME if it is a single action"
+        )
+
+
+def listed(names: Sequence[str]) -> str:
+    """Join the first few names."""
+    return ", ".join(map(name_text, names[:_NAMES_MAX])) + (", …" if names[_NAMES_MAX:] else "")
