@@ -13,6 +13,7 @@ from typing import Final
 
 import click
 
+from gong.harness.cli.guesses import hint_for_command, hint_for_option
 from gong.harness.cli.short_help import add_short_help, is_short
 from gong.harness.errors import InputError as InputError, as_input_error
 from gong.harness.exit_codes import ExitCode as ExitCode, exit_code_of
@@ -122,10 +123,17 @@ class _LazyGroup(click.Group):
     def resolve_command(
         self, ctx: click.Context, args: list[str]
     ) -> tuple[str | None, click.Command | None, list[str]]:
+        if args[0] == "help":
+            if not args[1:]:
+                echo(ctx.get_help())
+                ctx.exit()
+            args = [*args[1:], "--help"]
         if args[0] not in _COMMANDS and not args[0].startswith("-") and not ctx.resilient_parsing:
             from gong.checker.support.spelling import suggestion  # noqa: PLC0415 - slow to import
 
             hint = suggestion(args[0], _COMMANDS) or "; `gong -h` lists the commands"
+            if known := hint_for_command(args[0]):
+                hint = f"; {known}"
             ctx.fail(f"there is no command {args[0]!r}{hint}")
         return super().resolve_command(ctx, args)
 
@@ -170,6 +178,10 @@ def _perform(arguments: list[str] | None) -> int:
     except click.exceptions.NoArgsIsHelpError as question:
         echo(question.format_message())
         return ExitCode.VALID
+    except click.NoSuchOption as error:
+        hint = hint_for_option(error.ctx.command.name if error.ctx else None, error.option_name)
+        message = f"there is no option {error.option_name}; {hint}"
+        raise InputError(message if hint else error.format_message()) from error
     except click.UsageError as error:
         raise InputError(error.format_message()) from error
     except click.exceptions.Abort:

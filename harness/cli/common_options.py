@@ -36,6 +36,7 @@ A default is a tuple of one value.
 """
 _VERBOSE = "gong.verbose"
 verbose_option = click.option(
+    "-v",
     "--verbose",
     is_flag=True,
     expose_value=False,

@@ -19,6 +19,7 @@ from gong.history.files.opening import Source
 _Command = TypeVar("_Command", bound=Callable[..., Any])
 
 STDIN: Final = "-"
+_LATEST: Final = "runs/latest"
 
 
 class InRunDirectory(str):
@@ -91,6 +92,13 @@ class FileReport(NamedTuple):
     words: str = ""
     span: Any = None
     """When the history was recorded: a `gong.history.formats.merge.Span`, if that is known."""
+
+
+def latest_run() -> str:
+    """Return the run that a command looks at if it has no argument. Raises InputError."""
+    if not Path(_LATEST).is_dir():
+        raise InputError(f"there is no {_LATEST} here; name a run or a history file")
+    return _LATEST
 
 
 def source_of(name: str) -> Source:

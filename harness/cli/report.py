@@ -1,5 +1,6 @@
 """`gong report`: build the HTML report of a run, a history or a directory of runs."""
 
+import webbrowser
 from math import isfinite
 from pathlib import Path
 from typing import Any
@@ -9,7 +10,7 @@ import click
 from gong.harness.cli import ExitCode, InputError
 from gong.harness.cli.check import CheckOptions, history_options
 from gong.harness.cli.common_options import single_option
-from gong.harness.cli.files import STDIN, HistoryFile, keep_apart
+from gong.harness.cli.files import STDIN, HistoryFile, keep_apart, latest_run
 from gong.harness.cli.models import names_built_in_model
 from gong.harness.cli.outputs import write_files
 from gong.harness.cli.timeline_options import Declarations, timeline_options
@@ -33,7 +34,7 @@ Examples:
 
 
 @click.command(name="report", epilog=_EPILOG)
-@click.argument("run", metavar="RUN_OR_FILE", type=click.Path(path_type=Path))
+@click.argument("run", metavar="[RUN_OR_FILE]", default=latest_run, type=click.Path(path_type=Path))
 @single_option("--key", metavar="KEY", help="Show the operations on this key in the timeline.")
 @single_option(
     "--from",
@@ -45,6 +46,7 @@ Examples:
 @single_option(
     "--to", "to_s", type=float, metavar="SECONDS", help="Show the operations until this time."
 )
+@click.option("--open", "opens", is_flag=True, help="Also show the page in a web browser.")
 @timeline_options
 @history_options
 def command(
@@ -52,11 +54,12 @@ def command(
     key: str | None,
     from_s: float | None,
     to_s: float | None,
+    opens: bool,
     **given: Any,  # noqa: ANN401 - fields of `Declarations` and `CheckOptions`
 ) -> ExitCode:
     """Build the HTML report of a run, a history or a directory of runs, and print its path.
 
-    For a run directory, gong rebuilds report.html from the stored history, options and verdict.
+    For a run directory, by default runs/latest, gong rebuilds report.html from the stored files.
     For a directory of runs or suites, it writes the overview that `gong serve` shows to index.html.
 
     Any other history is read and checked as by `gong check`, and so is that of a run if you pass
@@ -90,6 +93,8 @@ def command(
                 HistoryFile().convert(run, None, None), options, excerpt, declared
             )
     echo(str(report))
+    if opens and not webbrowser.open(report.resolve().as_uri()):
+        echo("gong: no web browser was found; open the page yourself", err=True)
     return ExitCode.VALID
 
 

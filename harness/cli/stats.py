@@ -11,7 +11,7 @@ import click
 import msgspec
 
 from gong.checker.support.garbage import without_gc
-from gong.command_line import Finite
+from gong.command_line import SECONDS
 from gong.harness.cli import ExitCode, InputError
 from gong.harness.cli.common_options import file_option, single_option
 from gong.harness.cli.files import (
@@ -20,6 +20,7 @@ from gong.harness.cli.files import (
     format_option,
     keep_apart,
     keyed_option,
+    latest_run,
     load_history,
 )
 from gong.harness.cli.timeline_options import Declarations, timeline_options
@@ -54,16 +55,14 @@ _load: Final = partial(load_history, format_name="auto", keyed=None)
 
 
 def _limit_option(flag: str, name: str, text: str) -> Callable[[Any], Any]:
-    seconds = Finite(min=0, min_open=True)
-    return single_option(flag, name, type=seconds, metavar="SECONDS", help=text)
+    return single_option(flag, name, type=SECONDS, metavar="SECONDS", help=text)
 
 
 @click.command("stats", epilog=_EPILOG)
 @click.argument(
     "arguments",
-    metavar="RUN_OR_FILE...",
+    metavar="[RUN_OR_FILE]...",
     nargs=-1,
-    required=True,
     type=click.Path(exists=True, allow_dash=True),
 )
 @file_option("--html", "page", help="Also write a self-contained page with plots.")
@@ -91,9 +90,9 @@ def command(
 ) -> ExitCode:
     """Show how a system behaved: its rates, latencies, outages and recoveries from faults.
 
-    RUN_OR_FILE is a run directory or any history that `gong check` reads. A suite, a directory
-    of runs or a Jepsen store stands for all its runs. Several histories are shown side by side, and
-    the runs in one directory that differ only in their seeds are grouped to show their spread.
+    RUN_OR_FILE is a run directory or any history that `gong check` reads, by default runs/latest. A
+    suite, a directory of runs or a Jepsen store stands for all its runs. Several histories are shown
+    side by side, and the runs in one directory that differ only in their seeds are grouped.
     """
     declared = Declarations.taken_from(reading)
     limits, events = Limits(unavailable_s, recovery_s), set[str | None]()
@@ -104,7 +103,9 @@ def command(
         return history
 
     limit_s = min(filter(None, limits), default=None)
-    histories, skipped = measure_all(arguments, page=page, load=load, limit_s=limit_s)
+    histories, skipped = measure_all(
+        arguments or [latest_run()], page=page, load=load, limit_s=limit_s
+    )
     declared.require_events(events)
     groups = groups_of(histories, joins_seeds=not each)
     judgement = judge(histories, skipped, limits) if any(limits) else None

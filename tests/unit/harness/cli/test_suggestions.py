@@ -7,6 +7,7 @@ from gong.harness.cli import _COMMANDS, ExitCode, group, main, run
 from gong.harness.cli.numbers import SECONDS
 from gong.harness.cli.reference import _subcommands
 from gong.harness.cli.run_options import given_in
+from tests.support.harness.scripted_run import ScriptedRun
 
 
 def gong(*arguments):
@@ -27,7 +28,13 @@ def test_a_time_may_have_units(text, seconds):
     ("arguments", "says"),
     [
         ("rnu", "there is no command 'rnu'; did you mean run?"),
-        ("help", "`gong -h` lists the commands"),
+        ("xyzzy", "`gong -h` lists the commands"),
+        ("compare a b", "`gong stats RUN RUN` compares runs"),
+        ("test", "did you mean run, or search?"),
+        ("run --duration 5", "did you mean --time-limit?"),
+        ("search --duration 5", "did you mean --time?"),
+        ("stats --key k1", "`gong report` can show a part"),
+        ("run --faults leader-kill", "did you mean kill-leader?"),
         ("run --faults kil-leader", "did you mean kill-leader?"),
         ("run --faults all,-power-cutt", "did you mean power-cut?"),
         ("run --workload regster", "did you mean register?"),
@@ -42,6 +49,26 @@ def test_a_wrong_guess_gets_one_line_with_the_right_one(arguments, says, capsys)
     assert gong(*arguments.split()) == ExitCode.WRONG_INPUT
     [line] = capsys.readouterr().err.splitlines()
     assert says in line
+
+
+@pytest.mark.parametrize("command", ["", "stats", "admin status"])
+def test_help_is_also_a_command(command, capsys):
+    assert gong(*command.split(), "--help") == ExitCode.VALID
+    expected = capsys.readouterr().out
+    assert gong("help", *command.split()) == ExitCode.VALID
+    assert capsys.readouterr().out == expected
+
+
+@pytest.mark.parametrize(("command", "says"), [("stats", "1 operation in"), ("report", ".html")])
+def test_the_latest_run_is_the_default(command, says, tmp_path, monkeypatch, capsys):
+    monkeypatch.chdir(tmp_path)
+    assert gong(command) == ExitCode.WRONG_INPUT
+    assert "there is no runs/latest here" in capsys.readouterr().err
+    (tmp_path / "runs/latest").mkdir(parents=True)
+    with ScriptedRun(tmp_path / "runs/latest") as scripted:
+        scripted.put(1)
+    assert gong(command) == ExitCode.VALID
+    assert says in capsys.readouterr().out
 
 
 def test_a_file_in_the_wrong_place_names_the_right_one(tmp_path, capsys):
