@@ -22,6 +22,7 @@ from typing import Final
 
 from benchmarks.real_bugs.searching import Record, search
 from benchmarks.scoreboard import adapter
+from benchmarks.scoreboard.hashicorp import adapter as hashicorp
 from benchmarks.tables import add_write_option, table_head, table_row, write_table
 
 _SERVERS: Final = (adapter.Raft, adapter.Paxos)
@@ -34,6 +35,7 @@ _APPLICATIONS: Final = {
 """The test of each application, and the bugs that the variable BUG switches on."""
 CORRECT: Final = {
     **{each.module: [f"--system={adapter.__file__}:{each.module}"] for each in _SERVERS},
+    "hashicorp": [f"--system={hashicorp.__file__}"],
     **{name: [f"{_HERE}/applications/{name}/{test}"] for name, (test, _) in _APPLICATIONS.items()},
 }
 BUGS: Final = {
@@ -41,6 +43,10 @@ BUGS: Final = {
         each.bug: [f"--system={adapter.__file__}:{each.bug}"]
         for server in _SERVERS
         for each in server.__subclasses__()
+    },
+    **{
+        f"hashicorp-{each.bug}": [f"--system={hashicorp.__file__}:{each.bug}"]
+        for each in hashicorp.Hashicorp.__subclasses__()
     },
     "shop-unsafe-retry": [f"{_HERE.parents[1]}/examples/shop/shop_test.py"],
     **{
