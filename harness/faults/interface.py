@@ -73,6 +73,8 @@ class FaultStats:
     """The time that each restart took until its nodes were healthy."""
     heartbeat_s: float = 0.0
     """The time between heartbeats, once a drill has measured it."""
+    catch_ups_s: list[float] = field(default_factory=list)
+    """How long a follower that a drill had left behind took to catch up."""
     elections_s: list[float] = field(default_factory=list)
     """The time that each election has taken which a drill has caused."""
     styles: list[str] = field(default_factory=list)

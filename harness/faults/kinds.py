@@ -7,7 +7,7 @@ from msgspec import ValidationError, convert
 
 from gong.harness.errors import InputError
 from gong.harness.faults.actions import clients, clock, disk, links, maintenance, process, threads
-from gong.harness.faults.drills import bulk, quorums, storage
+from gong.harness.faults.drills import bulk, catching_up, quorums, storage
 from gong.harness.faults.fault import Action, Fault, Kind, Strategy
 from gong.harness.faults.plan import Step
 from gong.harness.faults.strategies import (
@@ -86,6 +86,7 @@ _FAULTS: Final[tuple[type[Fault], ...]] = (
     storage.SoleWitness,
     storage.Housekeeping,
     bulk.KillAfterBulk,
+    catching_up.CatchingUp,
 )
 KINDS: Final = {fault.name: fault for fault in _FAULTS}
 """The kinds of fault, by the names that `gong run --faults` accepts."""

@@ -34,6 +34,7 @@ OF_A_CLUSTER = (
     *OF_A_NODE,
     *("partition", "kill-all", "slow", "break", "kill-new-leaders", "partition-new-leaders"),
     *("thin-quorums", "sole-witness", "housekeeping", "kill-for-minutes", "partition-one"),
+    "catching-up",
 )
 FAULTS = {
     Cluster: (*OF_A_CLUSTER, "kill-leader", "pause-leader", "membership"),

@@ -83,6 +83,19 @@ class Ledger:
         value = value_of(next(self.keys.numbers), min(size, self.keys.value_bytes_max))
         return await self._write(node, Request(operations[1], key, value))
 
+    async def delete(self, node: int, key: object) -> bool:
+        """Delete one of the drill's keys. If the workload has no deletes, give it a new value."""
+        if "delete" in self._steering.workload.operations:
+            return await self._write(node, Request("delete", key))
+        return await self.extend(node, key)
+
+    async def extend(self, node: int, key: object) -> bool:
+        """Append to one of the drill's keys, which shows a write that is applied twice, or else set it."""
+        operations, number = self._steering.workload.operations, next(self.keys.numbers)
+        value = number if self.keys.has_integers else value_of(number, 0)
+        f = "append" if "append" in operations else operations[1]
+        return await self._write(node, Request(f, key, value))
+
     async def write_from_load(self, node: int) -> bool:
         """Send the load's next write, and return whether it was served."""
         return await self._write(node, None)
@@ -134,15 +147,15 @@ class Ledger:
         """Wait until a node serves, and read through it what this trial has written."""
         nodes = random.sample(self._cluster.nodes, len(self._cluster.nodes))
         if (node := await self.find_server(nodes, random, is_read=True)) is not None:
-            await self._read_at_once(node, self.keys.own[self._earlier_keys :], random)
+            await self.read_at_once(node, self.keys.own[self._earlier_keys :], random)
 
     async def read_uncertain(self, node: int, random: Random) -> None:
         """Read some of the keys whose writes in this trial may or may not have taken effect."""
         new, certain = self.keys.own[self._earlier_keys :], [each.key for each in self.acknowledged]
         keys = [key for key in new if key not in certain] or new
-        await self._read_at_once(node, random.sample(keys, min(len(keys), _LATEST_MAX)), random)
+        await self.read_at_once(node, random.sample(keys, min(len(keys), _LATEST_MAX)), random)
 
-    async def _read_at_once(self, node: int, keys: Sequence[Any], random: Random) -> None:
+    async def read_at_once(self, node: int, keys: Sequence[Any], random: Random) -> None:
         """Read these new keys. If the workload has none, read what its load has written."""
         async with trio.open_nursery() as reading:
             for key in keys:

@@ -11,6 +11,7 @@ from gong.harness.planning.draft import draw_mix, draw_settings, draw_size, draw
 from gong.harness.planning.recipe import Repertoire, Weights
 from gong.harness.planning.recipes import (
     calendar,
+    catching_up,
     clients,
     connections,
     crashes,
@@ -32,6 +33,7 @@ _OF_REPLICATION_AND_STORAGE: Final = {
     swarms.ELECTIONS:                Weights(  16,          8,           1,            4),
     swarms.PROGRESS:                 Weights(  12,          8,           0,            3),
     quorums.THIN_QUORUMS:            Weights(  10,          4,           1,            3),
+    catching_up.CATCHING_UP:         Weights(  14,          4,           1,            1),
     storage_drills.SOLE_WITNESS:     Weights(  10,         21,          30,            8),
     swarms.MIXED_FAULTS:             Weights(   7,          8,           4,            2),
     swarms.DISK_FAULTS:              Weights(   6,          8,           4,            2),

@@ -11,6 +11,7 @@ from gong.harness.faults.fault import Kind, Need, Placement, Role
 from gong.harness.planning.memory import DRAWN, Choices, in_rotation
 from gong.harness.planning.named_faults import needs_own_run
 from gong.harness.planning.recipe import Drawn, Faults, Recipe
+from gong.harness.planning.recipes.catching_up import CATCHING_UP
 from gong.harness.planning.recipes.profile import Profile
 from gong.harness.planning.recipes.quorums import THIN_QUORUMS
 from gong.harness.planning.recipes.storage_drills import HOUSEKEEPING, SOLE_WITNESS
@@ -83,7 +84,7 @@ PROGRESS: Final = _swarm(
 
 def _without_recipe(situation: Situation) -> Sequence[Kind]:
     """Return the named faults, except for the drills that have recipes of their own."""
-    drills = (THIN_QUORUMS, SOLE_WITNESS, HOUSEKEEPING)
+    drills = (THIN_QUORUMS, CATCHING_UP, SOLE_WITNESS, HOUSEKEEPING)
     taken = [kind for each in drills if each.suits(situation) for kind in each.named(situation)]
     if not situation.spreads_named and len(situation.named) > 1:
         return situation.named

@@ -1,0 +1,54 @@
+"""The drill `catching-up` against the scoreboard's server on hashicorp/raft in virtual time."""
+
+import shutil
+import subprocess
+from pathlib import Path
+
+import pytest
+
+from benchmarks.scoreboard.hashicorp import adapter
+from gong.harness.run.launch import launch
+from gong.harness.run.preparation import prepare, prepare_replay
+from gong.harness.virtual.supervisor import why_not
+from tests.support.needed import is_missing
+
+pytestmark = pytest.mark.process
+
+LIBRARY = Path("/usr/share/gocode/src/github.com/hashicorp/raft-boltdb")
+
+
+@pytest.fixture(autouse=True, scope="module")
+def _server():
+    if problem := why_not():
+        is_missing(problem)
+    if not (shutil.which("go") and LIBRARY.is_dir()):
+        is_missing("install golang-go and golang-github-hashicorp-raft-boltdb-dev")
+    subprocess.run(["sh", Path(adapter.__file__).with_name("build.sh")], check=True)
+
+
+def run(out, name, trials, *left_out):
+    options = {"system": f"{adapter.__file__}:{name}", "nemesis": ("catching-up", *left_out)}
+    options |= {"virtual_time": True, "seed": 1, "rate": 15, "clients": 18, "time_limit_s": 200}
+    options |= {"settings": ("snapshot-count=10",), "trials": trials, "out": out}
+    return launch(prepare(options))
+
+
+def test_a_follower_that_has_installed_a_snapshot_serves_a_deleted_key(tmp_path):
+    explanation = run(tmp_path, "restore-merges", 1).result["counterexample"]["explanation"]
+    assert "Then a delete started and completed" in explanation
+    assert "catching-up" in explanation
+
+
+def test_a_retry_spans_a_snapshot_that_lacks_its_session(tmp_path):
+    explanation = run(tmp_path, "no-sessions", 5).result["counterexample"]["explanation"]
+    assert "Duplicate write" in explanation
+
+
+def test_the_correct_server_passes_without_a_crash_that_is_left_out_and_the_run_repeats(tmp_path):
+    finished = run(tmp_path, "hashicorp", 2, "-kill")
+    finished.assert_passed()
+    assert finished.result["bites"]["catching-up"] >= 1
+    assert finished.result["restarts"] == 0
+    logs = "".join(log.read_text() for log in finished.path.glob("logs/*.log"))
+    assert logs.count("Installed remote snapshot") >= 2
+    assert launch(prepare_replay(finished.path, {})).result["replay"] == "identical"
