@@ -4,16 +4,17 @@ execute(body, key) ──▶ shard_of(key) ──▶ that shard's `ShardClient` 
 """
 
 from collections.abc import AsyncIterator, Sequence
-from contextlib import AbstractAsyncContextManager, asynccontextmanager
+from contextlib import asynccontextmanager
 from pathlib import Path
 from random import Random
 
 import trio
 
-from gong.clients.connection import CannotConnect, Distrust, locate
-from gong.clients.errors import Indeterminate, Rejected
+from gong.clients.connection import CannotConnect, Distrust
+from gong.clients.errors import Rejected
+from gong.clients.layout import CannotDescribe, Found, discover
 from gong.clients.ordered import WINDOW, OrderedSession, open_session
-from gong.clients.routing import BACK_OFF_S, CONNECT_TIMEOUT_S, Router
+from gong.clients.routing import BACK_OFF_S, Router
 from gong.clients.session import ShardClient
 from gong.clients.shards import shard_of
 from gong.clients.trust import Trust
@@ -36,7 +37,9 @@ class Client:
         random: Random,
         connection_nursery: trio.Nursery,
         tls: Trust | None = None,
+        discovers: bool = False,
     ) -> None:
+        """With `discovers`, or without `shards`, the cluster's own description takes precedence."""
         self._cluster = cluster
         self._tls = tls
         self._master = master
@@ -44,13 +47,14 @@ class Client:
         self._random = random
         self._connections = connection_nursery
         self._locating = trio.Lock()
+        self._why_not_located = "no endpoint responded in time"
         self._protocol = protocol
         self._orders_sessions = find_protocol(protocol).orders_sessions
         self._addresses = tuple(map(tuple, shards))
-        """The replica addresses of each shard; empty until they are known."""
-        self._shards = [self._group(shard, replicas) for shard, replicas in enumerate(shards)]
-        self._own: OrderedSession | None = None
-        self._opening = trio.Lock()
+        """The replica addresses of each shard. Until `_shards` is set, they are only endpoints."""
+        self._shards: list[ShardClient] = []
+        if not discovers:
+            self._use_given_addresses()
 
     @property
     def retries(self) -> int:
@@ -70,8 +74,6 @@ class Client:
         """
         deadline = trio.current_time() + self._timeout_s
         shard = await self._shard(key, deadline)
-        if self._orders_sessions:
-            return await self._dispatch(body, key)
         return await shard.execute(body, deadline)
 
     async def query(self, body: bytes, *, key: str | None = None) -> bytes:
@@ -81,25 +83,20 @@ class Client:
         """
         deadline = trio.current_time() + self._timeout_s
         shard = await self._shard(key, deadline)
-        if self._orders_sessions:
-            # A session orders all of its operations, so even a query goes through the log.
-            try:
-                return await self._dispatch(body, key)
-            except Indeterminate as error:
-                raise Rejected(str(error)) from error
         return await shard.query(body, deadline)
 
     async def shard_count(self) -> int:
-        """Return the number of shards. Raises Rejected if the master is needed and does not respond."""
+        """Return the number of shards. Raises Rejected if the cluster does not describe itself."""
         if not self._shards:
             await self._locate(trio.current_time() + self._timeout_s)
         return len(self._shards)
 
     async def query_shard(self, shard: int, body: bytes) -> bytes:
-        """Like `query`, for a shard given by its number. It bypasses the log with every protocol."""
+        """Like `query`, for a shard given by its number."""
+        deadline = trio.current_time() + self._timeout_s
         if not 0 <= shard < (count := await self.shard_count()):
             raise ValueError(f"there is no shard {shard}; the shards are 0 to {count - 1}")
-        return await self._shards[shard].query(body, trio.current_time() + self._timeout_s)
+        return await self._shards[shard].query(body, deadline)
 
     @asynccontextmanager
     async def session(self, *, window: int = WINDOW) -> AsyncIterator[OrderedSession]:
@@ -112,72 +109,60 @@ class Client:
             await self._locate(trio.current_time() + self._timeout_s)
         if not self._orders_sessions:
             raise Rejected(f"sessions need protocol 'mdl'; this cluster has {self._protocol!r}")
-        async with self._open_session(window) as session:
-            yield session
-
-    def _open_session(self, window: int) -> AbstractAsyncContextManager[OrderedSession]:
-        return open_session(
+        async with open_session(
             cluster=self._cluster,
             shards=self._addresses,
             random=self._random,
             timeout_s=self._timeout_s,
             window=window,
             tls=self._tls,
-        )
-
-    async def _dispatch(self, body: bytes, key: str | None) -> bytes:
-        """Execute a single operation in a session that this client keeps for the purpose."""
-        async with self._opening:
-            while self._own is None or self._own.is_over or self._own.room <= 0:
-                if self._own is None or self._own.is_over:
-                    self._own = await self._connections.start(self._keep_session)
-                await self._own.wait_room()
-            handle = self._own.issue(key or "", body, bytes)
-        result = await handle
-        self._shards[handle.shard].responder = handle.responder
-        return result
-
-    async def _keep_session(
-        self, task_status: trio.TaskStatus[OrderedSession] = trio.TASK_STATUS_IGNORED
-    ) -> None:
-        """Hold a session open until it is over."""
-        async with self._open_session(WINDOW) as session:
-            task_status.started(session)
-            while not session.is_over:
-                await session.wait_moved()
+        ) as session:
+            yield session
 
     async def _shard(self, key: str | None, deadline: float) -> ShardClient:
         if not self._shards:
             await self._locate(deadline)
         if len(self._shards) == 1:
             return self._shards[0]
-        assert key is not None, "a key is required because the cluster has several shards"
+        if key is None:
+            raise Rejected("a key is required, because the cluster has several shards")
         return self._shards[shard_of(key, len(self._shards))]
 
     async def _locate(self, deadline: float) -> None:
-        """Get the list of shards from the master. Raises Rejected."""
-        assert self._master is not None
-        async with self._locating:
-            while not self._shards:
-                try:
-                    found = await locate(
-                        self._master, self._cluster, timeout_s=CONNECT_TIMEOUT_S, tls=self._tls
-                    )
-                    self._shards = [
-                        self._group(shard, (), located)
-                        for shard, located in enumerate(found.shards)
-                    ]
-                    self._protocol = found.protocol
-                    # This name comes from the network, so look it up but never import it.
-                    if found.protocol in PROTOCOLS:
-                        self._orders_sessions = PROTOCOLS[found.protocol].orders_sessions
-                    self._addresses = tuple(map(_addresses, found.shards))
-                except Distrust as error:
-                    raise Rejected(str(error)) from error
-                except CannotConnect as error:
-                    if trio.current_time() >= deadline:
-                        raise Rejected(str(error)) from error
-                    await trio.sleep(BACK_OFF_S * (0.5 + self._random.random()))
+        """Learn the protocol and the shards from the cluster. Raises Rejected."""
+        with trio.move_on_at(deadline):
+            async with self._locating:
+                while not self._shards:
+                    await self._try_to_locate()
+        if not self._shards:
+            raise Rejected(self._why_not_located)
+
+    async def _try_to_locate(self) -> None:
+        endpoints = [address for shard in self._addresses for address in shard]
+        self._random.shuffle(endpoints)  # so that a hung endpoint does not delay every client
+        try:
+            self._use(await discover(endpoints, self._master, self._cluster, self._tls))
+        except Distrust as error:
+            raise Rejected(str(error)) from error
+        except CannotDescribe:
+            self._use_given_addresses()
+        except CannotConnect as error:
+            self._why_not_located = str(error)
+            await trio.sleep(BACK_OFF_S * (0.5 + self._random.random()))
+
+    def _use_given_addresses(self) -> None:
+        self._shards = [self._group(shard, given) for shard, given in enumerate(self._addresses)]
+
+    def _use(self, found: Found) -> None:
+        self._protocol = found.protocol
+        # This name comes from the network, so look it up but never import it.
+        if found.protocol in PROTOCOLS:
+            self._orders_sessions = PROTOCOLS[found.protocol].orders_sessions
+        self._addresses = _merged(self._addresses, found)
+        self._shards = [
+            self._group(shard, self._addresses[shard], located)
+            for shard, located in enumerate(found.shards)
+        ]
 
     def _group(
         self, shard: int, replicas: Sequence[Address], located: Located | None = None
@@ -193,31 +178,60 @@ class Client:
         )
         if located is not None:
             router.learn(located)
-        return ShardClient(router, self._random)
+        return ShardClient(router, self._random, is_dispatched=self._orders_sessions)
 
 
-def _addresses(located: Located) -> tuple[Address, ...]:
-    return tuple(Address.parse(info.client_address) for info in located.replicas)
+def _merged(given: Sequence[Sequence[Address]], found: Found) -> tuple[tuple[Address, ...], ...]:
+    """Return the reported addresses of each shard, and those given ones whose shard is certain.
+
+    A given address may be the only way to a replica, for example through a tunnel.
+    """
+    shards = [
+        [Address.parse(info.client_address) for info in located.replicas]
+        for located in found.shards
+    ]
+    if len(shards) == 1:
+        shards[0] += [address for group in given for address in group]
+    elif found.endpoint is not None:
+        shard, address = found.endpoint
+        shards[shard].append(address)
+    return tuple(tuple(dict.fromkeys(addresses)) for addresses in shards)
+
+
+def _parsed(name: str, addresses: str | Address | Sequence[str | Address]) -> list[Address]:
+    """Parse the addresses of the argument `name`. Raises ValueError."""
+    if isinstance(addresses, Address):
+        return [addresses]
+    if isinstance(addresses, str):
+        addresses = addresses.split(",")
+    try:
+        return [
+            each if isinstance(each, Address) else Address.parse(str(each).strip())
+            for each in addresses
+        ]
+    except ValueError as error:
+        raise ValueError(f"{name}: {error}") from None
 
 
 @asynccontextmanager
 async def open_client(
+    replicas: str | Sequence[str | Address] = (),
     *,
     cluster: str = "",
-    replicas: Sequence[Address] = (),
-    shards: Sequence[Sequence[Address]] = (),
-    master: Address | None = None,
-    protocol: str = "multipaxos",
+    shards: Sequence[Sequence[str | Address]] = (),
+    master: str | Address | None = None,
+    protocol: str | None = None,
     timeout_s: float = 5.0,
     random: Random | None = None,
     tls: str | Path | None = None,
 ) -> AsyncIterator[Client]:
     """Open a client for the duration of a block. It connects when it is first used.
 
-    Pass the client addresses of one group as `replicas`, or those of each shard in order as
-    `shards`, or a `master` that knows them, or both addresses and a master. `protocol` is the
-    cluster's protocol; if the shards come from the master, so does the protocol. `timeout_s` limits
-    each request, including all of its retries.
+    `replicas` are the client addresses of any replicas, as a list or as one string such as
+    `"10.0.0.1:7412,10.0.0.2:7412"`. The client learns the protocol, the shards and the other
+    replicas from the first one that responds, or from the `master`. To skip that step, pass both
+    `protocol` and `shards`, which lists the addresses of each shard in order. `timeout_s` limits
+    each call, including all of its waiting and retries. Raises ValueError for a bad argument.
 
     Leaving the block closes all connections. An exception from the block propagates as it is, not
     in an exception group.
@@ -226,21 +240,30 @@ async def open_client(
     the cluster requires client certificates, the client's certificate and key come first in that
     file. Raises ConfigError if the file is invalid.
     """
-    assert replicas or shards or master is not None, "a client needs replicas, shards or a master"
-    assert not (replicas and shards), "pass either replicas or shards, not both"
+    if not (replicas or shards or master):
+        raise ValueError("a client needs replicas, shards or a master")
+    if replicas and shards:
+        raise ValueError("pass either replicas or shards, not both")
+    if not timeout_s > 0:
+        raise ValueError(f"timeout_s must be greater than 0, not {timeout_s}")
+    given = [_parsed("replicas", replicas)] if replicas else [_parsed("shards", s) for s in shards]
+    if not all(given):
+        raise ValueError(f"shards: shard {given.index([])} has no address")
+    master = _parsed("master", [master])[0] if master else None
     random = random if random is not None else Random()
     trust = None if tls is None else Trust(tls)
     error = None
     async with trio.open_nursery() as connection_nursery:
         client = Client(
             cluster=cluster,
-            shards=shards or ([replicas] if replicas else ()),
+            shards=given,
             master=master,
-            protocol=protocol,
+            protocol=protocol or "multipaxos",
             timeout_s=timeout_s,
             random=random,
             connection_nursery=connection_nursery,
             tls=trust,
+            discovers=not (shards and protocol),
         )
         try:
             yield client

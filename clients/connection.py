@@ -3,6 +3,7 @@
 ask(request) ──▶ replica ──▶ reader task ──▶ wakes the caller, found by (client, number)
 """
 
+import math
 import os
 from contextlib import suppress
 from typing import Final
@@ -22,11 +23,13 @@ from gong.node.wire.messages import (
     OTHER_CLUSTER,
     AddRequest,
     Affiliation,
+    AllowMisplaced,
     Answer,
     ChangeReply,
     ClientHello,
     Executed,
     Expired,
+    Failed,
     ForwardHello,
     Goodbye,
     Interrupted,
@@ -47,6 +50,9 @@ from gong.node.wire.preface import Speaker, preface
 
 CHUNK_BYTES: Final = 64 * 1024
 
+_EXTEND_EVERY_S: Final = 0.1
+"""How often progress extends the timeouts of all pending requests; a fraction of the shortest."""
+
 
 class ConnectionLost(Exception):
     """The connection ended. A request that had no response may or may not be executed."""
@@ -66,7 +72,9 @@ class Distrust(CannotConnect):
 class _PendingRequest:
     """A request that is waiting for its response."""
 
-    def __init__(self) -> None:
+    def __init__(self, timeout_s: float) -> None:
+        self.timeout_s = timeout_s
+        self.waiting = trio.CancelScope(deadline=trio.current_time() + timeout_s)
         self.done = trio.Event()
         self.answer: Answer | StatusReply | TransferReply | ChangeReply | None = None
 
@@ -84,18 +92,21 @@ class ReplicaConnection:
         """Why the other side discarded everything that was sent, if it did; see `Distrust`."""
         self._reader_scope = trio.CancelScope()
         self._retired = False
+        self._extended_at = -math.inf
 
     @property
     def is_lost(self) -> bool:
         """Whether the connection has ended, so that no more responses will arrive."""
         return self._lost_because is not None
 
-    async def ask(self, request: Request | Query) -> Answer:
+    async def ask(self, request: Request | Query, timeout_s: float = math.inf) -> Answer:
         """Send one request or query and wait for its response. Raises ConnectionLost.
 
-        Cancellation does not withdraw the request, which may still be executed.
+        Raises TooSlowError after `timeout_s` without progress. The time that the request spends
+        behind earlier ones does not count while their responses keep arriving. Cancellation does
+        not withdraw the request, which may still be executed.
         """
-        answer = await self._ask((request.client, request.number), request)
+        answer = await self._ask((request.client, request.number), request, timeout_s)
         assert not isinstance(answer, StatusReply | TransferReply | ChangeReply)
         return answer
 
@@ -130,6 +141,8 @@ class ReplicaConnection:
                     decoder.receive_data(bytes(data))
                     while (payload := decoder.next_frame()) is not None:
                         self._on_message(CLIENT_CODEC.decode(payload))
+                    if decoder.incomplete_bytes > CHUNK_BYTES:
+                        self._on_progress()
             except (trio.BrokenResourceError, trio.ClosedResourceError):
                 reason = "the connection broke"
             except WireError as error:
@@ -149,11 +162,13 @@ class ReplicaConnection:
         self,
         key: tuple[ClientId, RequestNumber] | None,
         message: Request | Query | StatusRequest | TransferRequest | AddRequest | RemoveRequest,
+        timeout_s: float = math.inf,
     ) -> Answer | StatusReply | TransferReply | ChangeReply:
-        question = self._pending[key] = _PendingRequest()
+        question = self._pending[key] = _PendingRequest(timeout_s)
         try:
-            await self._send(message)
-            await question.done.wait()
+            with question.waiting:
+                await self._send(message)
+                await question.done.wait()
         finally:
             if self._pending.get(key) is question:
                 del self._pending[key]
@@ -161,9 +176,19 @@ class ReplicaConnection:
                 self.retire()
         if self._distrust:
             raise Distrust(self._distrust)
-        if question.answer is None:
-            raise ConnectionLost(self._lost_because)
-        return question.answer
+        if question.answer is not None:
+            return question.answer
+        if question.waiting.cancelled_caught:
+            raise trio.TooSlowError(f"no answer within {timeout_s:.3g} s")
+        raise ConnectionLost(self._lost_because)
+
+    def _on_progress(self) -> None:
+        """Restart all timeouts, because the oldest request or a large response has advanced."""
+        now = trio.current_time()
+        if now >= self._extended_at + _EXTEND_EVERY_S:
+            self._extended_at = now
+            for question in self._pending.values():
+                question.waiting.deadline = now + question.timeout_s
 
     async def _send(self, message: object) -> None:
         if self._distrust:
@@ -195,7 +220,12 @@ class ReplicaConnection:
                 question = self._pending.pop(None, None)
             case Opened(client, _):
                 question = self._pending.pop((client, OPEN_SESSION), None)
-            case Executed() | Expired() | NotExecuted() | Overloaded() | TooLarge() | Interrupted():
+            case Executed():
+                key = message.client, message.number
+                if len(self._pending) > 1 and key == next(iter(self._pending)):
+                    self._on_progress()
+                question = self._pending.pop(key, None)
+            case Expired() | Failed() | NotExecuted() | Overloaded() | TooLarge() | Interrupted():
                 question = self._pending.pop((message.client, message.number), None)
             case _:
                 raise WireError(f"a replica does not send {type(message).__name__}")
@@ -227,14 +257,18 @@ async def connect(
     is_forwarded: bool = False,
     tls: Trust | None = None,
     pin: ClusterPin | None = None,
+    allows_misplaced: bool = False,
 ) -> ReplicaConnection:
     """Connect and send the greeting. Raises CannotConnect.
 
     The caller must run the connection's `run()`, which also closes it.
     """
     stream = await open_stream(address, timeout_s, cluster=cluster, tls=tls)
+    first = greeting(cluster, is_forwarded=is_forwarded, pin=pin)
+    if allows_misplaced:
+        first += frame(CLIENT_CODEC.encode(AllowMisplaced()), FRAME_BYTES_MAX)
     try:
-        await stream.send_all(greeting(cluster, is_forwarded=is_forwarded, pin=pin))
+        await stream.send_all(first)
     except trio.BrokenResourceError as error:
         await trio.aclose_forcefully(stream)
         raise CannotConnect(f"{address} closed the connection at once") from error

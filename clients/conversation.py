@@ -1,4 +1,4 @@
-"""Exchange requests and responses one at a time over one connection, for administrative commands.
+"""Exchange requests and responses one at a time over one connection, outside any session.
 
 This works with both the master and replicas. If the other side refuses, the error gives its reason.
 """
@@ -10,6 +10,7 @@ from typing import Any, TypeVar
 import trio
 
 from gong.clients.connection import CHUNK_BYTES, CannotConnect, Distrust, open_stream
+from gong.clients.trust import Trust
 from gong.node.errors import WireError
 from gong.node.tls.mistakes import NEEDS_TLS
 from gong.node.types import Address
@@ -73,13 +74,18 @@ class Conversation:
 
 @asynccontextmanager
 async def converse(
-    address: Address, *, timeout_s: float, codec: Codec[Any] = CLIENT_CODEC, cluster: str = ""
+    address: Address,
+    *,
+    timeout_s: float,
+    codec: Codec[Any] = CLIENT_CODEC,
+    cluster: str = "",
+    tls: Trust | None = None,
 ) -> AsyncIterator[Conversation]:
     """Connect for the duration of a block, by default to any cluster. Raises CannotConnect.
 
     `timeout_s` limits the time to connect, and the wait for each response.
     """
-    stream = await open_stream(address, timeout_s)
+    stream = await open_stream(address, timeout_s, cluster=cluster, tls=tls)
     try:
         hello = frame(codec.encode(ClientHello(cluster)), FRAME_BYTES_MAX)
         try:

@@ -46,6 +46,7 @@ class Handle(Awaitable[ResultT], Generic[ResultT]):
         "seq",
         "shard",
         "stamp",
+        "unrefused",
         "was_sent",
     )
 
@@ -74,6 +75,8 @@ class Handle(Awaitable[ResultT], Generic[ResultT]):
         self.responder: Address | None = None
         """The replica that sent the result."""
         self.was_sent = False
+        self.unrefused = 0
+        """The number of attempts that were not refused. Without one, it cannot take effect."""
 
     @property
     def after(self) -> int:

@@ -9,6 +9,7 @@ from gong.clients.errors import Rejected
 from gong.clients.handle import Handle, nobody
 from gong.clients.listing import Listing
 from gong.clients.ordered import WINDOW, OrderedSession
+from gong.node.errors import WireError
 from gong.node.wire.kv import (
     PAGE_KEYS_MAX,
     Append,
@@ -21,8 +22,10 @@ from gong.node.wire.kv import (
     Mismatch,
     Operation,
     Put,
+    decode_operation,
     decode_result,
     encode_operation,
+    is_invalid,
 )
 
 
@@ -87,7 +90,7 @@ class KvClient:
         """Execute any operation."""
         is_query = isinstance(operation, Get) and not self._reads_through_log
         ask = self._client.query if is_query else self._client.execute
-        return _result(await ask(encode_operation(operation), key=operation.key))
+        return _result(await ask(_encoded(operation), key=operation.key))
 
     async def _done(self, operation: Operation) -> Done:
         result = await self.perform(operation)
@@ -104,12 +107,13 @@ Told = Callable[[Handle[ResultT]], None]
 class KvSession:
     """Issues key-value operations without waiting. They take effect in issue order.
 
-    Each operation returns a handle to await. Issuing raises Rejected if the session is over, and
-    NoRoom if its window is full. Awaiting a handle may raise Rejected or Indeterminate.
+    Each operation returns a handle to await. Issuing raises NoRoom if the window is full, and Rejected
+    if the session is over, or if the operation is invalid, which ends the session. Awaiting a handle may raise Rejected or Indeterminate.
     """
 
     def __init__(self, session: OrderedSession) -> None:
         self._session = session
+        session.is_rejection = is_invalid
 
     @property
     def room(self) -> int:
@@ -171,11 +175,28 @@ class KvSession:
         self, operation: Operation, told: Told[Done | Mismatch] = nobody
     ) -> Handle[Done | Mismatch]:
         """Issue any operation. `told` is called when its outcome is delivered, and must not raise."""
-        body = encode_operation(operation)
-        return self._session.issue(operation.key, body, _result, told)
+        return self._issue(operation, _result, told)
 
-    def _issue(self, operation: Operation, decode: Callable[[bytes], ResultT]) -> Handle[ResultT]:
-        return self._session.issue(operation.key, encode_operation(operation), decode)
+    def _issue(
+        self, operation: Operation, decode: Callable[[bytes], ResultT], told: Told[ResultT] = nobody
+    ) -> Handle[ResultT]:
+        try:
+            body = _encoded(operation)
+        except Rejected as error:
+            self._session.reject(str(error))
+        return self._session.issue(operation.key, body, decode, told)
+
+
+def _encoded(operation: Operation) -> bytes:
+    """Encode an operation. Raises Rejected if no replica would accept it."""
+    try:
+        body = encode_operation(operation)
+        decode_operation(body)
+    except (TypeError, ValueError, OverflowError, WireError) as error:
+        raise Rejected(
+            f"{operation!r:.200} is invalid: keys and values must be Unicode strings"
+        ) from error
+    return body
 
 
 def _checked_page_size(page_size: int) -> int:

@@ -39,8 +39,15 @@ class Listing(Generic[ItemT]):
     """
 
     def __init__(
-        self, client: Client, request: ListKeys, make_item: Callable[[str, str], ItemT]
+        self,
+        client: Client,
+        request: ListKeys,
+        make_item: Callable[[str, str], ItemT],
+        *,
+        only: int | None = None,
     ) -> None:
+        """`only` limits the listing to the shard with that number."""
+        self._only = only
         self._client = client
         self._request = request
         self._make_item = make_item
@@ -53,6 +60,8 @@ class Listing(Generic[ItemT]):
         if not self._cursors:
             shards = await self._client.shard_count()
             self._cursors = [_ShardCursor(self._request.after) for _ in range(shards)]
+            for shard, cursor in enumerate(self._cursors):
+                cursor.has_more = self._only in (None, shard)
         await trio.lowlevel.checkpoint_if_cancelled()
         for shard, cursor in enumerate(self._cursors):
             while cursor.has_more and not cursor.buffered:

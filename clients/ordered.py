@@ -7,9 +7,9 @@ The system behaves as if a session's operations ran one after another in issue o
 once, between its issue and its response (multi-dispatch linearizability). Failures are reported as
 follows:
 
-    the cluster failed the operation       Rejected, as are all later ones: none is ever executed
+    the operation is invalid, or failed    Rejected, as are all later ones: none is ever executed
+    every attempt was refused or not sent  Rejected at the deadline, as are all later ones
     no response arrived in time            Indeterminate, as are all later ones that did not fail
-    the operation was never sent           Rejected
 
 Any of these ends the session, because later operations must not take effect without earlier ones. A
 new session is unaffected.
@@ -20,19 +20,20 @@ from collections.abc import AsyncIterator, Callable, Sequence
 from contextlib import AsyncExitStack, asynccontextmanager
 from functools import partial
 from random import Random
-from typing import Any, Final, TypeVar
+from typing import Any, Final, NoReturn, TypeVar
 
 import trio
 
 from gong.clients.errors import ClientError, Indeterminate, NoRoom, Rejected
 from gong.clients.handle import Handle, nobody
-from gong.clients.shard_connection import Settled, ShardConnection
+from gong.clients.refusals import rejection_for, too_large
+from gong.clients.shard_connection import Settled, ShardConnection, Unknown
 from gong.clients.shards import shard_of
 from gong.clients.trust import Trust
 from gong.node.dispatch import NO_PREDECESSOR
 from gong.node.readers import Readers
 from gong.node.types import Address, ClientId, RequestNumber
-from gong.node.wire.messages import COMMAND_BYTES_MAX, Executed, Expired, Failed, TooLarge
+from gong.node.wire.messages import COMMAND_BYTES_MAX, Executed, Failed
 
 WINDOW: Final = 64
 """The default limit on a session's operations in flight."""
@@ -64,7 +65,6 @@ class OrderedSession:
         tls: Trust | None,
         connections: trio.Nursery,
     ) -> None:
-        assert 1 <= window <= WINDOW_MAX, window
         self._timeout_s = timeout_s
         self._window = window
         self._tasks = connections
@@ -94,6 +94,8 @@ class OrderedSession:
         ]
         self._running: dict[int, None] = {}
         """The shards whose connections have been started."""
+        self.is_rejection: Callable[[bytes], bool] = lambda _: False
+        """Whether a result says that the application rejected the operation."""
 
     @property
     def room(self) -> int:
@@ -131,10 +133,7 @@ class OrderedSession:
         if self._over_because is not None or len(in_flight) >= self._window:
             self.check_may_issue()
         if len(body) > COMMAND_BYTES_MAX - ENVELOPE_BYTES:
-            raise Rejected(
-                f"the operation has {len(body)} bytes, but a session allows at most "
-                f"{COMMAND_BYTES_MAX - ENVELOPE_BYTES}"
-            )
+            self.reject(too_large(body, COMMAND_BYTES_MAX - ENVELOPE_BYTES))
         shard = shard_of(key, len(self._connections))
         seq = self._last = RequestNumber(self._last + 1)
         deadline = trio.current_time() + self._timeout_s
@@ -146,6 +145,11 @@ class OrderedSession:
             self._flush_soon(shard)
         self._connections[shard].ask(handle)
         return handle
+
+    def reject(self, why: str) -> NoReturn:
+        """Raise Rejected for an operation that cannot be issued, and let no later one follow it."""
+        self._close(why)
+        raise Rejected(why)
 
     def _flush_soon(self, shard: int) -> None:
         if shard not in self._running:
@@ -201,21 +205,22 @@ class OrderedSession:
             if self._in_flight:
                 first = self._in_flight[0]
                 if first.deadline <= trio.current_time():
-                    self.abandon(f"no answer in time: {self._connections[first.shard].why}")
+                    connection = self._connections[first.shard]
+                    why = f"no answer in time: {connection.why}"
+                    self.abandon(why, rejection_for(connection.overload))
                     continue
                 with trio.move_on_at(first.deadline):
                     await self._moved.wait()
             else:
                 await self._moved.wait()
 
-    def abandon(self, why: str) -> None:
-        """End the session without waiting. Operations that were sent have an unknown outcome."""
+    def abandon(self, why: str, rejection: type[Rejected] = Rejected) -> None:
+        """End the session without waiting. Operations that may take effect become indeterminate."""
         self._close(why)
-        left_us = False
+        is_unknown = False
         for handle in self._in_flight:
-            left_us = left_us or handle.was_sent
-            # If neither this operation nor an earlier one was sent, it certainly has no effect.
-            handle.settle(Indeterminate(why) if left_us else Rejected(why))
+            is_unknown = is_unknown or handle.unrefused > 0
+            handle.settle(Indeterminate(why) if is_unknown else rejection(why))
         self._hand_over()
 
     def _on_settled(self, shard: int, messages: list[Settled]) -> None:
@@ -232,19 +237,15 @@ class OrderedSession:
                     handle.settle(message.body, message.stamp)
                 case Failed(_, _, reason):
                     self._fail(place, reason)
-                case Expired():
-                    self._lose(place, "the cluster has forgotten this session")
-                case TooLarge():
-                    self._lose(
-                        place, f"an operation exceeds the limit of {message.bytes_max} bytes"
-                    )
+                case Unknown(_, reason):
+                    self._lose(place, reason)
         self._hand_over()
 
     def _fail(self, place: int, reason: str) -> None:
         """Reject the operations from `place` on. No shard will ever execute them."""
         self._close(reason)
         for handle in list(self._in_flight)[place:]:
-            handle.settle(Rejected(f"failed: {reason}"))
+            handle.settle(Rejected(reason))
 
     def _lose(self, place: int, why: str) -> None:
         """Mark the operations from `place` on as indeterminate, since no response will come."""
@@ -261,27 +262,41 @@ class OrderedSession:
         """Deliver outcomes in issue order, up to the first operation that is not settled."""
         moved = False
         while self._in_flight and self._in_flight[0].is_settled:
-            handle = self._in_flight.popleft()
-            self._answered = handle.seq
-            self._connections[handle.shard].drop(handle.seq)
             moved = True
-            outcome = handle.hand_over()
+            outcome = self._deliver_first()
             if isinstance(outcome, ClientError):
                 # Do this first, so that no later operation appears to succeed without this one.
                 self._fail_successors(outcome)
+                break
+            if self.is_rejection(outcome):
+                # Only a leader of an older version executes such an operation, and it goes on.
+                why = "an earlier operation was rejected, but its shard runs an older version"
+                self._overrule_all(Indeterminate(why))
+                break
         if moved:
             self._wake()
+
+    def _deliver_first(self) -> bytes | ClientError:
+        handle = self._in_flight.popleft()
+        self._answered = handle.seq
+        self._connections[handle.shard].drop(handle.seq)
+        return handle.hand_over()
 
     def _fail_successors(self, outcome: ClientError) -> None:
         """Propagate an operation's error to all operations that were issued after it."""
         self._close(str(outcome))
+        if isinstance(outcome, Rejected):
+            self._overrule_all(Rejected(f"an earlier operation was not executed: {outcome}"))
+        else:
+            why = f"the outcome of an earlier operation is unknown: {outcome}"
+            self._overrule_all(Indeterminate(why))
+
+    def _overrule_all(self, error: ClientError) -> None:
+        self._close(str(error))
         for handle in self._in_flight:
-            if isinstance(outcome, Rejected):
-                handle.overrule(Rejected(f"an earlier operation was not executed: {outcome}"))
-            else:
-                handle.overrule(
-                    Indeterminate(f"the outcome of an earlier operation is unknown: {outcome}")
-                )
+            handle.overrule(error)
+        while self._in_flight:
+            self._deliver_first()
 
     def _wake(self) -> None:
         self._moved.set()
@@ -310,6 +325,8 @@ async def open_session(
     `is_dispatched=False` for plain Multi-Paxos shards, which execute operations as they arrive: an
     operation is then ordered only after those that completed before it was issued.
     """
+    if not 1 <= window <= WINDOW_MAX:
+        raise ValueError(f"window must be from 1 to {WINDOW_MAX}, not {window}")
     error = None
     async with AsyncExitStack() as own:
         if readers is None:

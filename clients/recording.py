@@ -11,6 +11,7 @@ still take effect concurrently with later ones, which a sequential process does 
 """
 
 from collections.abc import Callable, Mapping
+from functools import partial
 from typing import assert_never
 
 from msgspec import UNSET, UnsetType
@@ -108,7 +109,11 @@ class RecordingSession:
             session=self._process,
             seq=session.next_seq,
         )
-        return session.issue(operation, lambda handle: self._record(invocation, operation, handle))
+        try:
+            return session.issue(operation, partial(self._record, invocation, operation))
+        except Rejected as why:
+            self._recorder.fail(invocation, str(why))
+            raise
 
     def _record(
         self, invocation: Invocation, operation: Operation, handle: Handle[Done | Mismatch]

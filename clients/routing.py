@@ -37,7 +37,7 @@ class Router:
         shard: int = 0,
         tls: Trust | None = None,
     ) -> None:
-        """`replicas` are those of one shard; `shard` is its number at the master."""
+        """`replicas` are at least one of a shard's replicas, and `shard` is its number."""
         self._cluster = cluster
         self._tls = tls
         self._shard = shard
@@ -53,6 +53,8 @@ class Router:
         """The address of the connection that was opened last."""
         self.failures = 0
         """The number of consecutive failed connection attempts."""
+        self.allows_misplaced = False
+        """Whether replicas are asked to accept keys of other shards, in order to remove them."""
 
     @property
     def known(self) -> int:
@@ -64,7 +66,7 @@ class Router:
         async with self._connecting:
             if self._current is not None and not self._current.is_lost:
                 return self._current
-            if not self._selector or self.failures > len(self._selector):
+            if self.failures > len(self._selector):
                 await self._ask_master()
             began, address = trio.current_time(), self._selector.current
             try:
@@ -75,6 +77,7 @@ class Router:
                     is_forwarded=self._selector.is_forwarding,
                     tls=self._tls,
                     pin=self._pin,
+                    allows_misplaced=self.allows_misplaced,
                 )
             except CannotConnect:
                 self._selector.note(address, since=began, is_reached=False)
@@ -95,10 +98,11 @@ class Router:
         connection.retire()
         self._selector.switch_to(None if leader_address is None else Address.parse(leader_address))
 
-    async def back_off(self, overloads: int = 0) -> None:
+    async def back_off(self, overloads: int, deadline: float) -> None:
         """Sleep for a short random time, which grows with the number of consecutive `overloads`."""
         longest = min(BACK_OFF_S * 2.0 ** min(overloads, 10), OVERLOAD_BACK_OFF_S_MAX)
-        await trio.sleep(longest * (0.5 + self._random.random()))
+        pause = longest * (0.5 + self._random.random())
+        await trio.sleep_until(min(trio.current_time() + pause, deadline))
 
     async def _ask_master(self) -> None:
         """Refresh the replicas from the master. If it is absent or down, keep the known ones."""
@@ -110,16 +114,12 @@ class Router:
                 self._master, self._cluster, timeout_s=CONNECT_TIMEOUT_S, tls=self._tls
             )
         except CannotConnect:
-            if not self._selector:
-                raise
             return
         if self._shard < len(located.shards):
             self.learn(located.shards[self._shard])
 
     def learn(self, located: Located) -> None:
-        """Apply the master's view of this shard. Raises CannotConnect if no replica is known."""
-        if not located.replicas and not self._selector:
-            raise CannotConnect(f"the master at {self._master} knows no replica yet")
+        """Apply the cluster's view of this shard."""
         for info in located.replicas:
             address = Address.parse(info.client_address)
             self._selector.learn(address)

@@ -11,7 +11,11 @@ only once, so retrying is always safe, even at another replica. When time runs o
 A query changes nothing, so it has no number in the session and may be sent any number of times. A
 query without a response is Rejected, because it makes no difference whether a replica ran it.
 
-After an Indeterminate the session is abandoned, and the next request opens a new one.
+After an Indeterminate the session is abandoned, and the next request opens a new one. If the cluster
+has ended a session, a request that was certainly not executed in it is repeated in a new session.
+
+An `mdl` shard is used in the same way. Each request is a dispatch without a predecessor, so that
+the calls of different tasks neither wait for each other nor fail together.
 """
 
 from collections.abc import Callable
@@ -22,8 +26,16 @@ import trio
 
 from gong.clients.attempt_timeout import AttemptTimeout
 from gong.clients.connection import CannotConnect, ConnectionLost, Distrust
-from gong.clients.errors import ClientError, Indeterminate, NoSpace, Overloaded, Rejected
+from gong.clients.errors import ClientError, Indeterminate, Rejected
+from gong.clients.refusals import is_final, last_overload, problem_of, rejection_for, too_large
 from gong.clients.routing import Router
+from gong.node.dispatch import (
+    FAILED_EARLIER,
+    NO_PREDECESSOR,
+    NOT_CONFIRMED,
+    Dispatch,
+    encode_dispatch,
+)
 from gong.node.types import OPEN_SESSION, Address, ClientId, Query, RequestNumber
 from gong.node.wire import messages
 from gong.node.wire.messages import (
@@ -36,13 +48,21 @@ from gong.node.wire.messages import (
     NotExecuted,
     Opened,
     Request,
-    TooLarge,
 )
 
 PATIENT_ATTEMPTS: Final = 4
 """The number of attempts at an overloaded replica before the client tries another one."""
 
-_NO_SPACE: Final = f"refused: {messages.NO_SPACE}"
+IDLE_S: Final = 60.0
+"""A session that has been idle for this long is not used again.
+
+A firewall may have dropped its connection, and the cluster may have evicted it. The first attempt
+would then get no response, and no later attempt could tell whether it was executed.
+"""
+
+
+class _SessionEnded(Rejected):
+    """The request was not executed because its session has ended. A new session may succeed."""
 
 
 class Session:
@@ -73,11 +93,17 @@ class Session:
 class ShardClient:
     """A client of one group of replicas. Any number of tasks may use it at once."""
 
-    def __init__(self, router: Router, random: Random) -> None:
+    def __init__(self, router: Router, random: Random, *, is_dispatched: bool = False) -> None:
+        """`is_dispatched` says whether the shard orders sessions, as with `mdl`."""
+        self._is_dispatched = is_dispatched
         self._router = router
         self._random = random
         self._session: Session | None = None
+        self._used_at = 0.0
+        """When a request last began in `_session`."""
         self._opening = trio.Lock()
+        self._why_not_opened: Rejected | None = None
+        """The error of the last failed opening, for the calls that waited for it."""
         self._nonce = ClientId(random.getrandbits(62))
         """Identifies this client in queries, which have no session."""
         self._queries = RequestNumber(0)
@@ -93,9 +119,20 @@ class ShardClient:
         Raises Rejected or Indeterminate, never in an exception group. If the call is cancelled, the
         command may still be executed.
         """
+        if self._is_dispatched:
+            body = encode_dispatch(Dispatch(NO_PREDECESSOR, body))
         if len(body) > COMMAND_BYTES_MAX:
-            raise Rejected(_too_large(body, COMMAND_BYTES_MAX))
-        session = await self._open_session(deadline)
+            raise Rejected(too_large(body, COMMAND_BYTES_MAX))
+        while True:
+            session = await self._open_session(deadline)
+            try:
+                return await self._execute_in(session, body, deadline)
+            except _SessionEnded:
+                self._abandon(session)
+                self.retries += 1
+            await self._router.back_off(0, deadline)
+
+    async def _execute_in(self, session: Session, body: bytes, deadline: float) -> bytes:
         number = session.next_number()
 
         def request() -> Request:
@@ -114,8 +151,11 @@ class ShardClient:
         session.finish(number)
         if isinstance(answer, Executed):
             return answer.body
-        self._abandon(session)
-        raise Indeterminate("the cluster has forgotten this session")
+        assert isinstance(answer, Failed), answer
+        self._abandon(session)  # the shard fails all later numbers too
+        if answer.reason in (FAILED_EARLIER, NOT_CONFIRMED):
+            raise _SessionEnded(answer.reason)
+        raise Rejected(answer.reason)
 
     async def query(self, body: bytes, deadline: float) -> bytes:
         """Run a read-only query against a state that is at least as recent as the call.
@@ -123,7 +163,7 @@ class ShardClient:
         Raises Rejected, never in an exception group, if no response arrives in time.
         """
         if len(body) > COMMAND_BYTES_MAX:
-            raise Rejected(_too_large(body, COMMAND_BYTES_MAX))
+            raise Rejected(too_large(body, COMMAND_BYTES_MAX))
         self._queries = RequestNumber(self._queries + 1)
         query = Query(self._nonce, self._queries, body)
         try:
@@ -135,19 +175,38 @@ class ShardClient:
 
     async def _open_session(self, deadline: float) -> Session:
         """Return the current session, or open one. Opening has no effect that clients can see."""
-        async with self._opening:
-            if self._session is None:
-                opening = Request(
-                    ClientId(self._random.getrandbits(62)), OPEN_SESSION, OPEN_SESSION, b""
-                )
-                try:
-                    answer = await self._ask_until(deadline, lambda: opening)
-                except ClientError as error:
-                    kind = type(error) if isinstance(error, Overloaded | NoSpace) else Rejected
-                    raise kind(f"no session could be opened: {error}") from error
-                assert isinstance(answer, Opened), answer
-                self._session = Session(answer.session)
+        now = trio.current_time()
+        if now > self._used_at + IDLE_S:
+            self._session = None
+        self._used_at = now
+        if self._session is None:
+            await self._open_in_turn(deadline)
+        if self._session is not None:
             return self._session
+        why = self._why_not_opened or Rejected("no answer before the request timed out")
+        raise type(why)(f"no session could be opened: {why}")
+
+    async def _open_in_turn(self, deadline: float) -> None:
+        """Wait for the calls that came first, and open a session unless one of them has."""
+        with trio.move_on_at(deadline) as waiting:
+            await self._opening.acquire()
+        if waiting.cancelled_caught:
+            return
+        try:
+            if self._session is None and trio.current_time() < deadline:
+                await self._try_to_open(deadline)
+        finally:
+            self._opening.release()
+
+    async def _try_to_open(self, deadline: float) -> None:
+        opening = Request(ClientId(self._random.getrandbits(62)), OPEN_SESSION, OPEN_SESSION, b"")
+        try:
+            answer = await self._ask_until(deadline, lambda: opening)
+        except ClientError as error:
+            self._why_not_opened = error if isinstance(error, Rejected) else Rejected(str(error))
+        else:
+            assert isinstance(answer, Opened), answer
+            self._session, self._why_not_opened = Session(answer.session), None
 
     def _abandon(self, session: Session) -> None:
         if self._session is session:
@@ -155,10 +214,11 @@ class ShardClient:
 
     async def _ask_until(
         self, deadline: float, next_request: Callable[[], Request | Query]
-    ) -> Opened | Executed | Expired:
+    ) -> Opened | Executed | Failed:
         """Send `next_request()` repeatedly until an attempt succeeds or the deadline passes."""
         may_be_executed = False
         last_problem = "the deadline passed before the first attempt"
+        overload: messages.Overloaded | None = None
         attempts = overloads = distrusts = 0
         while trio.current_time() < deadline:
             self.retries += attempts > 0
@@ -173,30 +233,19 @@ class ShardClient:
                 if distrusts and distrusts >= self._router.known:
                     break  # TLS failed with every replica, so retrying is useless
             else:
+                if isinstance(answer, Opened | Executed | Failed):
+                    return answer
                 overloads = overloads + 1 if isinstance(answer, messages.Overloaded) else 0
-                match answer:
-                    case NotExecuted() if last_problem.startswith(_NO_SPACE):
-                        pass  # a redirect to the full leader must not hide the real problem
-                    case NotExecuted() | messages.Overloaded():
-                        last_problem = f"refused: {answer.reason}"
-                    case TooLarge():
-                        # The cluster's limit is lower than ours, or was lowered between attempts.
-                        last_problem = _too_large(request.body, answer.bytes_max)
-                        break
-                    case Interrupted():
-                        may_be_executed = True
-                        last_problem = "the leader stepped down"
-                    case Failed():
-                        raise Rejected(f"failed: {answer.reason}")
-                    case _:
-                        return answer
-            await self._router.back_off(overloads)
+                overload = last_overload(overload, answer)
+                last_problem = problem_of(overload or answer, request.body)
+                may_be_executed = may_be_executed or isinstance(answer, Interrupted)
+                if is_final(answer):
+                    if isinstance(answer, Expired) and not may_be_executed:
+                        raise _SessionEnded(last_problem)
+                    break
+            await self._router.back_off(overloads, deadline)
         problem = f"{last_problem} (attempts: {attempts})"
-        if may_be_executed:
-            raise Indeterminate(problem)
-        if last_problem.startswith(_NO_SPACE):
-            raise NoSpace(problem)
-        raise Overloaded(problem) if overloads else Rejected(problem)
+        raise Indeterminate(problem) if may_be_executed else rejection_for(overload)(problem)
 
     async def _attempt(self, request: Request | Query, deadline: float, overloads: int) -> Answer:
         """Send a request to one replica once, and switch replicas if that one cannot serve it.
@@ -215,30 +264,27 @@ class ShardClient:
         if connection is None or began >= deadline:
             raise CannotConnect("no connection in time")
         address = self._router.address
-        ends = min(deadline, began + self._attempt_timeout.seconds)
+        timeout_s = self._attempt_timeout.seconds
         try:
-            with trio.fail_at(ends):
-                answer = await connection.ask(request)
+            with trio.fail_at(deadline):
+                answer = await connection.ask(request, timeout_s)
         except (ConnectionLost, Distrust):
             self._router.leave(connection)
             raise
         except trio.TooSlowError as error:
             self._router.leave(connection)
-            if ends == deadline:
+            if trio.current_time() >= deadline:
                 # This attempt had only what was left of the caller's time, which says nothing
                 # about the replica and would mean nothing in a message.
                 raise trio.TooSlowError("no answer before the request timed out") from error
-            self._attempt_timeout.no_answer()
-            raise trio.TooSlowError(f"no answer within {ends - began:.3g} s") from error
+            if timeout_s == self._attempt_timeout.seconds:  # once for all concurrent attempts
+                self._attempt_timeout.no_answer()
+            raise
         if isinstance(answer, Opened | Executed):
             self.responder = address
             self._attempt_timeout.answered(trio.current_time() - began)
-        if isinstance(answer, NotExecuted | Interrupted):
+        if isinstance(answer, NotExecuted | Interrupted) and not is_final(answer):
             self._router.leave(connection, leader_address=answer.leader_address)
         elif isinstance(answer, messages.Overloaded) and (overloads + 1) % PATIENT_ATTEMPTS == 0:
             self._router.leave(connection)
         return answer
-
-
-def _too_large(body: bytes, bytes_max: int) -> str:
-    return f"the command has {len(body)} bytes, but at most {bytes_max} are allowed"

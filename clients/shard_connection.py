@@ -5,17 +5,19 @@
 
 Outstanding operations are resent with the same numbers over each new connection, and the replicated
 state machine executes each number only once. Before the first operation, the session is opened on
-the shard, which assigns it an ID. The session's token ensures that a retry gets the same ID.
+the shard, which assigns it an ID. The session's token ensures that a retry gets the same ID. If the
+shard has evicted the session and no outstanding operation can have been executed, it is opened again.
 """
 
 from collections.abc import Callable, Sequence
 from random import Random
-from typing import Final, Protocol
+from typing import Final, NamedTuple, Protocol
 
 import trio
 
-from gong.clients.attempt_timeout import ATTEMPT_TIMEOUT_S
+from gong.clients.connection import CHUNK_BYTES
 from gong.clients.failover_connection import FailoverConnection, ReplicaUnavailable
+from gong.clients.refusals import Refusal, is_final, last_overload, problem_of
 from gong.clients.trust import Trust
 from gong.node.dispatch import Dispatch, encode_dispatch
 from gong.node.errors import WireError
@@ -40,8 +42,16 @@ from gong.node.wire.messages import (
     TooLarge,
 )
 
-Settled = Executed | Failed | Expired | TooLarge
-"""The final responses: after one of these, the shard sends nothing more about an operation."""
+
+class Unknown(NamedTuple):
+    """An earlier attempt may have been executed, and retrying would not reveal whether it was."""
+
+    number: RequestNumber
+    reason: str
+
+
+Settled = Executed | Failed | Unknown
+"""The final outcomes: after one of these, the operation is not sent again."""
 
 _decode_executed: Final = CLIENT_CODEC.decoder_of(Executed)
 
@@ -53,6 +63,8 @@ class Operation(Protocol):
     body: bytes
     was_sent: bool
     """Whether the operation may have been sent."""
+    unrefused: int
+    """The number of attempts that were not refused."""
 
     @property
     def after(self) -> int:
@@ -99,6 +111,8 @@ class ShardConnection(FailoverConnection):
         self._wanted = trio.Event()
         self.why = "no attempt has finished yet"
         """Why the last attempt failed."""
+        self.overload: Overloaded | None = None
+        """The refusal that explains why operations are waiting, if that is an overload."""
         self.retries = 0
         """The number of times that an operation was sent again."""
 
@@ -136,7 +150,7 @@ class ShardConnection(FailoverConnection):
                     stream = self._stream = await self._connect()
                     await self._converse(stream)
                 except ReplicaUnavailable as why:
-                    self.why = str(why)
+                    self.why = str(why) if self.overload is None else problem_of(self.overload, b"")
                     await self._leave(why.leader_address)
         finally:
             await self._disconnect()
@@ -167,15 +181,12 @@ class ShardConnection(FailoverConnection):
         while True:
             is_open = True
             try:
-                if not self._send():
-                    await self._send_rest(stream)
-                with trio.move_on_after(self._attempt_timeout.seconds) as self._reading:
-                    is_open = await self._readers.read(stream, take)
-                self._reading = None
-            except trio.TooSlowError as error:
-                raise ReplicaUnavailable(
-                    f"nothing could be sent within {ATTEMPT_TIMEOUT_S} s"
-                ) from error
+                if self._send():
+                    with trio.move_on_after(self._attempt_timeout.seconds) as self._reading:
+                        is_open = await self._readers.read(stream, take)
+                    self._reading = None
+                else:
+                    is_open = await self._send_rest(stream)
             except (trio.BrokenResourceError, trio.ClosedResourceError) as error:
                 raise ReplicaUnavailable("the connection broke") from error
             except WireError as error:
@@ -191,14 +202,44 @@ class ShardConnection(FailoverConnection):
                 self._attempt_timeout.no_answer()
                 raise ReplicaUnavailable(f"no answer within {silent_s:.1f} s")
 
-    async def _send_rest(self, stream: trio.abc.Stream) -> None:
+    async def _send_rest(self, stream: trio.abc.Stream) -> bool:
+        """Send what is queued, and return False if the other side has closed the connection.
+
+        This reads at the same time, because a replica stops reading while its responses pile up.
+        """
         rest, self._unsent = b"".join(self._unsent), []
+        is_open = True
+
+        def take(data: bytes) -> bool:
+            self._read(data)
+            both.cancel_scope.deadline = trio.current_time() + self._attempt_timeout.seconds
+            return self._pending_error is None
+
+        async def read() -> None:
+            nonlocal is_open
+            is_open = await self._readers.read(stream, take)
+            both.cancel_scope.cancel()
+
         self._is_sending = True
         try:
-            with trio.fail_after(ATTEMPT_TIMEOUT_S):
-                await stream.send_all(rest)
+            async with trio.open_nursery() as both:
+                both.start_soon(read)
+                for start in range(0, len(rest), CHUNK_BYTES):
+                    both.cancel_scope.deadline = trio.current_time() + self._attempt_timeout.seconds
+                    await stream.send_all(rest[start : start + CHUNK_BYTES])
+                self._is_sending = False
+                both.cancel_scope.cancel()
+        except ExceptionGroup as errors:
+            raise errors.exceptions[0] from None
         finally:
-            self._is_sending = False
+            is_stalled, self._is_sending = self._is_sending, False
+        if is_stalled and is_open and self._pending_error is None:
+            timeout_s = self._attempt_timeout.seconds
+            self._attempt_timeout.no_answer()
+            raise ReplicaUnavailable(f"nothing could be sent within {timeout_s:.1f} s")
+        if len(rest) > CHUNK_BYTES:
+            self._asked_at = trio.current_time()  # a response could not have come any earlier
+        return is_open
 
     def _read(self, data: bytes) -> None:
         settled: list[Settled] = []
@@ -209,18 +250,50 @@ class ShardConnection(FailoverConnection):
             except DECODING_ERRORS:
                 message = CLIENT_CODEC.decode(payload)
             match message:
-                case Executed() | Failed() | Expired() | TooLarge():
+                case Executed() | Failed():
                     # None means a duplicate: a response already arrived on another connection.
                     if self._open.pop(message.number, None) is not None:
                         settled.append(message)
+                case NotExecuted() | Overloaded() | TooLarge() | Expired() | Interrupted():
+                    if (outcome := self._on_refusal(message)) is not None:
+                        del self._open[outcome.number]
+                        settled.append(outcome)
                 case _:
                     self._on_message(message)
         now = trio.current_time()
         if settled:
+            self.overload = None
             self._attempt_timeout.answered(now - max(self._heard_at, self._asked_at))
         self._heard_at = now
         if settled:
             self._settle(settled)
+
+    def _on_refusal(self, refusal: Refusal) -> Failed | Unknown | None:
+        """Return the outcome of the refused operation, or None if it will be sent again."""
+        operation = self._open.get(refusal.number)
+        if operation is not None and not isinstance(refusal, Interrupted):
+            operation.unrefused -= 1
+        if not is_final(refusal):
+            self.overload = last_overload(self.overload, refusal)
+            if isinstance(refusal, Overloaded):
+                self._pending_error = self._retry_later(refusal)
+            else:
+                leader = getattr(refusal, "leader_address", None)
+                self._pending_error = ReplicaUnavailable(problem_of(refusal, b""), leader)
+            return None
+        if operation is None or refusal.client != self._name:
+            return None
+        problem = problem_of(refusal, operation.body)
+        if operation.unrefused:
+            return Unknown(operation.seq, problem)
+        if not isinstance(refusal, Expired):
+            return Failed(refusal.client, operation.seq, problem)
+        if not self._is_dispatched or operation.seq != next(iter(self._open)):
+            return Unknown(operation.seq, problem)
+        # No later operation can have been executed without this one, so all may be sent again.
+        self._name = None
+        self._pending_error = ReplicaUnavailable(problem, str(self.replica))
+        return None
 
     def _on_message(self, message: object) -> None:
         """Handle a message that settles no operation."""
@@ -229,12 +302,6 @@ class ShardConnection(FailoverConnection):
                 if self._name is None:
                     self._name = name
                     self._resend()
-            case NotExecuted() | Interrupted():
-                self._pending_error = ReplicaUnavailable(
-                    "the replica does not lead", message.leader_address
-                )
-            case Overloaded():
-                self._pending_error = self._retry_later(message)
             case Affiliation():
                 self._pin.remember(message)
             case Goodbye(reason) if reason.startswith(OTHER_CLUSTER):
@@ -254,6 +321,7 @@ class ShardConnection(FailoverConnection):
     def _request(self, operation: Operation) -> bytes:
         assert self._name is not None
         operation.was_sent = True
+        operation.unrefused += 1
         body = operation.body
         if self._is_dispatched:
             body = encode_dispatch(Dispatch(operation.after, body))

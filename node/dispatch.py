@@ -31,6 +31,12 @@ Stamp = Annotated[int, Natural]
 
 NO_PREDECESSOR: Final = -1
 
+FAILED_EARLIER: Final = "an earlier operation of its session failed, or it timed out"
+NOT_CONFIRMED: Final = "the previous operation failed, or its shard did not confirm it in time"
+"""The reasons of a `Failed` that do not blame the operation, which may succeed in a new session.
+Clients recognize these texts, so they must not change.
+"""
+
 WINDOW_MAX: Final = 1025
 """The longest chain of stamps: the operations that a session may have in flight, plus one."""
 

@@ -87,13 +87,13 @@ class Limits(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=Tr
     requests_max: _Count = 16 * 1024
     """Requests in flight from all clients. More are refused as Overloaded."""
     request_bytes_max: _Bytes = 64 * MIB
-    """The total size of all commands in flight. More are refused as Overloaded, and a connection
-    that has a sixteenth of this in flight is not read.
+    """The total size of all requests in flight and of their expected responses. More are refused as
+    Overloaded, and a connection that has a sixteenth of this in flight or unread is not read.
     """
     command_bytes_max: Annotated[int, msgspec.Meta(ge=64, le=COMMAND_BYTES_MAX)] = COMMAND_BYTES_MAX
     """The size of one command: its key, its value and a few bytes. More is refused as TooLarge."""
     output_bytes_max: _Bytes = 16 * MIB
-    """Unread responses of one client. Beyond this, its connection is closed."""
+    """Unread responses of one client. Beyond this, its connection is not read."""
     output_total_bytes_max: _Bytes = 128 * MIB
     """Unread responses of all clients. Beyond this, the connection with the most is closed."""
     input_total_bytes_max: _Bytes = 64 * MIB

@@ -3,25 +3,28 @@
 The address of the master looks like that of a replica, so an error says when the two were mixed up.
 """
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable
 from contextlib import suppress
-from dataclasses import dataclass, replace
-from typing import Any, Final
-
-import trio
+from dataclasses import dataclass
+from functools import partial
+from typing import Any
 
 from gong.clients.admin.errors import AdminError
 from gong.clients.connection import CannotConnect, Distrust, locate
 from gong.clients.conversation import Refused, converse
+from gong.clients.layout import (
+    ANSWER_TIMEOUT_S,
+    Found,
+    first_found,
+    own_cluster,
+)
 from gong.node.protocols import PROTOCOLS
 from gong.node.types import Address, ReplicaId
 from gong.node.wire.messages import (
-    OTHER_CLUSTER,
     AddRequest,
     ChangeReply,
     ClusterReply,
     ClusterRequest,
-    Located,
     RemoveRequest,
     StatusReply,
     StatusRequest,
@@ -29,24 +32,7 @@ from gong.node.wire.messages import (
     TransferRequest,
 )
 
-ANSWER_TIMEOUT_S: Final = 3.0
-"""A replica that does not respond for this long counts as down, also for `gong admin rescue`.
-
-On a busy machine, a healthy replica may need a second.
-"""
-
-NEXT_ENDPOINT_AFTER_S: Final = 0.25
-"""How long an endpoint may be silent before the next one is tried concurrently."""
-
-
-@dataclass(frozen=True, slots=True)
-class Found:
-    """A cluster, as the master or one replica describes it."""
-
-    protocol: str
-    shards: tuple[Located, ...]
-    cluster: str = ""
-    """The name of the cluster. Replicas report it, and the master does not."""
+__all__ = ["ANSWER_TIMEOUT_S", "Contact", "Found", "client_of", "request_change", "status_of"]
 
 
 @dataclass(frozen=True, slots=True)
@@ -108,31 +94,13 @@ class Contact:
         return Found(found.protocol, found.shards)
 
     async def _ask_replicas(self, *, includes_other_clusters: bool) -> Found:
-        """Return the first response. A replica that hangs delays the next one only briefly."""
+        async def attempt(address: Address) -> Found:
+            reply = await self._ask_replica(address)
+            shards = reply.shards if includes_other_clusters else own_cluster(address, reply)
+            return Found(reply.protocol, shards, reply.cluster)
+
         addresses = (self.address, *self.fallbacks)
-        responses: list[Found] = []
-        errors: dict[Address, Exception] = {}
-
-        async def attempt(address: Address, failed: trio.Event) -> None:
-            try:
-                reply = await self._ask_replica(address)
-                shards = reply.shards if includes_other_clusters else _own_cluster(address, reply)
-                responses.append(Found(reply.protocol, shards, reply.cluster))
-            except (CannotConnect, AdminError) as error:
-                errors[address] = error
-                failed.set()
-            else:
-                attempts.cancel_scope.cancel()
-
-        async with trio.open_nursery() as attempts:
-            for address in addresses:
-                failed = trio.Event()
-                attempts.start_soon(attempt, address, failed)
-                with trio.move_on_after(NEXT_ENDPOINT_AFTER_S):
-                    await failed.wait()
-        if responses:
-            return responses[0]
-        raise _combined([errors[address] for address in addresses])
+        return await first_found([partial(attempt, address) for address in addresses], AdminError)
 
     async def _ask_replica(self, address: Address) -> ClusterReply:
         try:
@@ -170,37 +138,6 @@ class Contact:
         )
 
 
-def _own_cluster(address: Address, reply: ClusterReply) -> tuple[Located, ...]:
-    """Return the shards without the replicas that may belong to another cluster of the same name.
-
-    Once one peer has turned out to be foreign, only the peers with an open link are trusted,
-    because a link forgets its refusal while it reconnects. Raises CannotConnect if that leaves a
-    shard without a majority.
-    """
-    refusals = (link.refused_because for link in reply.links)
-    mismatch = next((each for each in refusals if each.startswith(OTHER_CLUSTER)), None)
-    if mismatch is None:
-        return reply.shards
-    suspects = {link.replica for link in reply.links if link.refused_because or not link.is_open}
-    shards = []
-    for located in reply.shards:
-        own = tuple(info for info in located.replicas if info.replica not in suspects)
-        if 2 * len(own) <= len(located.replicas):
-            raise CannotConnect(f"the replica at {address} cannot reach a majority: {mismatch}")
-        shards.append(replace(located, replicas=own))
-    return tuple(shards)
-
-
-def _combined(errors: Sequence[Exception]) -> Exception:
-    """Make one error from the errors of all endpoints. A wrong address takes precedence."""
-    for error in errors:
-        if isinstance(error, AdminError) or len(errors) == 1:
-            return error
-    return CannotConnect(
-        f"none of the {len(errors)} endpoints can be used: {'; '.join(map(str, errors))}"
-    )
-
-
 async def status_of(address: Address) -> StatusReply:
     """Request the status of one replica; raises CannotConnect."""
     async with converse(address, timeout_s=ANSWER_TIMEOUT_S) as replica:
@@ -214,8 +151,8 @@ def client_of(found: Found) -> dict[str, Any]:
         for located in found.shards
     ]
     # The name comes over the network, so it is looked up and never imported.
-    protocol = {"protocol": found.protocol} if found.protocol in PROTOCOLS else {}
-    return {"shards": shards, **protocol}
+    protocol = found.protocol if found.protocol in PROTOCOLS else "multipaxos"
+    return {"shards": shards, "protocol": protocol}
 
 
 async def request_change(

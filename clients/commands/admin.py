@@ -30,6 +30,7 @@ from gong.clients.commands.cluster_options import (
     options_of,
     shared_option,
 )
+from gong.clients.commands.relocate import check_placement, relocate
 from gong.clients.connection import CannotConnect
 from gong.command_line import ExitCode
 from gong.input_errors import InputError
@@ -144,6 +145,7 @@ command.add_command(backup)
 command.add_command(describe)
 command.add_command(restore)
 command.add_command(rescue)
+command.add_command(relocate)
 
 
 @command.command("status", epilog="Example: gong admin status --endpoints 127.0.0.1:7412")
@@ -171,24 +173,33 @@ def status(*, as_json: bool) -> ExitCode:
 def check(context: click.Context, *, as_json: bool) -> ExitCode:
     """Check that all replicas have the same state.
 
-    The cluster keeps serving requests during the check. The exit status is 0 if all states are
-    equal, 1 if a replica differs or has diverged earlier, and 2 if some replicas could not be
-    compared.
+    With several shards, this also checks that each key is stored in the shard that owns it. The
+    cluster keeps serving requests during the check. The exit status is 0 if all is well, 1 if a
+    replica differs, has diverged earlier or holds a misplaced key, and 2 if some replicas could not
+    be checked.
     """
 
     async def compare(admin: _Admin) -> ExitCode:
+        deadline = trio.current_time() + _COMPARISON_SHARE * context.obj.timeout_s
         views = await look(admin.contact)
-        within_s = _COMPARISON_SHARE * context.obj.timeout_s / len(views)
+        parts = 1 if len(views) == 1 else len(views) + 1  # the last part is for misplaced keys
+        within_s = _COMPARISON_SHARE * context.obj.timeout_s / parts
         found = [await compare_replicas.compare(view, timeout_s=within_s) for view in views]
-        if as_json:
-            shards = [compare_replicas.to_json(one) for one in found]
-            click.echo(json.dumps(shards[0] if len(shards) == 1 else {"shards": shards}))
-        else:
-            for shard, one in enumerate(found):
-                of_shard = f"shard {shard}, " if len(found) > 1 else ""
-                for line in compare_replicas.to_lines(one):
-                    click.echo(of_shard + line)
         codes = [one.exit_code for one in found]
+        if len(found) == 1:
+            result, lines = compare_replicas.to_json(found[0]), compare_replicas.to_lines(found[0])
+        else:
+            cluster = await admin.contact.find()
+            placement = await check_placement(cluster, max(deadline - trio.current_time(), 0.1))
+            codes.append(placement.exit_code)
+            shards = [compare_replicas.to_json(one) for one in found]
+            result = {"shards": shards, "misplaced": placement.to_json()}
+            lines = [
+                f"shard {shard}, {line}"
+                for shard, one in enumerate(found)
+                for line in compare_replicas.to_lines(one)
+            ] + placement.to_lines()
+        click.echo(json.dumps(result) if as_json else "\n".join(lines))
         return next(
             (c for c in (ExitCode.NOT_VALID, ExitCode.UNDECIDED) if c in codes), ExitCode.VALID
         )

@@ -65,7 +65,7 @@ class OwnStore(System):
     def _open_client(
         self, node: Node, replicas: list[Address]
     ) -> AbstractAsyncContextManager[Client]:
-        return open_client(cluster=node.run_id, replicas=replicas, protocol=self.protocol)
+        return open_client(cluster=node.run_id, shards=[replicas], protocol=self.protocol)
 
 
 class RunningStore(OwnStore):

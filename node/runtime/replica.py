@@ -62,6 +62,7 @@ from gong.node.runtime.network.peerlink import PeerPort
 from gong.node.runtime.network.peers import Peers
 from gong.node.runtime.network.registration import keep_registered
 from gong.node.runtime.network.replies import Replies
+from gong.node.runtime.network.screening import Screen
 from gong.node.runtime.network.settings_check import shared_settings
 from gong.node.runtime.nursery import bare_errors
 from gong.node.runtime.persistence.cluster_file import ClusterFile
@@ -177,6 +178,7 @@ class Replica:
             readers=self.readers,
         )
         port.credentials, port.guard = self._credentials, self.guard
+        port.screen = Screen(self.config, self.replica, self._machine)
         return port
 
     def _inquiries(self) -> Inquiries:

@@ -34,3 +34,20 @@ class StateMachine(Protocol):
 
     def restore(self, parts: Iterable[Any]) -> None:
         """Replace the current state with the parts that `decode` produced. It may change them."""
+
+
+class KeyedStateMachine(StateMachine, Protocol):
+    """A state machine whose keys are independent of each other."""
+
+    def touches(self, body: bytes) -> tuple[str, bool] | None:
+        """Return the key of a command or query and whether it may change it, or None for no key."""
+
+    def rejection(self, body: bytes, ahead_bytes: int) -> str:
+        """Return why `execute` may reject a command, or an empty string if it certainly will not.
+
+        Any commands on its key may be executed first, as long as they have at most `ahead_bytes`
+        together. If that is 0, the answer is exact.
+        """
+
+    def response_bytes(self, body: bytes) -> int:
+        """Estimate the size of the response to a command or query. A small response may give 0."""

@@ -29,6 +29,7 @@ from gong.node.wire.kv import (
     decode_operation,
     encode_listing,
     encode_result,
+    may_be_get,
 )
 
 VALUE_CHARACTERS_MAX: Final = 1024 * 1024
@@ -72,7 +73,9 @@ _DONE: Final = encode_result(_NOTHING_TO_SAY)
 class KeyValueStore:
     """The application that `gong node` replicates."""
 
-    def __init__(self) -> None:
+    def __init__(self, value_characters_max: int = VALUE_CHARACTERS_MAX) -> None:
+        """Replicas must agree on the limit. Only the simulator changes it."""
+        self._characters_max = value_characters_max
         self._values: dict[str, str] = {}
         self._digest = 0
         """Updated with each change, while the strings are still in the CPU cache."""
@@ -140,6 +143,31 @@ class KeyValueStore:
             return None
         return operation.key, not isinstance(operation, Get)
 
+    def rejection(self, body: bytes, ahead_bytes: int) -> str:
+        """Return why `execute` may give `Invalid`; see `KeyedStateMachine.rejection`."""
+        try:
+            operation = decode_operation(body)
+        except WireError as error:
+            return str(error)
+        if not isinstance(operation, Append):
+            return ""
+        # No command makes a value longer by more characters than the command has bytes.
+        length = len(self._values.get(operation.key, "")) + ahead_bytes + len(operation.suffix)
+        return self._too_long(length) if length > self._characters_max else ""
+
+    def response_bytes(self, body: bytes) -> int:
+        """Estimate the size of the response to a get or a listing. Anything else gives 0."""
+        if may_be_get(body):
+            try:
+                value = self._values.get(decode_operation(body).key, "")
+            except WireError:
+                return 0
+            return len(value) if value.isascii() else 4 * len(value)
+        listing = decode_listing(body)
+        if listing is None:
+            return 0
+        return VALUE_CHARACTERS_MAX if listing.with_values else PAGE_CHARACTERS_MAX
+
     def digest(self) -> int:
         """Return the sum of the hashes of all key-value pairs."""
         return self._digest
@@ -199,8 +227,8 @@ class KeyValueStore:
                 new = None
             case Append(_, suffix):
                 length = len(value or "") + len(suffix)
-                if length > VALUE_CHARACTERS_MAX:
-                    return Invalid(f"{length} characters; {VALUE_CHARACTERS_MAX} are allowed")
+                if length > self._characters_max:
+                    return Invalid(self._too_long(length))
                 new = (value or "") + suffix
             case _:
                 assert_never(operation)
@@ -214,6 +242,9 @@ class KeyValueStore:
         if self._index is not None and (value is None or new is None):
             self._index.refresh(key)
         return _NOTHING_TO_SAY
+
+    def _too_long(self, length: int) -> str:
+        return f"{length} characters; {self._characters_max} are allowed"
 
 
 def _in_pieces(texts: tuple[str, ...]) -> Iterator[bytes]:

@@ -17,7 +17,9 @@ from collections.abc import Callable
 from typing import Final, assert_never
 
 from gong.node.dispatch import (
+    FAILED_EARLIER,
     NO_TERM,
+    NOT_CONFIRMED,
     Announce,
     Announced,
     Begin,
@@ -28,10 +30,11 @@ from gong.node.dispatch import (
     Standing,
     Term,
     Token,
+    read_dispatch,
     read_entry,
 )
 from gong.node.marks import sometimes
-from gong.node.state_machine.interface import StateMachine
+from gong.node.state_machine.interface import KeyedStateMachine
 from gong.node.state_machine.sessions import (
     PLACES_PER_SLOT,
     RESULT_BYTES_MAX,
@@ -78,12 +81,13 @@ class OrderedStateMachine(SessionedStateMachine):
 
     def __init__(
         self,
-        inner: StateMachine,
+        inner: KeyedStateMachine,
         *,
         sessions_max: int = SESSIONS_MAX,
         result_bytes_max: int = RESULT_BYTES_MAX,
     ) -> None:
         super().__init__(inner, sessions_max=sessions_max, result_bytes_max=result_bytes_max)
+        self._keyed = inner
         self.term: Term = NO_TERM
         self.decisions = 0
         self.clock: Stamp = 0
@@ -91,6 +95,8 @@ class OrderedStateMachine(SessionedStateMachine):
         self._orders: dict[ClientId, Order] = {}
         self._names: dict[Token, ClientId] = {}
         self._news: list[tuple[ClientId, RequestNumber]] = []
+        self._reasons: dict[tuple[ClientId, RequestNumber], str] = {}
+        """The reasons for failures that this replica has decided. They are not replicated."""
 
     # ── What a core reads ────────────────────────────────────────────────────────────────────
 
@@ -160,15 +166,31 @@ class OrderedStateMachine(SessionedStateMachine):
                     return Expired(client, seq)
                 return Executed(client, seq, result, self._orders[client].placed[seq][-1])
             case Standing.FAILED:
-                return Failed(
-                    client, seq, "an earlier operation of its session failed, or it timed out"
-                )
+                return Failed(client, seq, FAILED_EARLIER)
             case Standing.NO_SESSION | Standing.ANSWERED:
                 return Expired(client, seq)
 
     def refusal(self, client: ClientId, seq: RequestNumber, reason: str) -> Failed:
         """Return the response to a request that is not a valid operation."""
         return Failed(client, seq, reason)
+
+    def key_of(self, body: bytes) -> str | None:
+        """Return the key that an operation may change, or None if it changes nothing."""
+        touched = self._keyed.touches(body)
+        return touched[0] if touched is not None and touched[1] else None
+
+    def rejection(self, body: bytes, ahead_bytes: int) -> str:
+        """Return why the application may reject an operation; see `KeyedStateMachine`."""
+        return self._keyed.rejection(body, ahead_bytes)
+
+    def explain(self, client: ClientId, seq: RequestNumber, reason: str) -> None:
+        """Set the reason that the client receives when the `Fail` of an operation is executed."""
+        self._reasons[client, seq] = reason
+
+    def operation_in(self, body: bytes) -> bytes:
+        """Return the operation that a dispatch contains."""
+        dispatch = read_dispatch(body)
+        return body if dispatch is None else dispatch.body
 
     def take_news(self) -> list[tuple[ClientId, RequestNumber]]:
         """Return the operations that executed entries have concerned since the last call."""
@@ -258,6 +280,7 @@ class OrderedStateMachine(SessionedStateMachine):
             case Begin(term):
                 if term > self.term:
                     self.term, self.decisions = term, 0
+                    self._reasons.clear()  # their decisions are void now
             case Fence(shard, term):
                 self._fences[shard] = max(term, self.fence(shard))
             case Fail(term, decision):
@@ -320,6 +343,7 @@ class OrderedStateMachine(SessionedStateMachine):
         return True
 
     def _fail(self, command: Command, tell: Callable[[Told], None]) -> None:
+        reason = self._reasons.pop(command.request, NOT_CONFIRMED)
         order = self._order_of(command, tell)
         if order is None:
             return
@@ -329,7 +353,6 @@ class OrderedStateMachine(SessionedStateMachine):
             return
         if not self._has_failed(order, seq):
             order.failed_from = seq
-        reason = "the previous operation failed, or its shard did not confirm it in time"
         later = [other for other in order.announced if other > seq]
         if later:
             _SUFFIX_FAILS.hit()
@@ -338,7 +361,7 @@ class OrderedStateMachine(SessionedStateMachine):
         for other in later:
             del order.announced[other]
             self._news.append((client, other))
-            tell(Failed(client, other, reason))
+            tell(Failed(client, other, NOT_CONFIRMED))
 
     def _has_failed(self, order: Order, seq: RequestNumber) -> bool:
         """Whether this operation or an earlier one of its session has failed."""

@@ -8,11 +8,11 @@ replicas have executed the same set of commands before it.
 """
 
 from collections.abc import Callable
-from typing import ClassVar, Protocol
+from typing import ClassVar
 
 from gong.node.instances import CHECKPOINT, NOBODY, InstanceSet, Touched
 from gong.node.marks import sometimes
-from gong.node.state_machine.interface import StateMachine
+from gong.node.state_machine.interface import KeyedStateMachine
 from gong.node.state_machine.sessions import (
     PLACES_PER_SLOT,
     RESULT_BYTES_MAX,
@@ -27,13 +27,6 @@ from gong.node.types import OPEN_SESSION, ClientId, Command, Configuration
 from gong.node.wire.messages import Executed, Expired, Opened
 
 _FORGOTTEN = sometimes("a checkpoint evicts sessions")
-
-
-class KeyedStateMachine(StateMachine, Protocol):
-    """A state machine whose keys are independent of each other."""
-
-    def touches(self, body: bytes) -> tuple[str, bool] | None:
-        """Return the key of a command or query and whether it may change it, or None for no key."""
 
 
 class PartialOrderStateMachine(SessionedStateMachine):

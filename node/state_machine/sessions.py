@@ -149,6 +149,15 @@ class SessionedStateMachine:
         if configuration is not None:
             self.configuration = configuration
 
+    @property
+    def application(self) -> StateMachine:
+        """The state machine that executes the commands."""
+        return self._inner
+
+    def operation_in(self, body: bytes) -> bytes:
+        """Return the part of a request's body that the application would execute."""
+        return body
+
     def read(self, query: Query) -> Executed:
         """Answer a query from the current state, outside the log and the sessions."""
         return Executed(query.client, query.number, self._inner.query(query.body))

@@ -110,6 +110,16 @@ def decode_result(body: bytes) -> Result:
     return result
 
 
+def is_invalid(result: bytes) -> bool:
+    """Whether `result` is an encoded `Invalid`. The second byte of a body is its tag."""
+    return result[1:2] == b"\x12"
+
+
+def may_be_get(body: bytes) -> bool:
+    """Whether `body` has the tag of a `Get`. This is much faster than decoding it."""
+    return body[1:2] == b"\x01"
+
+
 # ── Listing ──────────────────────────────────────────────────────────────────────────────────────
 # A listing is a query and never a command, and its tags stay out of `_CODEC`. The result of a command is
 # replicated state, including the text of an `Invalid`, so it must be the same in every version.

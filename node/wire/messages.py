@@ -195,6 +195,11 @@ class ForwardHello:
 
 
 @dataclass(frozen=True, slots=True)
+class AllowMisplaced:
+    """Asks a replica to accept keys of other shards on this connection, in order to remove them."""
+
+
+@dataclass(frozen=True, slots=True)
 class MemberHello:
     """First frame of a replica to the master."""
 
@@ -470,7 +475,7 @@ class Located:
 
 @dataclass(frozen=True, slots=True)
 class Shards:
-    """The replicas and leader of each shard. `gong.clients.shards` maps keys to shards."""
+    """The replicas and leader of each shard. `gong.node.shards` maps keys to shards."""
 
     protocol: str
     """The name of the consensus protocol, as in the configuration."""
@@ -650,6 +655,7 @@ CLIENT_CODEC: Final[Codec[Any]] = Codec(
         106: CheckReply,
         110: ForwardHello,
         112: Affiliation,
+        113: AllowMisplaced,
         116: ConditionRequest,
         117: ConditionReply,
     }

@@ -32,9 +32,10 @@ class TaggedStore(CountingStore):
         self,
         on_execution: Callable[[int, Execution], None],
         on_read: Callable[[int, Tag, bytes], None],
+        value_max: int = 0,
     ) -> None:
         """`on_read` receives the execution count, the query's tag and its result."""
-        super().__init__()
+        super().__init__(value_max)
         self._place = 0
         """How many operations this state has executed."""
         self._on_execution = on_execution
@@ -54,6 +55,18 @@ class TaggedStore(CountingStore):
         result = super().query(operation)
         self._on_read(self._place, tag, result)
         return result
+
+    def touches(self, body: bytes) -> tuple[str, bool] | None:
+        """Return the key of a tagged operation."""
+        return super().touches(body[_TAG.size :])
+
+    def rejection(self, body: bytes, ahead_bytes: int) -> str:
+        """Return why a tagged operation may be rejected."""
+        return super().rejection(body[_TAG.size :], ahead_bytes)
+
+    def response_bytes(self, body: bytes) -> int:
+        """Estimate the size of the response to a tagged operation."""
+        return super().response_bytes(body[_TAG.size :])
 
     def capture(self) -> Any:  # noqa: ANN401 - for `encode`
         """Capture the number of executed operations and the map."""

@@ -128,6 +128,8 @@ class ShardLeadership:
         if self.pending.has_begun:
             for client, seq in news:
                 self._orderer.on_news(client, seq)
+            if news:
+                self._orderer.release_held()
             self._check_fences()
             self._queries.release_ready()
         elif self._machine.term == self.pending.term:

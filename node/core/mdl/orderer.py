@@ -9,6 +9,9 @@
 A decision is a log entry, and takes effect when it is executed. Decisions are numbered, and one
 takes effect only if all earlier ones did. Within a term, an operation is therefore never executed
 without those that its leader decided before it (docs/internals/mdl.md, F1).
+
+A leader places only operations that the application is certain to accept, because their successors
+may be executed first on other shards. It fails the others, which ends their sessions.
 """
 
 from collections.abc import Callable
@@ -40,6 +43,8 @@ _PARKED = sometimes("an operation waits for a missing predecessor on its own sha
 _BEHIND = sometimes("an operation is decided directly after its predecessor")
 _NOT_YET = sometimes("an operation is coordinated before its leader may decide")
 _DOOMED = sometimes("an operation fails because its predecessor failed or never arrived")
+_REJECTED = sometimes("an operation fails because the application would reject it")
+_HELD = sometimes("an operation waits for earlier changes of its key, which may make it invalid")
 _WITHDRAWN = sometimes("an operation without a log entry is withdrawn")
 _GIVEN_UP = sometimes("an operation without a log entry times out")
 
@@ -212,9 +217,34 @@ class Orderer:
             )
 
     def _decide(self, operation: Operation) -> None:
-        """Give the operation the next position on this shard."""
+        """Give the operation the next position on this shard, unless it may be rejected there."""
         assert operation.chain is not None
-        self.place(operation, (*operation.chain, self._next_stamp(operation)))
+        key = self._machine.key_of(operation.body)
+        ahead_bytes = self._pending.ahead_bytes.get(key, 0)
+        reason = self._rejection(operation, ahead_bytes)
+        if not reason:
+            self._place(operation, (*operation.chain, self._next_stamp(operation)), key)
+        elif ahead_bytes:
+            _HELD.hit()
+            self._pending.held[operation] = None
+        else:
+            _REJECTED.hit()
+            self._machine.explain(operation.client, operation.seq, reason)
+            self.fail(operation)
+
+    def _rejection(self, operation: Operation, ahead_bytes: int) -> str:
+        """Return why the operation may be rejected, whichever of the earlier decisions survive.
+
+        This is a method only so that a mutant can override it.
+        """
+        return self._machine.rejection(operation.body, ahead_bytes)
+
+    def release_held(self) -> None:
+        """Reconsider the operations that waited for earlier changes, after some were executed."""
+        held, self._pending.held = self._pending.held, {}
+        for operation in held:
+            if self._pending.get(operation.client, operation.seq) is operation:
+                self.advance(operation)
 
     def _next_stamp(self, operation: Operation) -> Stamp:
         """Return a stamp above all those of this shard, and above the predecessor's.
@@ -227,7 +257,13 @@ class Orderer:
 
     def place(self, operation: Operation, stamps: tuple[Stamp, ...]) -> None:
         """Log the decision that puts the operation at the position of its last stamp."""
+        self._place(operation, stamps, self._machine.key_of(operation.body))
+
+    def _place(self, operation: Operation, stamps: tuple[Stamp, ...], key: str | None) -> None:
         pending = self._pending
+        if key is not None:
+            operation.key = key
+            pending.ahead_bytes[key] = pending.ahead_bytes.get(key, 0) + len(operation.body)
         operation.stamps = stamps
         pending.clock = max(pending.clock, stamps[-1])
         operation.decision = pending.decisions = pending.decisions + 1

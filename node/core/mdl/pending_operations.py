@@ -32,6 +32,7 @@ class Operation:
         "is_doomed",
         "is_executed",
         "is_failing",
+        "key",
         "recovered",
         "seq",
         "stamps",
@@ -68,6 +69,8 @@ class Operation:
         """The stamps of its predecessors once it is coordinated; None while it is waiting."""
         self.stamps: tuple[Stamp, ...] | None = None
         """The chain plus its own stamp, once this leader has decided its position."""
+        self.key: str | None = None
+        """The key that it may change, once its position is decided."""
         self.decision = 0
         """The number of that decision."""
         self.behind: Operation | None = None
@@ -133,6 +136,10 @@ class PendingOperations:
         self._operations: dict[ClientId, dict[RequestNumber, Operation]] = {}
         self.count = 0
         """The number of pending operations."""
+        self.ahead_bytes: dict[str | None, int] = {}
+        """For each key, the size of its changes that are decided but not executed."""
+        self.held: dict[Operation, None] = {}
+        """The operations whose validity depends on such changes."""
         self.askers: dict[Tag, dict[ReplicaId, int]] = {}
         """For each operation, the replicas waiting for it to be certain, and when they last
         asked.
@@ -168,6 +175,10 @@ class PendingOperations:
         operation = None if session is None else session.pop(seq, None)
         if operation is not None:
             self.count -= 1
+            if operation.key is not None:
+                self.ahead_bytes[operation.key] -= len(operation.body)
+                if not self.ahead_bytes[operation.key]:
+                    del self.ahead_bytes[operation.key]
             if not session:
                 del self._operations[client]
         return operation

@@ -52,5 +52,17 @@ class OrderedState(Protocol):
     def refusal(self, client: ClientId, seq: RequestNumber, reason: str) -> object:
         """Return the response to a request that is not a valid operation."""
 
+    def key_of(self, body: bytes) -> str | None:
+        """Return the key that an operation may change, or None if it changes nothing."""
+
+    def rejection(self, body: bytes, ahead_bytes: int) -> str:
+        """Return why the application may reject an operation, or an empty string if it will not.
+
+        Operations on its key with `ahead_bytes` together may come first. With 0, this is exact.
+        """
+
+    def explain(self, client: ClientId, seq: RequestNumber, reason: str) -> None:
+        """Set the reason that the client receives when the `Fail` of an operation is executed."""
+
     def take_news(self) -> list[tuple[ClientId, RequestNumber]]:
         """Return the operations that executed entries have concerned since the last call."""

@@ -3,7 +3,7 @@
    one connection:  reader ──Propose──▶ inbox          (stops reading when its credit is used up)
                     writer ◀── queue ◀── Replies ◀── driver
 
-A request that exceeds a limit is refused immediately and is never proposed.
+A request that exceeds a limit, or whose key belongs to another shard, is refused immediately and is never proposed.
 """
 
 import math
@@ -25,8 +25,9 @@ from gong.node.runtime.network.admin_requests import Inquiries
 from gong.node.runtime.network.cluster_guard import ClusterGuard
 from gong.node.runtime.network.forwarding import forward
 from gong.node.runtime.network.handshake import CLIENTS, expect_hello, keep_alive
-from gong.node.runtime.network.limits import RESERVED, Connections
+from gong.node.runtime.network.limits import FREE_BYTES, RESERVED, Connections
 from gong.node.runtime.network.replies import ClientConnection, Replies
+from gong.node.runtime.network.screening import Screen
 from gong.node.runtime.ticker import clock_ns
 from gong.node.settings import Limits
 from gong.node.tls.credentials import Credentials
@@ -36,18 +37,21 @@ from gong.node.types import (
     Query,
     ReplicaId,
     ReplicaInfo,
+    RequestNumber,
     Role,
 )
 from gong.node.wire.messages import (
     NO_SPACE,
     AddRequest,
     Affiliation,
+    AllowMisplaced,
     ChangeReply,
     CheckRequest,
     ClusterRequest,
     ConditionRequest,
     CopyRequest,
     ForwardHello,
+    NotExecuted,
     Overloaded,
     RemoveRequest,
     Request,
@@ -74,6 +78,8 @@ also cost time that other clients need. gong's clients wait as long before they 
 
 TRANSFER_EVERY_S: Final = 30.0
 """The minimum interval between leadership transfers that a full disk causes."""
+
+Refusal = Overloaded | TooLarge | NotExecuted
 
 
 class ClientPort:
@@ -103,6 +109,8 @@ class ClientPort:
         """Answers operators' requests other than the status request."""
         self.guard: ClusterGuard | None = None
         """Tells clients the cluster id, and refuses those that expect another one."""
+        self.screen: Screen | None = None
+        """Finds keys of other shards, and estimates the size of responses."""
         self.credentials: Credentials | None = None
         """The credentials that this replica presents to the leader when it forwards a client."""
         self.has_space: Callable[[], bool] = lambda: True
@@ -188,15 +196,15 @@ class ClientPort:
             return False
         return connection.has_credit and self._inbox.has_room
 
-    def _attend_to(
-        self, message: object, connection: ClientConnection
-    ) -> Overloaded | TooLarge | None:
+    def _attend_to(self, message: object, connection: ClientConnection) -> Refusal | None:
         """Handle any message that is not a command."""
         match message:
             case Query():
                 return self._ask(message, connection)
             case Affiliation() if self.guard is not None:
                 self.guard.check_client(message)
+            case AllowMisplaced():
+                connection.allows_misplaced = True
             case StatusRequest():
                 connection.post(self._status())
             case TransferRequest() | AddRequest() | RemoveRequest():
@@ -209,22 +217,20 @@ class ClientPort:
                 raise WireError(f"a client may not send {type(message).__name__}")
         return None
 
-    def _refuse(self, connection: ClientConnection, refusal: Overloaded | TooLarge) -> None:
+    def _refuse(self, connection: ClientConnection, refusal: Refusal) -> None:
         is_full = isinstance(refusal, Overloaded) and refusal.reason.startswith(NO_SPACE)
-        why = "NoSpace" if is_full else type(refusal).__name__
-        self._counters.refused_requests[why] += 1
+        why = "WrongShard" if isinstance(refusal, NotExecuted) else type(refusal).__name__
+        self._counters.refused_requests["NoSpace" if is_full else why] += 1
         connection.post(refusal)
         connection.was_refused = True
 
-    def _propose(
-        self, request: Request, connection: ClientConnection
-    ) -> Overloaded | TooLarge | None:
-        """Pass a request to the core, unless it exceeds a limit or is already in flight."""
+    def _propose(self, request: Request, connection: ClientConnection) -> Refusal | None:
+        """Pass a request to the core, unless it is refused or is already in flight."""
         client, number, body = request.client, request.number, request.body
-        name, size = (client, number), len(body)
+        name = client, number
         if self._replies.redirect(name, connection):
             return None
-        refusal = self._replies.obstacle(client, number, request.answered, size)
+        refusal, size = self._admit(request, request.answered, connection)
         if refusal is None and not self.has_space() and self._takes_writes():
             refusal = Overloaded(client, number, f"{NO_SPACE}: this replica only serves reads")
             self._let_another_lead()
@@ -232,8 +238,27 @@ class ClientPort:
             self._replies.expect(name, connection, size)
             self._counters.proposals += 1
             command = Command(client, number, request.answered, body)
-            self._inbox.post(Propose(command), size)
+            self._inbox.post(Propose(command), len(body))
         return refusal
+
+    def _admit(
+        self, request: Request | Query, answered: RequestNumber, connection: ClientConnection
+    ) -> tuple[Refusal | None, int]:
+        """Return the refusal of a request, if any, and the size of the request and its response."""
+        client, number, size = request.client, request.number, len(request.body)
+        response_bytes = 0
+        if (screen := self.screen) is not None:
+            operation = screen.operation_of(request)
+            if (reason := screen.misdirection(operation)) and not connection.allows_misplaced:
+                return NotExecuted(client, number, reason, None, None), 0
+            if response_bytes := screen.response_bytes(operation):
+                response_bytes = min(response_bytes, connection.share_bytes)
+        if response_bytes > FREE_BYTES:
+            held = self._replies.bytes + self.connections.output.total
+            if held + response_bytes > self._limits.output_total_bytes_max:
+                return Overloaded(client, number, f"responses of {held} bytes are in flight"), 0
+        refusal = self._replies.obstacle(client, number, answered, size, response_bytes)
+        return refusal, size + response_bytes
 
     def _takes_writes(self) -> bool:
         """Return whether the core would accept a write.
@@ -249,14 +274,14 @@ class ClientPort:
             self._transfers_at = now + TRANSFER_EVERY_S
             self._inbox.post(Transfer(None))
 
-    def _ask(self, query: Query, connection: ClientConnection) -> Overloaded | TooLarge | None:
+    def _ask(self, query: Query, connection: ClientConnection) -> Refusal | None:
         """Like `_propose`, but a query is outside any session and so is never too far ahead."""
-        client, number, body = query.client, query.number, query.body
-        if self._replies.redirect((client, number), connection):
+        name = query.client, query.number
+        if self._replies.redirect(name, connection):
             return None
-        refusal = self._replies.obstacle(client, number, number, len(body))
+        refusal, size = self._admit(query, query.number, connection)
         if refusal is None:
-            self._replies.expect((client, number), connection, len(body))
+            self._replies.expect(name, connection, size)
             self.read(query)
         return refusal
 

@@ -15,7 +15,8 @@ import trio
 
 from gong.node.errors import WireError
 from gong.node.marks import sometimes
-from gong.node.runtime.network.connection import CHUNK_BYTES, Connection
+from gong.node.runtime.network.connection import CHUNK_BYTES
+from gong.node.runtime.network.replies import ClientConnection
 from gong.node.runtime.nursery import bare_errors
 from gong.node.tls.credentials import Credentials, connect
 from gong.node.types import Address
@@ -30,7 +31,7 @@ REACH_S: Final = 0.5
 
 
 async def forward(
-    connection: Connection,
+    connection: ClientConnection,
     leader: Address,
     cluster: str,
     credentials: Credentials | None,
@@ -59,13 +60,14 @@ async def forward(
 
 
 async def _answer(
-    stream: trio.abc.Stream, connection: Connection, both_ways: trio.CancelScope
+    stream: trio.abc.Stream, connection: ClientConnection, both_ways: trio.CancelScope
 ) -> None:
     decoder = FrameDecoder(FRAME_BYTES_MAX)
     while data := await stream.receive_some(CHUNK_BYTES):
         decoder.receive_data(bytes(data))
         while (payload := decoder.next_frame()) is not None:
             connection.post(CLIENT_CODEC.decode(payload))
+        await connection.wait_credit()  # the leader then waits for the client too
     both_ways.cancel()
 
 

@@ -3,6 +3,10 @@
 If a client retries a request on another connection, the newest connection gets the response. A
 request whose connection has closed still counts until the replica has finished with it, because it
 still occupies memory.
+
+The size of a request includes the expected size of its response. A connection is not read while its
+requests and unsent responses fill its share, so requests for large values wait in the socket until
+the client has read earlier responses.
 """
 
 from collections.abc import Callable, Mapping
@@ -60,18 +64,21 @@ class ClientConnection(Connection):
             stream,
             CLIENT_CODEC,
             connections=connections,
-            output_bytes_max=limits.output_bytes_max,
+            output_bytes_max=limits.output_total_bytes_max,
         )
         self.waiting: dict[RequestId, int] = {}
-        """The requests in flight, with the size of each command."""
+        """The requests in flight, with the size of each."""
         self._waiting_bytes = 0
         self._requests_max = limits.requests_per_connection_max
         self._credit = min(FIRST_CREDIT, self._requests_max)
-        self._bytes_max = limits.request_bytes_max // _SHARES
+        self.share_bytes = min(limits.request_bytes_max // _SHARES, limits.output_bytes_max)
+        """The size of requests and unsent responses beyond which this connection is not read."""
         self._answered: trio.Event | None = None
         """Present only while the reader waits for credit."""
         self.was_refused = False
         """Whether a request was refused and the pause that follows has not yet passed."""
+        self.allows_misplaced = False
+        """Whether the client may use keys of other shards."""
         self.had_share = False
         """Whether this connection has used its share of reading, so that others go first."""
 
@@ -134,7 +141,10 @@ class ClientConnection(Connection):
     @property
     def has_credit(self) -> bool:
         """Whether this client may have another request in flight."""
-        return len(self.waiting) < self._credit and self._waiting_bytes <= self._bytes_max
+        return (
+            len(self.waiting) < self._credit
+            and self._waiting_bytes + self.unsent_bytes <= self.share_bytes
+        )
 
     async def wait_credit(self) -> None:
         """Wait until this client may have another request in flight."""
@@ -142,6 +152,11 @@ class ClientConnection(Connection):
             self._answered = trio.Event()
             await self._answered.wait()
         self._answered = None
+
+    def _has_sent(self, length: int) -> None:
+        super()._has_sent(length)
+        if self._answered is not None:
+            self._answered.set()
 
 
 class Replies:
@@ -151,18 +166,23 @@ class Replies:
         self._addresses = client_addresses
         self._limits = limits
         self._waiting: dict[RequestId, tuple[ClientConnection | None, int]] = {}
-        """The connection (None once it has closed) and the command size of each request."""
+        """The connection (None once it has closed) and the size of each request."""
         self._by_session: dict[ClientId, int] = {}
         self._answered: dict[ClientConnection, None] = {}
         """The connections that have unflushed responses."""
         self.bytes = 0
-        """The total size of the commands in flight."""
+        """The total size of the requests in flight."""
 
     def __len__(self) -> int:
         return len(self._waiting)
 
     def obstacle(
-        self, client: ClientId, number: RequestNumber, answered: RequestNumber, size: int
+        self,
+        client: ClientId,
+        number: RequestNumber,
+        answered: RequestNumber,
+        size: int,
+        response_bytes: int = 0,
     ) -> Overloaded | TooLarge | None:
         """Return the refusal for a request that exceeds a limit, or None if it can be accepted."""
         limits = self._limits
@@ -170,7 +190,7 @@ class Replies:
             return TooLarge(client, number, limits.command_bytes_max)
         if len(self._waiting) >= limits.requests_max:
             why = f"{limits.requests_max} requests are in flight"
-        elif self.bytes + size > limits.request_bytes_max:
+        elif self.bytes + size + response_bytes > limits.request_bytes_max:
             why = f"requests of {self.bytes} bytes are in flight"
         elif self._by_session.get(client, 0) >= limits.requests_per_session_max:
             why = f"{limits.requests_per_session_max} requests of this session are in flight"
@@ -184,7 +204,7 @@ class Replies:
         return Overloaded(client, number, why)
 
     def expect(self, request: RequestId, connection: ClientConnection, size: int) -> None:
-        """From now on the answer to `request`, a command of `size` bytes, goes to `connection`."""
+        """From now on the answer to `request`, which has `size` bytes, goes to `connection`."""
         self._waiting[request] = (connection, size)
         self._by_session[request[0]] = self._by_session.get(request[0], 0) + 1
         self.bytes += size

@@ -124,7 +124,8 @@ async def client_of(
             network.serve(B, other.handle),
             open_client(
                 cluster="test",
-                replicas=[places[name] for name in replicas],
+                shards=[[places[name] for name in replicas]],
+                protocol="multipaxos",
                 timeout_s=timeout_s,
                 random=Random(first),
             ) as client,

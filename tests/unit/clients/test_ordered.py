@@ -23,7 +23,17 @@ from gong.clients.recording import RecordingSession
 from gong.history import MISMATCH, Fail, Info, Invocation, Ok, Recorder
 from gong.node.dispatch import Dispatch, read_dispatch
 from gong.node.types import OPEN_SESSION, Address, ClientId
-from gong.node.wire.kv import Cas, Done, Get, Mismatch, Put, Result, decode_operation, encode_result
+from gong.node.wire.kv import (
+    Cas,
+    Done,
+    Get,
+    Invalid,
+    Mismatch,
+    Put,
+    Result,
+    decode_operation,
+    encode_result,
+)
 from gong.node.wire.messages import (
     NO_SPACE,
     Answer,
@@ -216,13 +226,29 @@ async def test_an_operation_that_was_never_sent_is_rejected(
                 await handle
 
 
-async def test_a_forgotten_session_leaves_everything_unknown(
+async def test_a_forgotten_session_is_indeterminate_if_an_attempt_was_not_refused(
     network: FakeNetwork, autojump_clock: MockClock
 ) -> None:
-    zero = Shard(lambda request: Expired(request.client, request.number))
+    zero = Shard(lambda r: Expired(r.client, r.number) if len(zero.asked) > 1 else None)
     async with store_on(network, zero) as store, store.session() as session:
         with pytest.raises(Indeterminate, match="forgotten this session"):
             await session.put(A, "1")
+    assert len(zero.openings) == 1
+
+
+async def test_operations_after_one_that_an_older_leader_executed_as_invalid_are_unknown(
+    network: FakeNetwork, autojump_clock: MockClock
+) -> None:
+    zero, one = Shard(), Shard(executes)
+    async with store_on(network, zero, one) as store, store.session() as session:
+        first, second = session.append(A, "1"), session.put(B, "2")
+        await wait_all_tasks_blocked()
+        await zero.execute(1, Invalid("too long"))
+        with pytest.raises(Rejected, match="too long"):
+            await first
+        with pytest.raises(Indeterminate, match="older version"):
+            await second
+        assert session.is_over
 
 
 async def test_pending_requests_are_resent_to_a_new_leader_with_the_same_numbers(
@@ -263,8 +289,9 @@ async def test_a_leader_without_space_is_left_for_another_replica(
         open_client(
             shards=[[PLACES[0], OTHER]], protocol="mdl", timeout_s=3, random=Random(1)
         ) as client,
+        KvClient(client).session() as session,
     ):
-        await KvClient(client).put(A, "1")
+        await session.put(A, "1")
     assert (full.numbers, other.numbers) == ([1], [1])
 
 
@@ -315,20 +342,21 @@ async def test_an_error_propagates_unwrapped_and_leaves_operations_in_flight_unk
 
 
 async def test_a_cluster_without_sessions_says_so(network: FakeNetwork) -> None:
-    async with open_client(replicas=[PLACES[0]]) as client:
+    async with open_client(shards=[[PLACES[0]]], protocol="multipaxos") as client:
         with pytest.raises(Rejected, match="sessions need protocol 'mdl'"):
             async with client.session():
                 pass
 
 
-async def test_single_operations_are_dispatched_in_a_session_of_the_clients_own(
+async def test_single_operations_are_dispatched_without_a_predecessor(
     network: FakeNetwork, autojump_clock: MockClock
 ) -> None:
     zero, one = Shard(executes), Shard(executes)
-    async with store_on(network, zero, one) as store:
-        await store.put(A, "1")
-        await store.get(B)
-        assert (zero.numbers, one.numbers) == ([1], [2])
+    async with store_on(network, zero, one) as store, trio.open_nursery() as nursery:
+        nursery.start_soon(store.put, A, "1")
+        nursery.start_soon(store.put, B, "2")
+    assert (zero.numbers, one.numbers) == ([1], [1])
+    assert (zero.dispatch().after, one.dispatch().after) == (-1, -1)
 
 
 async def test_invocations_and_results_are_recorded_in_issue_order(

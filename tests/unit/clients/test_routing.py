@@ -80,7 +80,7 @@ async def test_a_redirect_to_a_replica_that_was_not_known_is_followed(
     async with (
         network.serve(A, a.handle),
         network.serve(B, b.handle),
-        open_client(replicas=[A]) as client,
+        open_client(shards=[[A]], protocol="multipaxos") as client,
     ):
         await client.execute(b"x")
     assert b.numbers == [0, 1]
@@ -90,7 +90,10 @@ async def test_a_replica_that_is_down_is_skipped(
     network: FakeNetwork, autojump_clock: MockClock
 ) -> None:
     replica = ScriptedReplica(execute)
-    async with network.serve(B, replica.handle), open_client(replicas=[A, B]) as client:
+    async with (
+        network.serve(B, replica.handle),
+        open_client(shards=[[A, B]], protocol="multipaxos") as client,
+    ):
         await client.execute(b"x")
     assert replica.numbers == [0, 1]
 
@@ -132,7 +135,9 @@ async def test_a_client_that_knows_the_replicas_does_not_need_the_master(
 ) -> None:
     """It asks the master when it finds nobody, and goes on with those it knows when that is down."""
     replica = ScriptedReplica(execute)
-    async with open_client(replicas=[A, B], master=MASTER, timeout_s=10) as client:
+    async with open_client(
+        shards=[[A, B]], protocol="multipaxos", master=MASTER, timeout_s=10
+    ) as client:
 
         async def come_back_later() -> None:
             await trio.sleep(3)
@@ -155,7 +160,7 @@ async def test_when_all_known_replicas_are_gone_the_master_is_asked_for_new_ones
     async with (
         network.serve(MASTER, master.handle, MASTER_CODEC),
         network.serve(B, replica.handle),
-        open_client(replicas=[A], master=MASTER) as client,
+        open_client(shards=[[A]], protocol="multipaxos", master=MASTER) as client,
     ):
         await client.execute(b"x")
     assert replica.numbers == [0, 1]
@@ -207,7 +212,7 @@ async def test_requests_in_flight_are_answered_while_another_one_leaves_the_conn
     async with (
         network.serve(A, slow_and_fast),
         network.serve(B, b.handle),
-        open_client(replicas=[A]) as client,
+        open_client(shards=[[A]], protocol="multipaxos") as client,
         trio.open_nursery() as nursery,
     ):
         nursery.start_soon(client.execute, b"slow")
@@ -220,7 +225,10 @@ async def test_an_unknown_outcome_on_one_replica_is_not_hidden_by_the_next_one_b
     network: FakeNetwork, autojump_clock: MockClock
 ) -> None:
     a = ScriptedReplica(*opening(hang_up))
-    async with network.serve(A, a.handle), open_client(replicas=[A], timeout_s=1) as client:
+    async with (
+        network.serve(A, a.handle),
+        open_client(shards=[[A]], protocol="multipaxos", timeout_s=1) as client,
+    ):
         with pytest.raises(Indeterminate):
             await client.execute(b"x")
 

@@ -8,7 +8,7 @@ from gong.clients import Indeterminate, NoSpace, Overloaded, Rejected, open_clie
 from gong.clients.attempt_timeout import ATTEMPT_TIMEOUT_S
 from gong.clients.connection import ReplicaConnection
 from gong.clients.routing import Router
-from gong.clients.session import PATIENT_ATTEMPTS, Session
+from gong.clients.session import IDLE_S, PATIENT_ATTEMPTS, Session
 from gong.node.types import OPEN_SESSION, ClientId, Query, RequestNumber
 from gong.node.wire.kv import Done, decode_result
 from gong.node.wire.messages import COMMAND_BYTES_MAX, NO_SPACE, Request
@@ -85,7 +85,7 @@ async def test_a_request_is_rejected_if_no_replica_is_reachable(
     network: FakeNetwork, autojump_clock: MockClock
 ) -> None:
     assert network.listeners == {}
-    async with open_client(replicas=[A], timeout_s=2) as client:
+    async with open_client(shards=[[A]], protocol="multipaxos", timeout_s=2) as client:
         with pytest.raises(Rejected, match="cannot connect to replica-a:1"):
             await client.execute(b"x")
         assert trio.current_time() >= 2
@@ -117,7 +117,10 @@ async def test_silence_is_indeterminate_and_ends_at_the_deadline(
         while await talker.hear() is not None:
             pass
 
-    async with network.serve(A, say_nothing), open_client(replicas=[A], timeout_s=3) as client:
+    async with (
+        network.serve(A, say_nothing),
+        open_client(shards=[[A]], protocol="multipaxos", timeout_s=3) as client,
+    ):
         began = trio.current_time()
         # Opening a session changes nothing that clients can see, so even here nothing was done.
         with pytest.raises(Rejected, match="no session could be opened: no answer before the"):
@@ -132,7 +135,7 @@ async def test_answers_that_take_longer_than_usual_are_waited_for(
     """Or each would come to nobody, and be asked for again."""
     async with (
         network.serve(A, answer_late),
-        open_client(replicas=[A], protocol=protocol, timeout_s=20) as client,
+        open_client(shards=[[A]], protocol=protocol, timeout_s=20) as client,
     ):
         for _ in range(3):
             assert decode_result(await client.execute(b"x")) == Done(None)
@@ -160,7 +163,7 @@ async def test_time_without_a_leader_does_not_count_as_response_time(
 
     async with (
         network.serve(A, lead_after_a_while),
-        open_client(replicas=[A], protocol=protocol, timeout_s=60) as client,
+        open_client(shards=[[A]], protocol=protocol, timeout_s=60) as client,
     ):
         for _ in range(3):
             await client.execute(b"x")
@@ -176,7 +179,10 @@ async def test_a_deadline_that_cuts_an_attempt_short_does_not_make_the_next_ones
         while await talker.hear() is not None:
             pass
 
-    async with network.serve(A, say_nothing), open_client(replicas=[A], timeout_s=2.5) as client:
+    async with (
+        network.serve(A, say_nothing),
+        open_client(shards=[[A]], protocol="multipaxos", timeout_s=2.5) as client,
+    ):
         for _ in range(2):  # after 1 s another replica is asked, then after 2 s
             with pytest.raises(Rejected, match=r"the request timed out \(attempts: 2\)"):
                 await client.execute(b"x")
@@ -205,15 +211,55 @@ async def test_an_interrupted_request_that_is_then_executed_is_executed(
     assert replica.numbers == [0, 1, 1, 1]
 
 
-async def test_a_forgotten_session_is_indeterminate_and_replaced(
+async def test_a_request_that_was_only_refused_is_repeated_in_a_new_session(
     network: FakeNetwork, autojump_clock: MockClock
 ) -> None:
-    replica = ScriptedReplica(*opening(expire, execute))
+    replica = ScriptedReplica(*opening(refuse, expire, execute))
+    async with client_of(network, a=replica) as client:
+        await client.execute(b"x")
+    assert replica.numbers == [0, 1, 1, 0, 1]
+
+
+@pytest.mark.parametrize("reaction", [hang_up, interrupt])
+async def test_a_forgotten_session_is_indeterminate_if_an_attempt_was_not_refused(
+    network: FakeNetwork, autojump_clock: MockClock, reaction: Reaction
+) -> None:
+    replica = ScriptedReplica(*opening(reaction, expire, execute))
     async with client_of(network, a=replica) as client:
         with pytest.raises(Indeterminate, match="forgotten"):
             await client.execute(b"x")
         await client.execute(b"y")
-    assert replica.numbers == [0, 1, 0, 1]
+    assert replica.numbers == [0, 1, 1, 0, 1]
+
+
+async def test_a_long_idle_client_tests_its_connection_with_a_new_session(
+    network: FakeNetwork, autojump_clock: MockClock
+) -> None:
+    replica = ScriptedReplica(*opening(execute, hang_up, execute))
+    async with client_of(network, a=replica) as client:
+        await client.execute(b"x")
+        await trio.sleep(IDLE_S + 1)
+        await client.execute(b"y")
+    assert replica.numbers == [0, 1, 0, 0, 1]
+
+
+async def test_requests_are_not_repeated_while_earlier_responses_keep_arriving(
+    network: FakeNetwork, autojump_clock: MockClock
+) -> None:
+    async def answer_in_turn(talker: Talker) -> None:
+        while (request := await talker.hear()) is not None:
+            if isinstance(request, Query):
+                await trio.sleep(ATTEMPT_TIMEOUT_S / 4)
+                await talker.say(execute(request))
+
+    async with (
+        network.serve(A, answer_in_turn),
+        open_client(shards=[[A]], protocol="multipaxos", timeout_s=60) as client,
+        trio.open_nursery() as nursery,
+    ):
+        for _ in range(40):
+            nursery.start_soon(client.query, b"x")
+    assert client.retries == 0
 
 
 async def test_after_an_unknown_outcome_the_next_request_opens_a_new_session(
@@ -291,7 +337,7 @@ async def test_errors_propagate_unwrapped_from_a_client_block(
     caught: BaseException | None = None
     async with network.serve(A, ScriptedReplica(*opening(reaction)).handle):
         try:
-            async with open_client(replicas=[A], timeout_s=0.1) as client:
+            async with open_client(shards=[[A]], protocol="multipaxos", timeout_s=0.1) as client:
                 await client.execute(b"x")
         except BaseException as raised:
             caught = raised

@@ -13,10 +13,11 @@ import trio
 from trio.testing import MockClock
 
 from gong.clients import ClientError, Indeterminate, Rejected
-from gong.clients.admin.discovery import NEXT_ENDPOINT_AFTER_S, Contact, Found
+from gong.clients.admin.discovery import Contact, Found
 from gong.clients.admin.errors import AdminError
 from gong.clients.commands import admin, kv
 from gong.clients.connection import CannotConnect
+from gong.clients.layout import NEXT_ENDPOINT_AFTER_S
 from gong.harness.cli import main
 from gong.node.state_machine.kv import KeyValueStore
 from gong.node.types import Address
