@@ -76,9 +76,8 @@ def test_every_injected_replica_bug_has_a_script() -> None:
         for name, bug in MUTANTS.items()
         if bug.protocol == "multipaxos"  # of mdl: tests/simulation/test_sharded_worlds.py
         and bug.number not in SAFE | OF_SNAPSHOTS
-        and not bug.number.startswith(
-            "O"
-        )  # of operators: tests/simulation/test_operators_mistakes.py
+        # of operators and requests: test_operators_mistakes.py and test_odd_requests.py
+        and not bug.number.startswith(("O", "R"))
         and (bug.client is None or bug.core is not NO_BUG.core)
     }
     assert set(SCRIPTS) == planted

@@ -64,6 +64,7 @@ FOUND_BY: dict[str, int] = {
     "vouch-for-first": 2,
     "vouch-right-behind": 78,
     "query-at-once": 57,
+    "place-rejected": 4,
     "place-twice": 0,
     "ask-once": 3,
     "deposed-decide": 51,
@@ -195,7 +196,7 @@ def test_leaders_lose_what_they_decided_and_the_next_ones_learn_of_it(
         for number, at in ((1, 800 * MS), (2, 1300 * MS))
     ]  # fmt: skip
     world = structs.replace(
-        quiet(seed, *faults), zigzags=80, clients=4, readers=0,
+        quiet(seed, *faults), zigzags=80, clients=4, readers=0, value_max=0,
         has_small_limits=manner is Manner.HOLES,
     )  # fmt: skip
     outcome = run(world)
@@ -272,14 +273,19 @@ def test_scenarios_have_the_requested_sizes(shards: int, replicas: int) -> None:
 
 
 def test_every_injected_mdl_bug_has_a_seed() -> None:
-    assert set(FOUND_BY) == {name for name, bug in MUTANTS.items() if bug.protocol == "mdl"}
+    assert set(FOUND_BY) == {
+        name for name, bug in MUTANTS.items() if bug.protocol == "mdl" and bug.shows("core")
+    }
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("name", FOUND_BY)
 def test_without_a_rule_its_seed_fails_and_with_it_the_same_seed_does_not(name: str) -> None:
     seed = FOUND_BY[name]
-    without = run(draw_world(seed, structs.replace(MDL, mutant=name))).failure
+    world = draw_world(seed, MDL)
+    if name != "place-rejected":  # rejections end sessions early, which hides the other bugs
+        world = structs.replace(world, value_max=0)
+    without = run(structs.replace(world, mutant=name)).failure
     assert without is not None
     assert without.kind in FailureKind
-    assert run(draw_world(seed, MDL)).failure is None
+    assert run(world).failure is None

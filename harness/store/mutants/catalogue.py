@@ -26,6 +26,7 @@ from gong.harness.store.mutants import (
 from gong.harness.store.mutants.catalogue_epaxos import EPAXOS, HARMLESS_EPAXOS
 from gong.harness.store.mutants.catalogue_mdl import HARMLESS_MDL, MDL
 from gong.harness.store.mutants.catalogue_operators import OPERATORS
+from gong.harness.store.mutants.catalogue_requests import OF_ALL_PROTOCOLS
 from gong.harness.store.mutants.catalogue_spaxos import SPAXOS
 from gong.harness.store.mutants.mutant import Mutant
 
@@ -459,6 +460,7 @@ MUTANTS: Final[dict[str, Mutant]] = {
         _SNAPSHOTS,
         _CLIENTS,
         OPERATORS,
+        OF_ALL_PROTOCOLS,
         MDL,
         EPAXOS,
         SPAXOS,

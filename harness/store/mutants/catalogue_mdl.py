@@ -6,6 +6,7 @@ D numbers are implementation bugs, and F numbers are gaps in the published proto
 from typing import Final
 
 from gong.harness.store.mutants import mdl
+from gong.harness.store.mutants.catalogue_requests import PLACE_REJECTED, TAKE_ANY_KEY
 from gong.harness.store.mutants.mutant import Mutant
 
 MDL: Final = (
@@ -183,6 +184,8 @@ MDL: Final = (
         ),
         seen_as="an operation is ordered after others that were decided later",
     ),
+    PLACE_REJECTED,
+    TAKE_ANY_KEY,
 )
 
 HARMLESS_MDL: Final = {

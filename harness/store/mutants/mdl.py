@@ -62,6 +62,17 @@ class VouchRightBehind(Mdl):
     shard_parts = Parts(coordinator=_VouchesForAnnounced)
 
 
+class _PlacesAnything(Orderer):
+    def _rejection(self, operation: Operation, ahead_bytes: int) -> str:
+        return ""
+
+
+class PlaceRejected(Mdl):
+    """An operation is placed although the application will reject it (R1)."""
+
+    shard_parts = Parts(orderer=_PlacesAnything)
+
+
 class _Forgetful(Orderer):
     def _take(self, command: Command, dispatch: Dispatch) -> None:
         if dispatch.after != self._shards.own:

@@ -8,19 +8,21 @@ from typing import Any, Final
 
 import trio
 
+from gong.clients.session import ShardClient
 from gong.harness.store.mutants import storage
 from gong.node.protocols.parts import CoreFactory
 from gong.node.runtime.bootstrap.rollback_guard import Remembered
 from gong.node.runtime.cluster_id import may_link
 from gong.node.runtime.identity import Identity, judge
 from gong.node.runtime.network import dialing
-from gong.node.runtime.network.connection import Connection
 from gong.node.runtime.network.forwarding import forward
 from gong.node.runtime.network.heard_states import HeardStates
+from gong.node.runtime.network.replies import ClientConnection
+from gong.node.runtime.network.screening import Screen
 from gong.node.runtime.network.settings_check import difference, misdirected
 from gong.node.runtime.persistence.disk import Disk
 from gong.node.runtime.persistence.journal import open_journal
-from gong.node.state_machine.interface import StateMachine
+from gong.node.state_machine.interface import KeyedStateMachine
 from gong.node.state_machine.sessions import SessionedStateMachine
 from gong.node.tls.credentials import Credentials
 from gong.node.types import Address, ReplicaId
@@ -30,7 +32,7 @@ Judge = Callable[
     [ReplicaId, int, tuple[ReplicaId, ...], Mapping[ReplicaId, IdentityReply]], Identity
 ]
 Forward = Callable[
-    [Connection, Address, str, Credentials | None, Affiliation | None], Awaitable[bool]
+    [ClientConnection, Address, str, Credentials | None, Affiliation | None], Awaitable[bool]
 ]
 Compare = Callable[[Iterable[SharedSetting], int, Iterable[SharedSetting]], str | None]
 
@@ -48,7 +50,7 @@ class Mutant:
     """The symptom that a client can observe."""
     core: CoreFactory | None = None
     journal: storage.OpenJournal = open_journal
-    machine: Callable[[StateMachine], SessionedStateMachine] | None = None
+    machine: Callable[[KeyedStateMachine], SessionedStateMachine] | None = None
     disk: Callable[[Disk], Disk] = storage.truthful
     """Wraps the disk that a replica uses."""
     admits_loss: bool = True
@@ -71,6 +73,10 @@ class Mutant:
     """Explains why a connection reached the wrong replica, if it did."""
     may_link: Callable[..., bool] = may_link
     """Whether two replicas belong to the same cluster."""
+    screen: type[Screen] = Screen
+    """Inspects a request before a replica accepts it."""
+    shard_client: type[ShardClient] = ShardClient
+    """Retries the requests of a real client."""
     is_looked_for: bool = True
     """Whether the simulator compares replica states. If not, the replicas must detect divergence.
     """

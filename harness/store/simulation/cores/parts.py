@@ -89,7 +89,11 @@ class Parts:
         orders, shard = self._cluster.orders, self._cluster.group_of(replica).shard
         if orders is None:
             return CountingStore()
-        return TaggedStore(partial(orders.note, shard, replica), partial(orders.note_read, shard))
+        return TaggedStore(
+            partial(orders.note, shard, replica),
+            partial(orders.note_read, shard),
+            self._cluster.world.value_max,
+        )
 
     def machine(self, store: CountingStore) -> SessionedStateMachine:
         """Create an empty state machine."""

@@ -8,6 +8,8 @@ executes. These rules can therefore be checked in linear time:
     executed once         no operation is executed twice, in any shard
     as answered           a client receives the result that the shard computed
     as stamped            the stamps that clients receive increase in execution order
+    none is rejected      a shard executes no operation that the application rejects, because the
+                          later operations of its session may take effect
     failed is never       an operation that was reported as failed is never executed
     suffix rule           the executed operations of a session form a prefix without gaps
     order of return       a session receives its responses in issue order
@@ -27,7 +29,7 @@ from gong.harness.store.simulation.judging.watching import Violation
 from gong.history import Operation, Outcome
 from gong.history.event import Stamp
 from gong.node.types import ReplicaId
-from gong.node.wire.kv import Done, Mismatch, Result, decode_result
+from gong.node.wire.kv import Done, Mismatch, Result, decode_result, is_invalid
 
 Tag = tuple[int, int]
 """An operation's session and number, as in the history. For a query, its process and its position
@@ -84,6 +86,12 @@ class Orders:
                 "executed once",
                 f"replica {replica} executed {_name(execution)} in shard {shard}, but it had "
                 f"already been executed in shard {first}",
+            )
+        if is_invalid(execution.result):
+            raise Violation(
+                "none is rejected",
+                f"replica {replica} placed {_name(execution)} in shard {shard}, but the "
+                f"application rejected it: {decode_result(execution.result)}",
             )
         self._executed[execution.tag] = execution
         order.append(execution)

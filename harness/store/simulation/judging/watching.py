@@ -14,7 +14,7 @@ from gong.node.core.interface import (
     Ready,
     Received,
 )
-from gong.node.state_machine.kv import KeyValueStore
+from gong.node.state_machine.kv import VALUE_CHARACTERS_MAX, KeyValueStore
 from gong.node.types import Query, ReplicaId
 from gong.node.wire.messages import Answer
 
@@ -31,8 +31,9 @@ Event = Received[Any] | Input
 class CountingStore(KeyValueStore):
     """A key-value store that counts the commands it executes."""
 
-    def __init__(self) -> None:
-        super().__init__()
+    def __init__(self, value_max: int = 0) -> None:
+        """`value_max` is that of the scenario."""
+        super().__init__(value_max or VALUE_CHARACTERS_MAX)
         self.executions = 0
 
     def execute(self, body: bytes) -> bytes:

@@ -4,12 +4,12 @@ Start with `SimulatedParts` below, which defines them. Each protocol's module ha
 """
 
 from collections.abc import Callable, Iterable, Sequence
-from dataclasses import dataclass
-from typing import Any, Final
+from dataclasses import dataclass, replace
+from typing import Any
 
 from gong.harness.store.mutants import MUTANTS, Mutant
 from gong.harness.store.mutants.mutant import NO_MUTANT
-from gong.harness.store.simulation.judging.executions import Executions
+from gong.harness.store.simulation.judging.executions import Executions, Members
 from gong.harness.store.simulation.judging.watching import Watcher
 from gong.harness.store.simulation.worlds.world import World
 from gong.node.protocols import Protocol, find_part, find_protocol
@@ -41,15 +41,13 @@ class SimulatedParts:
     """The protocol's injected bugs, each of which must be detected."""
 
 
-_OF_ALL: Final = SimulatedParts()
-
-
 def simulated(protocol: Protocol) -> SimulatedParts:
     """Return the simulator's parts for `protocol`."""
-    if not protocol.testing:
-        return _OF_ALL
-    found = find_part(protocol.testing)
+    found = find_part(protocol.testing) if protocol.testing else SimulatedParts()
     assert isinstance(found, SimulatedParts), found
+    if protocol.orders_sessions and found.watcher is Executions:
+        # Such a log does not consist of the clients' commands. `Orders` checks the executions.
+        return replace(found, watcher=Members)
     return found
 
 

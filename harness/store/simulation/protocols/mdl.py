@@ -11,11 +11,18 @@ from gong.harness.store.simulation.worlds.small_limits import limits_of
 from gong.harness.store.simulation.worlds.world import World
 from gong.node.core.mdl import Mdl
 from gong.node.core.mdl.pending_operations import PendingOperations
-from gong.node.wire.messages import Answer
+from gong.node.wire.messages import Answer, Failed
 
 
 class _OfOperations(Invariants):
     """Invariants for a log whose commands are not client operations. `Orders` counts those."""
+
+    def on_executed(
+        self, replica: Watched, slot: int, commands: Sequence[Any], answers: Sequence[Answer]
+    ) -> None:
+        """Compare the responses without the reasons of failures, which only a leader knows."""
+        plain = [Failed(a.client, a.number, "") if isinstance(a, Failed) else a for a in answers]
+        super().on_executed(replica, slot, commands, plain)
 
     def _check_once(
         self, replica: Watched, slot: int, commands: Sequence[Any], answers: Sequence[Answer]

@@ -10,12 +10,18 @@ from gong.harness.store.simulation.group import Group
 from gong.harness.store.simulation.protocols import protocol_of
 from gong.harness.store.simulation.worlds.world import Fault, World
 from gong.node.config import ClusterConfig, ReplicaConfig
-from gong.node.settings import Snapshots, Timing
+from gong.node.settings import Limits, Snapshots, Timing
 from gong.node.types import Address, ReplicaId
 
 CLUSTER: Final = "simulated"
 
 _REPLICAS_MAX: Final = 100
+
+LARGE_CHARACTERS: Final = 50_000
+_SMALL_BUFFERS: Final = Limits(
+    output_bytes_max=2 * LARGE_CHARACTERS, output_total_bytes_max=10 * LARGE_CHARACTERS
+)
+"""Limits that are as tight for a value of `LARGE_CHARACTERS` as the defaults are for real ones."""
 
 
 def host_name(number: int, world: World) -> str:
@@ -39,6 +45,7 @@ def config_of(world: World, groups: Sequence[Group]) -> ClusterConfig:
         protocol=world.protocol,
         coordination=coordination,
         timing=_timing(world),
+        limits=_SMALL_BUFFERS if world.large_reads else Limits(),
         snapshots=(
             Snapshots(slots=world.snapshot_slots, slots_kept=world.slots_kept)
             if world.snapshot_slots

@@ -39,6 +39,12 @@ _REMOTE: Final = MILLION // 5
 _OF_PROCESSES: Final = MILLION // 4
 """The share of scenarios that have each fault in `OF_PROCESSES`, such as a full disk."""
 
+_ODD: Final = MILLION // 6
+"""The share of scenarios that have each kind of unusual request."""
+
+_LARGE_READS: Final = 40
+"""Together they exceed the buffers of such a scenario several times."""
+
 _FIRST_OF_PROCESSES: Final = 31_000
 """The number of the first of these faults."""
 
@@ -82,11 +88,31 @@ def draw_world(seed: int, size: Size) -> World:
             faults.append(_of_process(_FIRST_OF_PROCESSES + place, kind, stream, world))
     is_remote = Draws(seed).stream("remote").chance(_REMOTE)
     return structs.replace(
-        world,
+        _with_odd_requests(world, Draws(seed).stream("odd requests")),
         remote=world.clients // 2 if is_remote else 0,
         rates=structs.replace(rates, loss=rates.loss // milder, late=rates.late // milder),
         faults=tuple(sorted(faults, key=lambda fault: (fault.at, fault.number))),
     )
+
+
+def _with_odd_requests(world: World, draw: Stream) -> World:
+    """Draw rejected and misdirected requests, expired sessions, large responses and discovery."""
+    rejects, misdirects, expires, reads, discovers = (draw.chance(_ODD) for _ in range(5))
+    is_sharded = find_protocol(world.protocol).orders_sessions
+    # A sharded scenario has drawn its limit already. Large reads need all other values to be small.
+    if (rejects or reads) and not is_sharded:
+        world = structs.replace(world, value_max=2 * world.padding)
+    if misdirects and world.shards > 1:
+        world = structs.replace(world, misdirected=1)
+    # Fast coordination may need an evicted session; see "Bounds" in docs/internals/mdl.md.
+    if expires and (world.shards == 1 or world.coordination == "durable"):
+        world = structs.replace(world, sessions_max=max(2, world.clients // 2))
+    if reads and not is_sharded:
+        world = structs.replace(world, large_reads=_LARGE_READS)
+    # A replica with the wrong protocol in its file would describe the cluster incorrectly.
+    if discovers and all(fault.kind is not Kind.MISTYPE_PROTOCOL for fault in world.faults):
+        world = structs.replace(world, discovers=True)
+    return world
 
 
 def _of_process(number: int, kind: Kind, draw: Stream, world: World) -> Fault:

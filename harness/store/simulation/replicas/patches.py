@@ -5,8 +5,10 @@ from collections.abc import Iterator
 from contextlib import AbstractContextManager, ExitStack, contextmanager
 from typing import Final
 
+from gong.clients import client
 from gong.harness.simulation.programs.hosts import CURRENT
 from gong.harness.store.mutants import Mutant
+from gong.node.runtime import replica
 from gong.node.runtime.bootstrap import founding, recovery
 from gong.node.runtime.network import clientport, cluster_guard, peerlink
 
@@ -36,6 +38,8 @@ def with_mutant(mutant: Mutant) -> AbstractContextManager[None]:
         (peerlink, "wait_unheard", mutant.wait_unheard),
         (cluster_guard, "may_link", mutant.may_link),
         (clientport, "forward", mutant.forward),
+        (replica, "Screen", mutant.screen),
+        (client, "ShardClient", mutant.shard_client),
     )
 
 

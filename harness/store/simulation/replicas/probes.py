@@ -150,11 +150,12 @@ class Probes:
         insides = _Insides(self.look)
         _INSIDES.set(insides)
         insides.store = (
-            CountingStore()
+            CountingStore(self._world.value_max)
             if self.orders is None
             else TaggedStore(
                 partial(self._note_execution, self.orders, insides),
                 partial(self._note_reading, self.orders, insides),
+                self._world.value_max,
             )
         )
         own = partial(self._parts.machine, sessions_max=sessions_max(self._world))

@@ -57,7 +57,7 @@ async def open_in_second_cluster(
 
 async def _write(config: ClusterConfig, member: ReplicaId, random: Random) -> None:
     address = config.replica(member).client_address
-    async with open_client(replicas=[address], protocol=config.protocol, random=random) as client:
+    async with open_client(shards=[[address]], protocol=config.protocol, random=random) as client:
         for number in range(_WRITES):
             with suppress(ClientError):  # the second cluster loses its majority at some point
                 await KvClient(client).put(f"second-{member}", str(number))

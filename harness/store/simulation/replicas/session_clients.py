@@ -29,6 +29,7 @@ from gong.harness.store.simulation.replicas.simulated_clients import BOUND_S, Si
 from gong.harness.store.simulation.tagged import with_tag
 from gong.harness.store.simulation.worlds.batches import BatchWorkload
 from gong.harness.store.simulation.worlds.world import FIRST_CLIENT, World
+from gong.node.types import Address
 from gong.node.wire.kv import Done, Mismatch, Operation, decode_result, encode_operation
 
 Learn = Callable[[Operation, Done | Mismatch], None]
@@ -114,9 +115,9 @@ class SessionClients(SimulatedClients):
         overlaps = self._simulation.stream("overlap", number, life.number).chance(MILLION // 2)
         is_restless = number - FIRST_CLIENT < self._cluster.world.restless
         queue: deque[Operation] = deque()
-        async with self._open_client(
-            self.timeout_s, random, self._cluster.world.protocol
-        ) as client:
+        is_misdirected = number - FIRST_CLIENT < self._cluster.world.misdirected
+        shards = self._shards[:1] if is_misdirected else self._shards
+        async with self._open_for_sessions(shards, self.timeout_s, random) as client:
             while await self._fill(queue, number):
                 async with client.session(window=self._cluster.world.window) as session:
                     recording = self._record(session, number, life)
@@ -170,7 +171,7 @@ class SessionClients(SimulatedClients):
         """Read every key, retrying reads without a result, which no fault excuses any more."""
         left = deque(self._batches.last_reads(number))
         deadline = self._simulation.now_s + BOUND_S
-        async with self._open_client(BOUND_S, random, self._cluster.world.protocol) as client:
+        async with self._open_for_sessions(self._shards, BOUND_S, random) as client:
             while left and self._simulation.now_s < deadline:
                 async with client.session(window=self._cluster.world.window) as session:
                     self._busy[number] = repr(list(left))
@@ -181,14 +182,13 @@ class SessionClients(SimulatedClients):
             self._blame(number, list(left))
         self._reading[number].set()
 
-    def _open_client(
-        self, timeout_s: float, random: StreamRandom, protocol: str = "multipaxos"
+    def _open_for_sessions(
+        self, shards: list[list[Address]], timeout_s: float, random: StreamRandom
     ) -> AbstractAsyncContextManager[Client]:
-        """Open a client. With the default protocol, it has no session and uses queries."""
         return open_client(
             cluster=CLUSTER,
-            shards=self._shards,
-            protocol=protocol,
+            shards=shards,
+            protocol=self._cluster.world.protocol,
             timeout_s=timeout_s,
             random=random,
         )

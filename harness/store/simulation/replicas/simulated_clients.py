@@ -7,17 +7,23 @@ from typing import Final
 
 import trio
 
-from gong.clients import Client, KvClient, RecordingClient, open_client
+from gong.clients import Client, ClientError, KvClient, RecordingClient, Rejected, open_client
 from gong.harness.simulation.programs import Life
 from gong.harness.simulation.programs.draws import Stream, StreamRandom
 from gong.harness.simulation.programs.rates import SECOND
 from gong.harness.store.simulation.judging.outcome import FailureKind
 from gong.harness.store.simulation.replicas.cluster import Cluster
-from gong.harness.store.simulation.replicas.configuration import CLUSTER, host_name
+from gong.harness.store.simulation.replicas.configuration import (
+    CLUSTER,
+    LARGE_CHARACTERS,
+    host_name,
+)
 from gong.harness.store.simulation.worlds.workload import Workload
 from gong.harness.store.simulation.worlds.world import FIRST_CLIENT, World
 from gong.history import Recorder
-from gong.node.wire.kv import Done, Mismatch, Operation
+from gong.node.runtime.network.screening import Screen
+from gong.node.runtime.replica import Replica
+from gong.node.wire.kv import Done, Get, Mismatch, Operation, encode_operation
 
 OPERATION_TIMEOUT_S: Final = 2.0
 """The timeout of an operation, which is longer than an election."""
@@ -26,6 +32,19 @@ BOUND_S: Final = 20.0
 """The time limit for a read after healing. An election takes under a second, and a client retries
 after a second, so this allows for both about a dozen times.
 """
+
+_LARGE: Final = Get("large")
+
+
+def _has_large_value(replica: Replica) -> bool:
+    screen = replica.client_port.screen
+    return screen is not None and Screen.response_bytes(screen, encode_operation(_LARGE)) > 0
+
+
+def _overflows(replica: Replica) -> int:
+    """Return how many connections the replica has closed because its buffers were full."""
+    closed = replica.counters.ended
+    return closed["client: TooMuchHeld"] + closed["client: DoesNotRead"]
 
 
 class SimulatedClients:
@@ -109,8 +128,17 @@ class SimulatedClients:
     def _open_client(
         self, timeout_s: float, random: StreamRandom
     ) -> AbstractAsyncContextManager[Client]:
-        addresses = [member.client_address for member in self._cluster.config.replicas]
-        return open_client(cluster=CLUSTER, replicas=addresses, timeout_s=timeout_s, random=random)
+        config = self._cluster.config
+        shards = [
+            [config.replica(each).client_address for each in shard] for shard in config.shards
+        ]
+        return open_client(
+            cluster=CLUSTER,
+            shards=shards,
+            protocol=None if self._cluster.world.discovers else self._cluster.world.protocol,
+            timeout_s=timeout_s,
+            random=random,
+        )
 
     async def _read_once(self, number: int, life: Life, random: StreamRandom) -> None:
         async with self._open_client(BOUND_S, random) as client:
@@ -118,7 +146,38 @@ class SimulatedClients:
             found = await self._perform(number, self._recording(number, client), read, life)
             if found is None:
                 self._blame(number, read)
+            elif self._cluster.world.large_reads and number == min(self._reading):
+                await self._read_large_value(number, KvClient(client))
         self._reading[number].set()
+
+    async def _read_large_value(self, number: int, store: KvClient) -> None:
+        """Write a large value and read it many times at once. The history omits its key."""
+        value = "." * LARGE_CHARACTERS
+        self._busy[number] = what = "a large value"
+
+        async def read() -> None:
+            try:
+                if await store.get(_LARGE.key) != value:
+                    self._cluster.fail(FailureKind.HISTORY, "large value", "a get missed it")
+            except Rejected as error:
+                self._blame(number, f"{what}: {error}")
+
+        try:
+            await store.put(_LARGE.key, value)
+        except ClientError:
+            return  # its session may have expired
+        # A replica that lags behind cannot foresee the size of its responses.
+        informed = [each for each in self._cluster.running.values() if _has_large_value(each)]
+        before = [_overflows(each) for each in informed]
+        async with trio.open_nursery() as reads:
+            for _ in range(self._cluster.world.large_reads):
+                reads.start_soon(read)
+        if [_overflows(each) for each in informed] != before:
+            self._cluster.fail(
+                FailureKind.INVARIANT,
+                "room for responses",
+                f"client {number} was disconnected for unread responses, although it was reading",
+            )
 
     def _blame(self, number: int, what: object) -> None:
         self._cluster.fail(

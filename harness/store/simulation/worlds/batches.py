@@ -100,6 +100,8 @@ class BatchWorkload(Workload):
     def _write(self, place: int, key: str, work: Stream) -> Operation:
         value = self._value(place)
         if self._grows(key):
+            if self._world.value_max and work.below(4) == 0:
+                return Delete(key)  # which makes room again
             return Append(key, value + "." * (self._world.padding // 8))
         value += "." * self._world.padding
         kind = work.below(10)

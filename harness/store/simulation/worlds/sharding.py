@@ -56,6 +56,9 @@ _MANNERS: Final = (
 _MANNERS_ONE_BY_ONE: Final = (*_MANNERS, (Manner.HOLES, 40))
 """The variants for one command per slot. With larger batches, related entries are lost together."""
 
+_CHANCE_OF_REJECTIONS: Final = 25
+"""The probability, in percent, that a scenario with appends has room for only a few in one key."""
+
 _CHANCE_OF_ALL: Final = 35
 """The probability, in percent, that a leader fault hits the leaders of all shards at once."""
 
@@ -93,6 +96,11 @@ def with_shards(world: World, draws: Draws, size: Size) -> World:
         rates=rates,
         spares=0,
     )
+    rejects = draws.stream("rejected requests")
+    if sharded.keys > shards and rejects.chance(_CHANCE_OF_REJECTIONS * _PERCENT):
+        sharded = structs.replace(
+            sharded, value_max=rejects.between(2, 5) * (sharded.padding // 8 + 8)
+        )
     is_calm = loses_decisions(draws, size) and draws.stream("calm").chance(75 * _PERCENT)
     return _calm(sharded) if is_calm else sharded
 

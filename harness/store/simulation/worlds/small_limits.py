@@ -29,10 +29,12 @@ def limited(settings: Settings, world: World) -> Settings:
 def sessions_max(world: World) -> int:
     """Return the session limit. A small limit is still enough for all clients at once.
 
-    The limit is never small for mdl, because forgetting a session that another shard may still ask
+    Only `World.sessions_max` makes it small for mdl, because forgetting a session that another shard may still ask
     about exceeds a bound of the protocol (docs/internals/mdl.md, "Bounds"). Without a leader, a
     client opens a session at each replica that it tries.
     """
+    if world.sessions_max:
+        return world.sessions_max
     protocol = find_protocol(world.protocol)
     if protocol.orders_sessions or not world.has_small_limits:
         return SESSIONS_MAX

@@ -290,6 +290,18 @@ class World(Struct, frozen=True, kw_only=True):
     """The number of clients (the first ones) that reach only one replica of each shard in the
     liveness phase. This applies to simulated replicas only.
     """
+    value_max: int = 0
+    """The length beyond which the store rejects an append, or 0 for its usual limit."""
+    sessions_max: int = 0
+    """A limit that makes sessions expire while they are used, or 0 for none. This and the next
+    three fields apply to simulated replicas only.
+    """
+    misdirected: int = 0
+    """The number of clients (the first ones) that take shard 0 for the whole cluster."""
+    discovers: bool = False
+    """Whether clients without ordered sessions learn the protocol and the shards from a replica."""
+    large_reads: int = 0
+    """How many times one client finally reads a large value at once, under small buffer limits."""
     lease_ticks: int = 0
     """The duration of read leases, or 0 for none. With leases, clock drift stays within the bound
     that they tolerate.

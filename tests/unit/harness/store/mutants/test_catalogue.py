@@ -23,6 +23,7 @@ _LISTED = [
     *(f"P{number}" for number in range(1, 8)),  # those of spaxos, without letters of their own
     "F14",  # what makes up for contiguous acceptance here
     *(f"O{number}" for number in range(1, 16)),  # what operators do
+    *(f"R{number}" for number in range(1, 5)),  # unusual requests
     "F16",  # what is read outside of sessions
     "F15",  # the other half of F6, where operations follow each other in one shard
 ]
