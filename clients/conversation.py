@@ -80,6 +80,7 @@ async def converse(
     codec: Codec[Any] = CLIENT_CODEC,
     cluster: str = "",
     tls: Trust | None = None,
+    is_operator: bool = True,
 ) -> AsyncIterator[Conversation]:
     """Connect for the duration of a block, by default to any cluster. Raises CannotConnect.
 
@@ -89,7 +90,7 @@ async def converse(
     try:
         hello = frame(codec.encode(ClientHello(cluster)), FRAME_BYTES_MAX)
         try:
-            await stream.send_all(preface(Speaker.CLIENT, is_operator=True) + hello)
+            await stream.send_all(preface(Speaker.CLIENT, is_operator=is_operator) + hello)
         except trio.BrokenResourceError as error:
             raise CannotConnect(f"{address} closed the connection at once") from error
         yield Conversation(stream, address, codec, timeout_s)

@@ -50,7 +50,7 @@ async def discover(
     async def ask_replica(address: Address) -> Found:
         try:
             async with converse(
-                address, timeout_s=ANSWER_TIMEOUT_S, cluster=cluster, tls=tls
+                address, timeout_s=ANSWER_TIMEOUT_S, cluster=cluster, tls=tls, is_operator=False
             ) as replica:
                 reply = await replica.ask(ClusterRequest(), ClusterReply)
         except Refused as error:
