@@ -33,8 +33,9 @@ from gong.checker.linearizability.shrink.work import Facts, Work
 from gong.checker.model import Model, defines
 from gong.checker.models.built_in import is_built_in, traits_of
 from gong.checker.models.names import GETS
+from gong.checker.models.predicates import Deleted
 from gong.checker.support.shrink_steps import Rule, Step
-from gong.checker.transactions.parsing import LIST_APPEND, parse
+from gong.checker.transactions.parsing import LIST_APPEND, RW_REGISTER, parse
 from gong.checker.values import show, token, value_of
 from gong.checker.verdict import Counterexample, NotLinearizable
 from gong.history import History, Operation, Outcome
@@ -60,25 +61,25 @@ def with_damage(
     """Return the counterexample of a lost write if there is one, and say how many were lost."""
     found = with_lost_write(_earliest(found, history, model, recovery), history, model, recovery)
     traits = traits_of(model)
-    has_lists = traits.is_transactional and model.name == LIST_APPEND
-    if found.details is None or not (has_lists or holds_values(model) or traits.has_elements):
+    has_transactions = _has_transactions(model)
+    if found.details is None or not (
+        has_transactions or holds_values(model) or traits.has_elements
+    ):
         return found
     history = interpreted(history, model)
     # A longer file is checked in less time than it takes to create all of its operations.
     is_whole = len(history.operations) <= OPERATIONS_MAX or recovery.final_reads < inf
     stranded = ""
-    if has_lists:
-        losses = list(_lost_appends(history.operations, recovery)) if is_whole else []
+    if has_transactions:
+        operations = history.operations if is_whole else ()
+        losses, retracted = _damage_of_transactions(operations, model, recovery)
     else:
         culprit = history.operations[found.operation]
         operations = history.operations if is_whole else on_key_of(culprit, history, model)
-        parts, plain = _by_key(operations, model), model.reading(())
-        registers = {
-            key: RegisterHistory(history, plain, part)
-            for key, part in parts.items()
-            if holds_values(model) and not any(o.f == "append" for o in part)
-        }
+        parts = _by_key(operations, model)
+        registers = _registers(parts, history, model)
         losses = list(_losses(parts, registers, recovery))
+        retracted = [*_retracted_writes(parts, registers, recovery)]
         stranded = _describe_stranded([*registers.values()], losses, recovery)
         if losses and found.core and found.anomaly in (Anomaly.STALE_READ, Anomaly.NO_VALID_ORDER):
             loss = min(losses, key=lambda each: each.writes[0].call)
@@ -90,7 +91,9 @@ def with_damage(
     counted = "" if is_told else _describe_count(losses, recovery, is_whole=is_whole)
     lost = [(write, value_of(loss.key)) for loss in losses for write in loss.writes]
     found = replace(found, lost_writes=tuple(sorted(lost, key=lambda each: each[0].index)))
-    return with_line(found, f"{counted} {stranded}".strip())
+    is_only_loss = recovery.final_reads < inf and not losses
+    unacknowledged = _describe_retracted(retracted, is_only_loss=is_only_loss)
+    return with_line(found, " ".join(filter(None, (counted, stranded, unacknowledged))))
 
 
 def _earliest(
@@ -130,6 +133,17 @@ def _by_key(operations: Iterable[Operation], model: Model) -> dict[Hashable, lis
     return parts
 
 
+def _registers(
+    parts: dict[Hashable, list[Operation]], history: History, model: Model
+) -> dict[Hashable, RegisterHistory]:
+    plain = model.reading(())
+    return {
+        key: RegisterHistory(history, plain, part)
+        for key, part in parts.items()
+        if holds_values(model) and not any(o.f == "append" for o in part)
+    }
+
+
 def _losses(
     parts: dict[Hashable, list[Operation]],
     registers: dict[Hashable, RegisterHistory],
@@ -156,7 +170,7 @@ def _additions_and_reads(part: Sequence[Operation]) -> tuple[list[_Use], list[_U
     replaced = max(map(end, replacing), default=-inf)
     done = [o for o in part if o.outcome is Outcome.OK]
     added = [
-        o for o in done if o.f in ("add", "append") and o.call > replaced and o.output is not False
+        o for o in part if o.f in ("add", "append") and o.call > replaced and o.output is not False
     ]
     return (
         [(o, token(o.value)) for o in added if token(o.value) not in removed],
@@ -164,16 +178,44 @@ def _additions_and_reads(part: Sequence[Operation]) -> tuple[list[_Use], list[_U
     )
 
 
-def _lost_appends(transactions: Sequence[Operation], recovery: Recovery) -> Iterator[_Loss]:
-    appends: dict[Hashable, list[_Use]] = {}
-    reads: dict[Hashable, list[_Use]] = {}
-    for operation in transactions:
-        if operation.outcome is Outcome.OK:
-            for is_write, key, values in parse(operation, LIST_APPEND).micros:
-                uses = appends if is_write else reads
-                uses.setdefault(key, []).append((operation, values[0] if is_write else values))
-    for key, added in appends.items():
-        yield from _lost_elements(key, added, reads.get(key, []), recovery)
+def _has_transactions(model: Model) -> bool:
+    return traits_of(model).is_transactional and model.name in (LIST_APPEND, RW_REGISTER)
+
+
+def _damage_of_transactions(
+    transactions: Sequence[Operation], model: Model, recovery: Recovery
+) -> tuple[list[_Loss], list[Operation]]:
+    """Return the losses of acknowledged writes, and the other writes that were read and then lost."""
+    if model.name == RW_REGISTER and recovery.final_reads == inf:
+        return [], []  # many isolation levels allow an old snapshot
+    uses: dict[Hashable, tuple[list[_Use], list[_Use]]] = {}
+    for operation in (o for o in transactions if o.outcome is not Outcome.FAILED):
+        for is_write, key, values in parse(operation, model.name).micros:
+            writes, reads = uses.setdefault(key, ([], []))
+            if is_write:
+                writes.append((operation, values[0]))
+            elif operation.outcome is Outcome.OK:
+                reads.append((operation, values))
+    losses: list[_Loss] = []
+    retracted: list[Operation] = []
+    for key, (writes, reads) in uses.items():
+        if model.name == RW_REGISTER:
+            writes[:] = _after_final_value(writes, reads, recovery)
+        losses += _lost_elements(key, writes, reads, recovery)
+        retracted += _retracted(writes, reads, recovery)
+    return losses, retracted
+
+
+def _after_final_value(
+    writes: Sequence[_Use], reads: Sequence[_Use], recovery: Recovery
+) -> list[_Use]:
+    """Return the writes of a register that began after its final value had been written."""
+    if any(isinstance(value, Deleted) for _, value in writes):
+        return []
+    final = [_membership(result) for read, result in reads if read.call_time > recovery.final_reads]
+    sources = (end(write) for write, value in writes if any(has(value) for has in final))
+    written = max(sources, default=-inf)
+    return [use for use in writes if final and use[0].call > written]
 
 
 def _lost_elements(
@@ -193,6 +235,41 @@ def _lost_elements(
         later = (use for use in reads if use[0].call > end(write))
         missed_by = next(read for read, result in later if not _membership(result)(element))
         yield _Loss(key, [write for write, _ in lost], missed_by, final[-1][0])
+
+
+def _retracted(
+    added: Sequence[_Use], reads: Sequence[_Use], recovery: Recovery
+) -> Iterator[Operation]:
+    """Yield the additions without a response that a read has returned, and that are then lost."""
+    for write, element in (use for use in added if use[0].outcome is Outcome.UNKNOWN):
+        later = (use for use in reads if end(use[0]) > write.call)
+        seen = next((read for read, result in later if _membership(result)(element)), None)
+        if seen and any(_lost_elements(None, [(seen, element)], reads, recovery)):
+            yield write
+
+
+def _retracted_writes(
+    parts: dict[Hashable, list[Operation]],
+    registers: dict[Hashable, RegisterHistory],
+    recovery: Recovery,
+) -> Iterator[Operation]:
+    for key, part in parts.items():
+        if (register := registers.get(key)) is None:
+            yield from _retracted(*_additions_and_reads(part), recovery)
+        else:
+            yield from register.retracted(recovery)
+
+
+def _describe_retracted(writes: Sequence[Operation], *, is_only_loss: bool) -> str:
+    writes = sorted({write.index: write for write in writes}.values(), key=start)
+    if not writes:
+        return ""
+    first = where(writes[0], shows_session=False)
+    counted = f"1 write that was never acknowledged ({first})"
+    if len(writes) > 1:
+        counted = f"{len(writes):,} writes that were never acknowledged (the first: {first})"
+    rest = " They miss no acknowledged write." if is_only_loss else ""
+    return f"The last reads miss {counted}, although earlier reads had returned the data.{rest}"
 
 
 def _membership(result: object) -> Callable[[object], bool]:

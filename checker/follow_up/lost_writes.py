@@ -201,6 +201,19 @@ class RegisterHistory:
         newer = sorted((o for o in acknowledged if self.is_older(value, o)), key=start)
         return newer if newer and self.proof_of_loss(last, newer[0], recovery) else []
 
+    def retracted(self, recovery: Recovery) -> list[Operation]:
+        """Return the writes without a response that were read, and that are gone in the end."""
+        last = self.last_read
+        if last is None or last.call_time <= recovery.healed:
+            return []
+        return [
+            write
+            for write in self.writes
+            if write.outcome is Outcome.UNKNOWN
+            and self._written_by[self.written(write)] < last.call
+            and self.is_older(self.found(last), write)
+        ]
+
     @property
     def _has_appends(self) -> bool:
         return any(o.f == "append" for o in self._part)

@@ -96,7 +96,7 @@ def test_a_write_that_stays_missing_is_lost(tmp_path, script, header, closing):
         # A put with unknown outcome may have restored the old value before the last read.
         (f"put 1; put 2; {CRASH}; get 1; put? 1; heal; get 1", RUN, "was out of date."),
         # The missing write was never acknowledged.
-        (f"put 1; put? 2; get 2; {CRASH}; heal; get 1; get 1", RUN, "Nothing wrote 1 again."),
+        (f"put 1; put? 2; get 2; {CRASH}; heal; get 1; get 1", RUN, "was never acknowledged"),
         ("put 1; put 2; get 1", {}, "Nothing wrote 1 again."),
     ],
 )
