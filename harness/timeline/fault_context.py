@@ -171,9 +171,9 @@ def faults_around(history: History, begin: float, end: float) -> list[str]:
 
 
 def _came_before(faults: Sequence[Fault]) -> str:
-    """Count the faults by kind. A crash can do lasting damage, so the latest crash comes first."""
+    """Count the faults by kind and target. The latest crash comes first, as it can do lasting damage."""
     ordered = sorted(faults, key=lambda fault: (not fault.is_crash, -fault.start))
-    kinds = Counter(each.action or each.name for each in ordered)
+    kinds = Counter(str(replace(each, crash_points=(), event="")) for each in ordered)
     counted = ", ".join(f"{name} ({count})" for name, count in [*kinds.items()][:LISTED_MAX])
     more = " and others" if len(kinds) > LISTED_MAX else ""
     return f"These faults came before: {counted}{more}. `gong shrink` finds those that matter."

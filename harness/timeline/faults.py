@@ -19,6 +19,7 @@ CLIENTS: Final = "clients"
 """The end of a link at which the clients are."""
 _LINK: Final = re.compile(r"(.+)→(.+)")
 _LOSSES: Final = ("files_with_lost_data", "lost_names")
+_DISK_ERRORS: Final = ("write-error", "sync-error", "read-error")
 PAIRS: Final = "fault_pairs"
 """The field of a history's header in which the user names the annotations that belong together."""
 
@@ -52,6 +53,15 @@ class Fault:
     """Whether any of its steps declares that."""
     has_lost_data: bool | None = None
     """Whether a power cut has discarded anything on disk. It is None for other faults."""
+    has_effect: bool = True
+    """It is false if the disk has reported that the fault hit no operation."""
+
+    @property
+    def exact_name(self) -> str:
+        """The name, or that of the one error which `disk-error` has chosen."""
+        if (error := self.value.get("fault")) in _DISK_ERRORS:
+            return re.sub("^disk-error", f"disk-{error}", self.name)
+        return self.action or self.name
 
     @property
     def node_numbers(self) -> frozenset[str]:
@@ -79,7 +89,7 @@ class Fault:
         return "; then ".join(self.crash_points) or self.event
 
     def __str__(self) -> str:
-        name = self.action or self.name
+        name = self.exact_name
         is_named = not self.nodes or self.nodes == (name.partition(":")[2],)
         text = name if is_named else f"{name} on {', '.join(self.nodes)}"
         return f"{text} ({self.moment})" if self.moment else text
@@ -126,6 +136,7 @@ def _fault_of(bands: Sequence[Band], size: int) -> Fault:
             declared_by(name_text(b.fault), b.value).excuses_crashes for b in bands
         ),
         has_lost_data=any(losses) if losses else None,
+        has_effect=any(band.results.get("affected_operations") != 0 for band in bands),
         crash_points=tuple(visible(str(point)) for point in points if point),
     )
 

@@ -400,7 +400,7 @@ def test_the_first_crash_that_can_have_done_the_damage_is_blamed(tmp_path, kills
     [
         (150, "No fault had been injected yet."),
         (200, "Faults active at that time:\n  - kill on api"),
-        (250, "No fault was active at that time. These faults came before: kill (1)."),
+        (250, "No fault was active at that time. These faults came before: kill on api (1)."),
     ],
 )
 def test_a_broken_assertion_is_shown_with_the_faults_at_its_time(tmp_path, at_ms, expected):
