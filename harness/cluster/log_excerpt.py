@@ -33,6 +33,8 @@ class Exit(NamedTuple):
     status: int
     text: str
     node: str = ""
+    noticed: int = 0
+    """When gong noticed it, on the clock of the history."""
 
 
 @dataclass(slots=True)

@@ -415,7 +415,9 @@ class Supervisor(ABC):
                     f"{member.name} exited unexpectedly with status {status}"
                     f"{_SIGNALS.get(status, '')}{limit}: {self._quote(member)}"
                 )
-                self.reported.exits.append(Exit(status, self.unexpected_ends[-1], member.name))
+                self.reported.exits.append(
+                    Exit(status, self.unexpected_ends[-1], member.name, time.monotonic_ns())
+                )
 
     async def stop(self) -> None:
         """End the servers that gong started, and undo the faults on those that it did not."""

@@ -211,12 +211,13 @@ class Options:
         "other nodes are broken.",
         shown_default="what the adapter declares, or else a warning after 10",
     )
-    known_failure: str | None = option(
+    known_failure: Sequence[str] | str | None = option(
         None,
         VERDICT,
-        "Only warn about a server's dead thread or broken assertion if its report matches this "
-        "regular expression.",
-        metavar="REGEX",
+        "List this failure, but do not fail because of it, as in 'lost write after power-cut' or "
+        "'G2-item'. A regular expression accepts the dead threads and broken assertions whose "
+        "reports match it. The option may be repeated.",
+        metavar="FAILURE",
     )
     expect_losses: bool = option(
         False,
@@ -417,6 +418,12 @@ class RunOptions(Options):
         return tuple(name for name in self.nemesis if name.startswith("-"))
 
     @property
+    def known_failures(self) -> Sequence[str]:
+        """The values of `known_failure`, of which a test may give a single one."""
+        given = self.known_failure or ()
+        return [each for each in ([given] if isinstance(given, str) else given) if each]
+
+    @property
     def mixes_faults(self) -> bool:
         """Whether gong chooses the kinds of fault and their order."""
         return ALL in self.nemesis or SWARM in self.nemesis
@@ -454,7 +461,7 @@ class PartialOptions(TypedDict, total=False):
     effect_within_s: float | None
     max_unavailable_s: float | None
     progress_within_s: float | None
-    known_failure: str | None
+    known_failure: Sequence[str] | str | None
     expect_losses: bool
     busy_limit_s: float | None
     fail_fast: bool
@@ -552,7 +559,8 @@ def _expected(name: str, value: Any) -> str | None:  # noqa: ANN401 - it has the
     """Describe the range of an option if the value is outside it."""
     if name == "known_failure":
         try:
-            re.compile(value)
+            for each in [value] if isinstance(value, str) else value:
+                re.compile(each)
         except (re.error, OverflowError, RecursionError) as why:
             return f"a regular expression ({why})"
     if name == "start_time" and not _TIME_OF_DAY.fullmatch(value):

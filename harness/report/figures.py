@@ -77,6 +77,9 @@ def is_suspected(judged: Mapping[str, Any]) -> bool:
 
 def read_verdict(judged: Mapping[str, Any], model: str) -> Verdict:
     """Describe the verdict in an object that `gong check --json` or `gong run --json` printed."""
+    if judged.get("outcome") == "passed" and judged.get("known_failures"):
+        verdict = read_verdict({**judged, "known_failures": None}, model)
+        return replace(verdict, word=f"{verdict.word}, with a known failure", mood="unsure")
     consistency = str(judged.get("violated") or judged.get("consistency") or "linearizable")
     if consistency in PROMISES:
         return _read_verdict(judged, model, *PROMISES[consistency])

@@ -25,7 +25,7 @@ from gong.harness.formatting.text import visible, visible_lines
 from gong.harness.report.coverage_table import COVERAGE_COLUMNS, columns_for, coverage_row
 from gong.harness.report.remarks import remarks_of
 from gong.harness.run.observations import Progress
-from gong.harness.run.result import FindingKind, Latency, RunResult, Searched
+from gong.harness.run.result import VIOLATED, FindingKind, Latency, RunResult, Searched
 from gong.harness.run.untested import ruled_out_line, untested_line
 from gong.harness.timeline.client_errors import ErrorGroup
 from gong.harness.timeline.coverage import Coverage
@@ -53,7 +53,7 @@ _REUSED: Final = {
     "migrations": "the dependencies' files from an earlier start, with its migrations",
     "set-up": "the files of a whole set-up; what it left only in memory is lost",
 }
-_PROSE: Final = ("system", "differences", "reused", "faults", _UNTESTED, "ruled out")
+_PROSE: Final = ("system", "differences", "reused", "known", "faults", _UNTESTED, "ruled out")
 """The labels of the rows that may be broken between words. Paths and commands stay whole."""
 
 
@@ -280,6 +280,11 @@ def _ending(result: RunResult, detail: _Detail) -> Iterator[tuple[str, str]]:
         yield from _about_repeating(result)
     if search:
         yield from _about_search(result, search, is_verbose=is_verbose, has_figures=has_figures)
+    for known in result.known_failures:
+        runs = f", in {count_of(known.runs, 'run')}" if search else ""
+        yield "known", visible(f"{known}{runs}")
+        if known.run:
+            yield "", known.run
     if result.outcome == "passed" and not is_verbose:
         yield _UNTESTED, f"{visible(untested_line(result))} (see --verbose)"
     if search and search.page and (is_verbose or result.outcome != "failed"):
@@ -496,8 +501,10 @@ def headline(result: RunResult) -> str:
     """Return the verdict of a run, followed by the reason if it did not pass."""
     consistency = result.violated or result.consistency
     guarantee = "multi-dispatch linearizable" if consistency == "mdl" else consistency
+    if result.outcome == "passed" and result.verdict in VIOLATED:
+        return f"NOT {guarantee.upper()}, but only by failures that the test accepts"
     if result.outcome == "passed":
-        return guarantee.upper()
+        return guarantee.upper() + (", apart from known failures" if result.known_failures else "")
     if result.outcome == "undecided":
         return f"UNDECIDED: {result.reason}"
     if result.reason is None:

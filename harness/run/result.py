@@ -22,6 +22,8 @@ CODES: Final[Mapping[Outcome, ExitCode]] = {
     "passed": ExitCode.VALID,
 }
 """The exit status of each outcome, from the worst to the best."""
+VIOLATED: Final = ("not-linearizable", "invalid")
+"""The verdicts on a history that violates its guarantee."""
 CheckState: TypeAlias = Literal["passed", "failed", "skipped"]
 
 
@@ -79,7 +81,7 @@ class Found(Struct, frozen=True, kw_only=True):
     untested: str | UnsetType = UNSET
     """If the finding only limits a pass, a few words on what was not tested."""
     time: int | UnsetType = UNSET
-    """When an assertion was broken or a process crashed, on the clock of the history."""
+    """When an assertion was broken, a process crashed or a stall ended, on the clock of the history."""
     runs: int | UnsetType = UNSET
     """In a search, how many runs have had this finding."""
     example: str | UnsetType = UNSET
@@ -233,6 +235,9 @@ class KnownFailure(Struct, frozen=True, kw_only=True):
     text: str = ""
     runs: int = 1
     run: str | None = None
+
+    def __str__(self) -> str:
+        return f"{self.anomaly} after {self.fault}" if self.fault else self.anomaly
 
 
 class Searched(Struct, frozen=True, kw_only=True):
@@ -448,10 +453,10 @@ class RunResult(Struct, frozen=True, kw_only=True):
     @property
     def anomaly(self) -> str | None:
         """A few words on why the run failed, by which runs are grouped; None if it did not fail."""
-        if self.counterexample is not None:
-            return self.counterexample.anomaly or "not linearizable"
         if self.outcome != "failed":
             return None
+        if self.counterexample is not None:
+            return self.counterexample.anomaly or "not linearizable"
         return self.findings[0].kind if self.findings else "failed"
 
     @property

@@ -12,7 +12,8 @@ from dataclasses import asdict
 from msgspec import UNSET
 from msgspec.structs import replace
 
-from gong.checker import Invalid, NotLinearizable, Verdict
+from gong.checker import Invalid, NotLinearizable, Valid, Verdict
+from gong.checker.guarantees.tally import Tally
 from gong.harness.cluster.assertions import output_file, read_assertions
 from gong.harness.cluster.client_assertions import reporting_assertions
 from gong.harness.faults.obstacle import advised
@@ -31,6 +32,7 @@ from gong.harness.run.checks.history import check_run, model_used
 from gong.harness.run.checks.invariants import SurplusExample
 from gong.harness.run.checks.stalls import with_stalls
 from gong.harness.run.factories.images import check_images
+from gong.harness.run.known_failures import KnownFailures
 from gong.harness.run.observations import Observed
 from gong.harness.run.preparation import PreparedRun
 from gong.harness.run.result import FailFast, Latency, RunResult, Violation
@@ -67,10 +69,14 @@ def judge(
         verdict, guarantee = check_run(run.test, limited, history, observed, by_model)
     verdict = with_stalls(verdict, history)
     ended = _ended_run(run, directory, observed, history, verdict)
-    found = [finding for check in (*CHECKS, *run.system.checks) for finding in check(ended)]
+    known = KnownFailures(ended)
+    # Some checks leave a run with a violation alone, but an accepted one must not hide what they find.
+    rest = dataclasses.replace(ended, verdict=Valid(guarantee, Tally()))
+    checked = rest if known.accept_violation() else ended
+    found = [finding for check in (*CHECKS, *run.system.checks) for finding in check(checked)]
     found += check_images(run.system.images, is_replay=run.original is not None)
     evidence = [*evidence_of(ended, found), *run.system.evidence(ended)]
-    found += skipped_checks(evidence)
+    found = [*known.excused(found), *skipped_checks(evidence)]
     errors = error_groups(history.operations)
     tracebacks = write_tracebacks(directory.path, errors, observed.tracebacks)
     result = replace(
@@ -79,6 +85,7 @@ def judge(
         checks=states_of(evidence),
         run=str(directory.path),
         tested=run.system.describe(options),
+        known_failures=known.accepted,
         reused=observed.reused,
         program=observed.program or None,
         images=dict(options.image_ids),
@@ -95,6 +102,8 @@ def judge(
     )
     if run.original is not None:
         result = replace(result, answer=why_no_fix(run.original, result))
+    if result.outcome != "failed" and checked is rest:
+        result = replace(result, counterexample=_violation(verdict))
     if result.outcome == "failed":
         result = _with_cause(result, ended)
     if (model := model_used(run.test.own_workload, history)) is not None:

@@ -66,7 +66,7 @@ class Scenario(Struct, frozen=True, kw_only=True, omit_defaults=True):
             is_same = found.kind == self.anomaly and found.subject in {self.subject, ""}
             if is_same and found.level in {"warning", "note"}:
                 return [f'the check for "{self.anomaly}"']
-        return [each for each in checks if result.checks.get(each, "skipped") == "skipped"]
+        return [each for each in checks if result.checks.get(each) != "passed"]
 
     def is_shown_by(self, result: RunResult) -> bool:
         """Return whether a run has failed in the same way."""

@@ -33,6 +33,7 @@ from gong.harness.run.set_up.producing import SET_UP_PREFIX
 from gong.harness.run.stored.directory import RunDirectory
 from gong.harness.run.supervised.child import read_progress
 from gong.harness.search.cpu_meter import CpuMeter
+from gong.harness.search.known import KnownInRuns
 from gong.harness.search.remarks import Remarks
 from gong.harness.search.retries import Retry
 from gong.harness.search.totals import Totals
@@ -124,6 +125,7 @@ class Tally:
     _assertions: dict[str, bool] = field(default_factory=dict)
     """For each assertion that must sometimes hold, whether it did in any run."""
     _undecided: Remarks = field(default_factory=Remarks)
+    _known: KnownInRuns = field(default_factory=KnownInRuns)
     _warnings: Remarks = field(default_factory=Remarks)
     _untested: Remarks = field(default_factory=lambda: Remarks(shown_max=None))
     """The warnings that a summary has in one line. They must not displace the others."""
@@ -201,7 +203,7 @@ class Tally:
             result = _as_retried(result, retry)
         else:
             self.named.add(result.choices, result.outcome)
-            if not _lacked_only_a_target(result):
+            if not (_lacked_only_a_target(result) or _was_cut_short_as_known(result)):
                 self._votes[result.outcome] += 1
         self.faults.update(result.faults)
         self.virtual_s += result.virtual_time.seconds if result.virtual_time else 0.0
@@ -212,6 +214,7 @@ class Tally:
         self._saw_leader |= any(each.leader_changed is not None for each in result.coverage)
         self._reused = self._reused or result.reused
         self._totals.add(result)
+        self._known.add(result)
         self._skipped |= result.faults_skipped
         self._assertions = (
             dict.fromkeys(result.unsatisfied, False)
@@ -233,10 +236,9 @@ class Tally:
         return [each for each in held if id(each) not in needed]
 
     def examples(self) -> list[RunResult]:
-        """Return the runs to which the warnings of the search refer."""
-        return [
-            *{each.run: each for each in (*self._undecided.runs, *self._warnings.runs)}.values()
-        ]
+        """Return the runs to which the warnings and the known failures of the search refer."""
+        runs = (*self._undecided.runs, *self._warnings.runs, *self._known.runs)
+        return [*{each.run: each for each in runs}.values()]
 
     def _add_undecided(self, result: RunResult) -> None:
         if not result.ok or any(each.kind in _SIGNS_OF_EMPTY for each in result.findings):
@@ -305,6 +307,8 @@ class Tally:
         """Yield the warnings of a search that no single run has decided."""
         if self.runs and not self.faults:
             yield Found.warning("no run injected a fault")
+        if self._known.count == self.runs > 0:
+            yield Found.warning("every run had a known failure, which may have hidden others")
         yield from self._undecided.summed_up(places)
         yield from self._warnings.summed_up(places)
         if calls := untried_calls(self._calls):
@@ -353,9 +357,9 @@ class Tally:
                     f"{count_of(passes, 'other run')} passed, but this run may hide a bug, so the "
                     "search is undecided."
                 )
-            return replace(deciding, search=searched).with_findings(
-                [*deciding.findings, *map(Found.note, notes)]
-            )
+            return replace(
+                deciding, search=searched, known_failures=self._known.listed(places)
+            ).with_findings([*deciding.findings, *map(Found.note, notes)])
         passed = self._latest.get("passed") or RunResult(outcome="undecided")
         # The runs of a stored failure inject faults without choosing them.
         choices = with_injected(self._choices, self.faults)
@@ -366,7 +370,8 @@ class Tally:
             sizes = f"{min(self._sizes)} to {max(self._sizes)} nodes"
         return RunResult(
             outcome="undecided" if problem else passed.outcome,
-            verdict="undecided" if problem else passed.verdict,
+            verdict="undecided" if problem else self._known.verdict or passed.verdict,
+            known_failures=self._known.listed(places),
             consistency=passed.consistency,
             reason=problem,
             tested=passed.tested
@@ -427,6 +432,11 @@ def _lacked_only_a_target(result: RunResult) -> bool:
     return bool(reasons) and all(
         (each.kind, each.subject) == (FindingKind.TOO_QUIET, SPECIAL_FAULTS) for each in reasons
     )
+
+
+def _was_cut_short_as_known(result: RunResult) -> bool:
+    """Return whether a known failure has left a run without a verdict."""
+    return result.outcome == "undecided" and bool(result.known_failures)
 
 
 def _suspicion(result: RunResult) -> int:

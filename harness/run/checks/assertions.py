@@ -36,7 +36,7 @@ def check_assertions(run: EndedRun) -> Iterator[Finding]:
         )
     faults = run.timeline.faults if broken else []
     for message, reports in broken.items():
-        excuses = {each: _excuse(each, run.options.known_failure, faults) for each in reports}
+        excuses = {each: _excuse(each, run.options.known_failures, faults) for each in reports}
         if failed := [each for each in reports if excuses[each] is None]:
             yield Finding(
                 Level.FAILURE,
@@ -64,9 +64,10 @@ def satisfaction(assertions: Sequence[Assertion]) -> tuple[list[str], list[str]]
     return sorted(satisfied), sorted(unsatisfied - satisfied)
 
 
-def _excuse(broken: Assertion, known: str | None, faults: Sequence[Fault]) -> str | None:
+def _excuse(broken: Assertion, known: Sequence[str], faults: Sequence[Fault]) -> str | None:
     """Return why a broken assertion does not fail the run, or None."""
-    if known and re.search(known, f"{broken.message}\n{broken.place}\n{broken.details}"):
+    report = f"{broken.message}\n{broken.place}\n{broken.details}"
+    if any(re.search(each, report) for each in known):
         return "known failure"
     for fault in faults:
         is_active = fault.start <= broken.time <= fault.end + DELAY_MAX_S * NS_PER_S

@@ -51,7 +51,7 @@ from gong.history import History, Outcome
 _TIME_LIMIT_S: Final = 300.0
 NOTHING_TO_CHECK: Final = "nothing to check"
 """The subject of an undecided check that has only lacked operations, or time for a backlog."""
-_LACKS_OPERATIONS: Final = re.compile(
+LACKS_OPERATIONS: Final = re.compile(
     "proves? nothing|nothing to check|too quiet|the run is incomplete|no final read succeeded"
     "|no poll reached|shows no delivery|was acknowledged, so no|fewer than two IDs|still working"
 )
@@ -91,7 +91,7 @@ def check_history(run: EndedRun) -> Iterator[Finding]:
     kind = FindingKind.UNCONFIRMED if is_broken else FindingKind.NOT_CHECKED
     if why:
         has_results = run.timeline.timings.has(Outcome.OK).count(1) > 0
-        is_empty = not is_broken and (not has_results or _LACKS_OPERATIONS.search(why))
+        is_empty = not is_broken and (not has_results or LACKS_OPERATIONS.search(why))
         subject = NOTHING_TO_CHECK if is_empty else ""
         yield Finding(Level.INCONCLUSIVE, why, kind=kind, subject=subject)
     if is_broken and run.observed.quiet and run.observed.quiet.ending == "no effect":
@@ -165,7 +165,7 @@ def _check_with_model(
         placeholders_as_values() as reads,
         warnings.catch_warnings(action="ignore", category=ModelWarning),
     ):
-        verdicts = {name: _check_model(model, history, name, budget_of(options)) for name in names}
+        verdicts = {name: check_model(model, history, name, budget_of(options)) for name in names}
     guarantee = worst(verdicts)
     verdict = verdicts.pop(guarantee)
     observed.notes += (
@@ -187,7 +187,8 @@ def guarantees_of(
     return guarantees(model or find_model(header["model"]), wanted)
 
 
-def _check_model(model: Model, history: History, guarantee: str, budget: Budget) -> Verdict:
+def check_model(model: Model, history: History, guarantee: str, budget: Budget) -> Verdict:
+    """Check one guarantee. A bug in the user's model makes the verdict undecided."""
     try:
         verdict = check(history, model, budget=budget, consistency=guarantee)
         return with_faults(verdict, history, model, consistency=guarantee)

@@ -26,7 +26,7 @@ def check_logs(run: EndedRun) -> Iterator[Finding]:
         run.directory.path / "logs",
         run.timeline.faults,
         observed.log_patterns,
-        known=run.options.known_failure,
+        known=run.options.known_failures,
         final_sizes=observed.final_log_sizes,
         errors_spread=run.topology.errors_spread,
     )
@@ -87,13 +87,13 @@ def log_findings(
     faults: Sequence[Fault],
     patterns: Sequence[str],
     *,
-    known: str | None = None,
+    known: Sequence[str] = (),
     final_sizes: Mapping[str, int] | None = None,
     errors_spread: bool = False,
 ) -> list[LogFinding]:
     """Return what the logs in this directory show, given the faults of the run.
 
-    A dead thread does not count if its report matches `known`, or if gong was stopping its server.
+    A dead thread does not count if its report matches one of `known`, or if gong was stopping its server.
     If `errors_spread`, a fault may cause errors in any node and much later, but none before it.
     """
     excusing = [fault for fault in faults if fault.excuses_crashes]
@@ -121,8 +121,7 @@ def log_findings(
 
     def counts(log: Path, offset: int, report: str) -> bool:
         is_stopping = offset >= (final_sizes or {}).get(log.name, inf)
-        return not (
-            is_stopping or active(stopping, log, offset) or (known and re.search(known, report))
-        )
+        is_known = any(re.search(each, report) for each in known)
+        return not (is_stopping or active(stopping, log, offset) or is_known)
 
     return scan_logs(logs, patterns, excuse, counts)

@@ -61,9 +61,8 @@ def check_progress(run: EndedRun) -> list[Finding]:
                 if promised_s is None:
                     advice = "if the system promises to serve then, declare progress_within_s"
                     return [Finding(Level.WARNING, f"{stall}; {advice}", UNLESS_FAILED, kind=_KIND)]
-                return [
-                    Finding(Level.FAILURE, f"{stall}; the promise is {bound_s:g} s", kind=_KIND)
-                ]
+                text = f"{stall}; the promise is {bound_s:g} s"
+                return [Finding(Level.FAILURE, text, kind=_KIND, time=int(end) - 1)]
     return [] if promised_s is None else [_evidence(run, periods, bound_s)]
 
 

@@ -77,7 +77,7 @@ class FailureWatch:
         if patterns and any(each.fails for each in scan_logs(cluster.logs, patterns)):
             return "a log had matched a pattern"
         faults = context.observed.fault_stats.traits.values()
-        if context.options.known_failure or any(each.excuses_crashes for each in faults):
+        if any(each.excuses_crashes for each in faults):
             return None  # only the final check can tell whether a broken assertion counts
         if any(each.result == "broken" for each in read_assertions(context.directory.path)):
             return "an assertion was broken"

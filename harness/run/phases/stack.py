@@ -110,7 +110,7 @@ class StackRun(ApplicationRun):
         options = self._context.options
         with bare_errors():
             async with trio.open_nursery() as watching:
-                if not options.full_length and options.test != PYTEST:
+                if not (options.full_length or options.known_failure or options.test == PYTEST):
                     watching.start_soon(self._end_at_failure)
                 await super()._play_load(workload, load, workers, counts=counts, paces=paces)
                 watching.cancel_scope.cancel()

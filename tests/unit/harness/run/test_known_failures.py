@@ -1,0 +1,166 @@
+"""A declared failure is listed instead of failing the run, and it hides no other."""
+
+from dataclasses import replace
+from itertools import count
+
+import pytest
+
+from gong.harness.cli.run_options import given_by
+from gong.harness.cluster.log_excerpt import Exit, LastWords
+from gong.harness.report.figures import read_verdict
+from gong.harness.run.display import summary
+from gong.harness.run.result import KnownFailure, RunResult
+from gong.harness.run.stored.directory import RunDirectory
+from gong.harness.search.tally import Tally
+from gong.history import Recorder
+from tests.support.harness.ended_runs import OPTIONS, observed
+from tests.support.harness.prepared import result_of_run
+
+SYNC = "fault", "disk-error", {"fault": "sync-error"}, 1
+IDLE = "fault", "disk-error", {"fault": "sync-error"}, 0
+KILL = "fault", "kill", {}, 1
+HEAL = "heal", None, None
+LOST = [("put", "a", 1), ("put", "a", 2), SYNC, ("get", "a", 1), ("get", "a", 1)]
+STALE = [("put", "b", 1), ("put", "b", 2), ("get", "b", 1), ("get", "b", 2)]
+GARBAGE = [("put", "c", 1), ("get", "c", 7)]
+FINE = [("put", "a", 1), SYNC, ("get", "a", 1)]
+
+
+def judged(out, steps, *known, model="kv", **seen):
+    """Each step is a fault, or an operation with its key and its value. "lost" gets no response."""
+    options = replace(OPTIONS, out=out, nemesis=(), known_failure=known)
+    run, ticks = RunDirectory.create(options), count(0, 1_000_000)
+    header = {"model": model, "nodes": 1, "nemesis": []}
+    if model != "kv":
+        header["consistency"] = "serializable" if "list" in model else "strong-serializable"
+    with Recorder(run.history, lambda: next(ticks), header=header) as recorder:
+        for number, (f, key, value, *rest) in enumerate(steps, start=1):
+            if f == "heal":
+                recorder.annotate("nemesis", f)
+            elif f == "fault":
+                start = {"node": "n1", "nemesis": key, "starts": number, **value}
+                recorder.annotate("nemesis", key, start)
+                end = {"node": "n1", "ends": number, "affected_operations": rest[0]}
+                recorder.annotate("nemesis", f"heal-{key}", end)
+            elif model != "kv":
+                micro = (
+                    ["r", key, value]
+                    if f == "get"
+                    else ["append" if "list" in model else "w", key, value]
+                )
+                sent = recorder.invoke(number, "txn", [micro if f != "get" else ["r", key, None]])
+                recorder.info(sent, "timeout") if f == "lost" else recorder.ok(sent, [micro])
+            elif f == "lost":
+                recorder.info(recorder.invoke(number, "put", value, key=key), "timeout")
+            else:
+                sent = recorder.invoke(number, f, None if f == "get" else value, key=key)
+                recorder.ok(sent, value, node="n1")
+    result, _ = result_of_run(options, run, observed(asked=(), **seen))
+    return RunResult.of(result)
+
+
+@pytest.mark.parametrize(
+    ("steps", "declaration", "outcome"),
+    [
+        (LOST, "lost write after disk-sync-error", "passed"),
+        (LOST, "stuck, lost write after kill,disk-error:n1", "passed"),
+        ([*FINE, *GARBAGE], "violation after disk-error", "passed"),
+        ([*FINE, *STALE], "stale read after disk-error", "passed"),
+        ([*LOST, HEAL, ("get", "a", 1)], "violation,stale read after disk-error", "failed"),
+        (LOST, "lost write", "passed"),
+        (LOST, 'lost write: on key "a" after disk-error', "passed"),
+        (LOST, 'lost write: on key "b" after disk-error', "failed"),
+        (LOST, "lost write after disk-write-error", "failed"),
+        (LOST, "lost write after disk-error:n2", "failed"),
+        (LOST, "stuck after disk-error", "failed"),
+        (LOST, "lost|.*", "failed"),
+        (
+            [IDLE if step is SYNC else step for step in LOST],
+            "lost write after disk-error",
+            "failed",
+        ),
+        ([*STALE, SYNC], "stale read after disk-error", "failed"),
+        ([*STALE, *LOST], "lost write after disk-error", "failed"),
+        ([*LOST, *GARBAGE], "lost write after disk-error", "failed"),
+        ([*LOST, *GARBAGE], "lost write,read of a value never written after disk-error", "passed"),
+    ],
+)
+def test_a_violation_is_accepted_only_as_declared(tmp_path, steps, declaration, outcome):
+    result = judged(tmp_path, steps, declaration)
+    assert (result.outcome, result.verdict) == (outcome, "not-linearizable")
+    assert bool(result.known_failures) == (outcome == "passed")
+    assert any("No known failure covers" in each for each in result.notes) == (outcome == "failed")
+
+
+def test_a_pass_with_a_known_failure_says_so_everywhere(tmp_path):
+    result = judged(tmp_path, LOST, "lost write after disk-error")
+    screen = summary(result)
+    assert screen.startswith("NOT LINEARIZABLE, but only by failures that the test accepts")
+    assert "known        lost write after disk-sync-error on n1" in screen
+    assert read_verdict(result.as_json(), "kv").word == "Not linearizable, with a known failure"
+    assert (result.anomaly, result.checks["the model"]) == (None, "failed")
+
+
+@pytest.mark.parametrize(("noticed_ms", "outcome"), [(1, "failed"), (9, "passed")])
+def test_an_exit_is_accepted_only_after_its_fault(tmp_path, noticed_ms, outcome):
+    words = LastWords(exits=[Exit(1, "n1 exited", "n1", noticed_ms * 1_000_000)])
+    seen = {"unexpected_ends": ["n1 exited"], "last_words": words}
+    assert judged(tmp_path, FINE, "server exited after disk-error", **seen).outcome == outcome
+
+
+def test_a_known_failure_hides_no_failure_of_another_kind(tmp_path):
+    result = judged(tmp_path, LOST, "lost write after disk-error", stuck="n1 is down")
+    assert (result.outcome, result.anomaly, len(result.known_failures)) == ("failed", "stuck", 1)
+    assert "disk-sync-error on n1" in result.cause
+
+
+# So few transactions are too quiet for a pass.
+@pytest.mark.parametrize(("write", "outcome"), [("lost", "undecided"), ("put", "failed")])
+def test_accepting_diverging_reads_accepts_no_loss_of_acknowledged_data(tmp_path, write, outcome):
+    steps = [
+        ("put", 1, 1),
+        (write, 1, 2),
+        ("get", 1, [1, 2]),
+        SYNC,
+        ("put", 1, 3),
+        ("get", 1, [1, 3]),
+    ]
+    result = judged(tmp_path, steps, "incompatible-order after disk-error", model="txn-list-append")
+    said = result.counterexample.explanation
+    assert result.outcome == outcome
+    assert ("1 write that was never acknowledged" in said) == (write == "lost")
+    assert ("miss 1 acknowledged write" in said) == (write == "put")
+
+
+def test_a_register_that_forgets_an_unacknowledged_write_says_so(tmp_path):
+    steps = [("put", "a", 1), ("lost", "a", 2), ("get", "a", 2), KILL, HEAL, ("get", "a", 1)]
+    said = judged(tmp_path, steps).counterexample.explanation
+    assert "1 write that was never acknowledged" in said
+    assert "They miss no acknowledged write." in said
+
+
+@pytest.mark.parametrize(
+    ("write", "said"),
+    [("lost", "miss 1 write that was never acknowledged"), ("put", "miss 1 acknowledged write")],
+)
+def test_transactions_on_registers_say_whether_lost_data_was_acknowledged(tmp_path, write, said):
+    steps = [("put", 1, 1), (write, 1, 2), ("get", 1, 2), KILL, HEAL, ("get", 1, 1)]
+    assert said in judged(tmp_path, steps, model="txn-rw-register").counterexample.explanation
+
+
+def test_the_option_may_be_repeated():
+    assert given_by(["--known-failure=a", "--known-failure=b"]) == {"known_failure": ("a", "b")}
+
+
+def test_a_search_lists_known_failures_and_goes_on():
+    known = [KnownFailure(declaration="stuck after kill", anomaly="stuck", fault="kill on n1")]
+    tally = Tally(first_seed=0, limit_s=1)
+    first = RunResult(outcome="undecided", ok=1, known_failures=known, run="first")
+    assert tally.add(first) == []
+    tally.add(RunResult(outcome="undecided", ok=1, known_failures=known, run="second"))
+    assert tally.deciding_run() is not None  # no run has checked anything yet
+    tally.add(RunResult(outcome="passed", verdict="linearizable", ok=1, run="third"))
+    assert (tally.is_over, tally.deciding_run()) == (False, None)
+    result = tally.result(None, {"first": "kept"})
+    assert result.outcome == "passed"
+    assert "stuck after kill on n1, in 2 runs\n               kept" in summary(result)
