@@ -147,6 +147,8 @@ class Observed:
     retries: int = 0
     load_s: float = 0.0
     """How long the load lasted."""
+    has_load_at_first_fault: bool = True
+    """A pytest function may also inject a fault before its load, or between single requests."""
     early_failure: str | None = None
     """The failure because of which the load has ended before its time limit."""
     healing_s: float = 0.0

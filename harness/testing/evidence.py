@@ -3,10 +3,14 @@
 judge()       the test function has returned: check the recorded histories
 explain()     the test has failed: return the paths that its reports will have
 finish()      the outcome is final: save the evidence, or remove evidence that is obsolete
+
+The verdict and the report of a system are those of its run. Only a history that belongs to no system
+gets a report of its own.
 """
 
 from collections.abc import Iterator
 from dataclasses import dataclass, field
+from itertools import count
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
@@ -32,6 +36,7 @@ from gong.harness.timeline.fault_context import with_faults
 from gong.history import History, HistoryError, load
 
 if TYPE_CHECKING:  # the fixture `recording` must not import the runner
+    from gong.harness.run.launch import FinishedRun
     from gong.harness.testing.verdict import ManualRun
 
 LOOK_AGAIN: Final = Budget(time_limit_s=10)
@@ -60,6 +65,8 @@ class Evidence:
     _found: dict[int, tuple[Path, ConsistencyError]] = field(default_factory=dict)
     """The violations found, by the `id` of their error, which is raised once but may be seen
     twice."""
+    _sources: dict[int, int] = field(default_factory=dict)
+    """The `id` of the recording of each violation that `judge` has raised, by the error's `id`."""
 
     @property
     def known_seeds(self) -> list[int]:
@@ -93,25 +100,37 @@ class Evidence:
         if not_judged is not None:
             raise not_judged
         for run in self.runs:
-            verdict = self._verdicts.get(id(run.recording))
-            finished = run.conclude(self.test, verdict)
-            is_checked = verdict is not None or run.invariants
+            finished = run.finished or self._conclude(run)
+            is_checked = id(run.recording) in self._verdicts or run.invariants
             if finished.outcome == "failed" or (is_checked and finished.outcome != "passed"):
                 raise RunFailed(str(finished))
 
+    def judge_shutdown(self) -> None:
+        """Raise RunFailed if a system that had passed has crashed while it was being stopped."""
+        for run in self.runs:
+            has_passed = run.finished is not None and run.finished.outcome == "passed"
+            if has_passed and run.has_crashed_since_verdict():
+                finished = self._conclude(run)
+                if finished.outcome == "failed":
+                    raise RunFailed(f"{finished}\n{self.finish(has_failed=True)}")
+
+    def _conclude(self, run: "ManualRun", *, has_failed: bool = False) -> "FinishedRun":
+        verdict = self._verdicts.get(id(run.recording))
+        return run.conclude(self.test, verdict, has_failed=has_failed)
+
+    def _run_of(self, recording: SharedRecording) -> "ManualRun | None":
+        return next((run for run in self.runs if run.recording is recording), None)
+
     def describe_runs(self, *, has_failed: bool) -> str:
-        """Store the runs that are not stored yet, and return their remarks and locations."""
+        """Return the remarks and the locations of the runs."""
         lines: list[str] = []
         for run in self.runs:
-            verdict = self._verdicts.get(id(run.recording))
-            finished = run.finished or run.conclude(self.test, verdict, has_failed=True)
-            lines += (
-                str(r) for r in remarks_of(finished.result) if has_failed or r.label != "note"
-            )
+            finished = run.finished or self._conclude(run, has_failed=True)
+            result = finished.result
+            lines += (str(r) for r in remarks_of(result) if has_failed or r.label != "note")
+            lines += (f"known failure: {each['text']}" for each in result["known_failures"])
             if has_failed:
-                if run.recording is self.recording:
-                    self.failures.keep_result(self.test, finished.path)
-                lines += [f"run directory: {finished.path}", f"rerun: {finished.result['replay']}"]
+                lines += [f"run directory: {finished.path}", f"rerun: {result['replay']}"]
         return "\n".join(lines)
 
     def _judge(self, recording: SharedRecording) -> None:
@@ -134,6 +153,9 @@ class Evidence:
             self._verdicts[id(recording)] = error.verdict
             if mistake := self._mistake(recording, error.verdict):
                 raise NotJudged(mistake) from None
+            if (run := self._run_of(recording)) and self._conclude(run).result["known_failures"]:
+                return  # the run's verdict says whether that was its only failure
+            self._sources[id(error)] = id(recording)
             raise
         except (CheckerError, HistoryError) as why:
             raise NotJudged(
@@ -141,7 +163,7 @@ class Evidence:
             ) from why
 
     def _mistake(self, recording: SharedRecording, verdict: Verdict) -> str | None:
-        return next((run.mistake(verdict) for run in self.runs if run.recording is recording), None)
+        return run.mistake(verdict) if (run := self._run_of(recording)) else None
 
     def explain(self, error: BaseException) -> Iterator[Path]:
         """Yield the path that the report of each violation in `error` will have."""
@@ -158,60 +180,68 @@ class Evidence:
             self._forget_settled()
             return ""
         self.failures.keep_seeds(self.test, failed=self.seeds_failed, passed=())
-        said = ""
-        if not self._found:
-            looked_at = [
-                self._look_at_unjudged(recording, number)
-                for number, recording in enumerate(self._used, start=1)
-            ]
-            said = "\n".join(filter(None, looked_at))
-        for path, error in self._found.values():
-            self.failures.keep_history(
-                path,
-                error.history,
-                error.verdict,
-                model=error.model,
-                consistency=error.consistency,
-                logs=self.logs,
-            )
-        logs = [
-            log
-            for folder in self.logs
-            for log in sorted(folder.glob("*.log"))
-            if log.stat().st_size
-        ]
-        if logs:
-            self.failures.keep_logs(self.test, logs)
-        return said
+        said = [] if self._found else [*map(self._look_at_unjudged, self._used)]
+        runs = {
+            id(run.recording): run.finished or self._conclude(run, has_failed=True)
+            for run in self.runs
+        }
+        for identity, (path, error) in self._found.items():
+            if finished := runs.pop(self._sources.get(identity, 0), None):
+                self.failures.keep_run(path, finished.path)
+            else:
+                self.failures.keep_history(
+                    path,
+                    error.history,
+                    error.verdict,
+                    model=error.model,
+                    consistency=error.consistency,
+                    logs=self.logs,
+                )
+        paths = map(self._path, count(len(self._found) + 1))
+        # A system that has passed would only distract from the one that has failed the test.
+        for finished in sorted(runs.values(), key=lambda each: each.outcome != "failed"):
+            if finished.outcome != "passed":
+                self.failures.keep_run(path := next(paths), finished.path)
+                said.insert(0, f"recorded history: {shown(report_of(path))}")
+        for recording in () if self._found else self._used:
+            if self._run_of(recording) is None and recording.history.operations:
+                self._keep(recording, path := next(paths))
+                said.insert(0, f"recorded history: {shown(report_of(path))}")
+        started = {run.context.directory.path / "logs" for run in self.runs}
+        for logs in (each for each in self.logs if each not in started):
+            self.failures.keep_logs(self._path(1), logs)
+        return "\n".join(filter(None, said))
 
     def _path(self, number: int) -> Path:
         name = "history.jsonl" if number == 1 else f"history-{number}.jsonl"
         return self.failures.of(self.test) / name
 
-    def _look_at_unjudged(self, recording: SharedRecording, number: int) -> str:
-        """Save and check the history of a test that failed otherwise, as it may be the cause."""
+    def _look_at_unjudged(self, recording: SharedRecording) -> str:
+        """Check the history of a test that failed otherwise, and describe a violation in it."""
         model, history, consistency = recording.model, recording.history, recording.consistency
-        if not history.operations:
+        if model is None or not history.operations or id(recording) in self._verdicts:
             return ""
-        verdict, said = None, ""
-        if model is not None:
-            try:
-                budget = structs.replace(
-                    self.recording.budget, time_limit_s=LOOK_AGAIN.time_limit_s
-                )
-                verdict = check(history, model, budget=budget, consistency=consistency)
-                if mistake := self._mistake(recording, verdict):
-                    verdict = Undecided(mistake)
-                self._verdicts[id(recording)] = verdict
-            except (CheckerError, HistoryError) as why:
-                said = f"\ncannot be checked against model {model.name}: {why}"
+        try:
+            budget = structs.replace(self.recording.budget, time_limit_s=LOOK_AGAIN.time_limit_s)
+            verdict = check(history, model, budget=budget, consistency=consistency)
+        except (CheckerError, HistoryError) as why:
+            return f"cannot be checked against model {model.name}: {why}"
+        if mistake := self._mistake(recording, verdict):
+            verdict = Undecided(mistake)
+        self._verdicts[id(recording)] = verdict
         if isinstance(verdict, NotLinearizable | Invalid):
-            said = f"\n{failure_text(with_faults(verdict, history, model), consistency)}"
-        path = self._path(number)
+            return failure_text(with_faults(verdict, history, model), consistency)
+        return ""
+
+    def _keep(self, recording: SharedRecording, path: Path) -> None:
         self.failures.keep_history(
-            path, history, verdict, model=model, consistency=consistency, logs=self.logs
+            path,
+            recording.history,
+            self._verdicts.get(id(recording)),
+            model=recording.model,
+            consistency=recording.consistency,
+            logs=self.logs,
         )
-        return f"recorded history: {shown(report_of(path))}{said}"
 
     def _forget_settled(self) -> None:
         """Remove seeds that now pass, and histories that the (corrected) model now accepts."""

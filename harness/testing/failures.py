@@ -6,7 +6,7 @@ gong-failures/
         history.jsonl               what its clients observed
         report.html                 the report, for a browser
         run.json, result.json       the options and the result of its system's run
-        n1.log                      the end of each server's log
+        logs/n1.log                 the end of each server's log
         seeds.txt                   the seeds of `simulate_seeds` that failed, one per line
 
 The folder is not hidden, because users open the reports and some CI systems omit hidden files from
@@ -42,7 +42,7 @@ SEEDS_MAX: Final = 20
 reason add no information."""
 
 _NAME_MAX: Final = 100
-_OF_RUN: Final = ("run.json", "result.json")
+_OF_RUN: Final = ("history.jsonl", "report.html", "run.json", "result.json")
 
 _NOT_JUDGED: Final = {
     "verdict": "undecided",
@@ -116,6 +116,8 @@ class Failures:
             save(path, history)
         said = _NOT_JUDGED if verdict is None else as_json(with_faults(verdict, history, model))
         judged = {**said, "model": name, "consistency": consistency}
+        if judged.get("valid"):
+            judged["reason"] = "The test failed, although its history has the guarantee."
         write_history_report(
             report_of(path),
             replace(history, source=shown(path)),
@@ -126,20 +128,22 @@ class Failures:
         )
         self._forget_old(path.parent)
 
-    def keep_logs(self, test: str, logs: Iterable[Path]) -> None:
-        """Copy the end of each log."""
-        folder = self.of(test)
-        self._make(folder)
-        for log in logs:
+    def keep_run(self, path: Path, run: Path) -> None:
+        """Copy the history of a run to `path`, and its report, result and logs next to it."""
+        self._make(path.parent)
+        for name in _OF_RUN:
+            with written_whole(_beside(path, name)) as file:
+                file.write((run / name).read_bytes())
+        self.keep_logs(path, run / "logs")
+        self._forget_old(path.parent)
+
+    def keep_logs(self, history: Path, logs: Path) -> None:
+        """Copy the end of each log of a system that has this history."""
+        for log in (each for each in logs.glob("*.log") if each.stat().st_size):
+            self._make(folder := _beside(history, "logs"))
             with log.open("rb") as file:
                 file.seek(max(0, log.stat().st_size - LOG_BYTES_MAX))
                 (folder / log.name).write_bytes(file.read())
-
-    def keep_result(self, test: str, run: Path) -> None:
-        """Copy what `gong check` needs to say why the run of the first history failed."""
-        if (self.of(test) / "history.jsonl").exists():
-            for name in _OF_RUN:
-                shutil.copyfile(run / name, self.of(test) / name)
 
     def seeds(self, test: str) -> list[int]:
         """Return the test's failing seeds, newest first."""
@@ -167,10 +171,10 @@ class Failures:
 
     def forget(self, path: Path) -> None:
         """Remove a history and its report."""
-        path.unlink(missing_ok=True)
-        report_of(path).unlink(missing_ok=True)
-        for other in (*path.parent.glob("*.log"), *map(path.with_name, _OF_RUN)):
-            other.unlink(missing_ok=True)
+        shutil.rmtree(_beside(path, "logs"), ignore_errors=True)
+        # Earlier versions kept the logs next to the history.
+        for file in (*path.parent.glob("*.log"), *(_beside(path, name) for name in _OF_RUN)):
+            file.unlink(missing_ok=True)
         self._remove_if_empty(path.parent)
 
     def _make(self, folder: Path) -> None:
@@ -200,7 +204,7 @@ def _age_and_size(folder: Path) -> tuple[float, int]:
     """Return the modification time of the folder's newest file, and its total size in bytes."""
     age, size = 0.0, 0
     with suppress(FileNotFoundError):
-        for file in folder.iterdir():
+        for file in folder.rglob("*"):
             found = file.stat()
             age, size = max(age, found.st_mtime), size + found.st_size
     return age, size
@@ -208,7 +212,12 @@ def _age_and_size(folder: Path) -> tuple[float, int]:
 
 def report_of(history: Path) -> Path:
     """Return `report.html` for `history.jsonl`, and `report-2.html` for `history-2.jsonl`."""
-    return history.with_name(history.stem.replace("history", "report") + ".html")
+    return _beside(history, "report.html")
+
+
+def _beside(history: Path, name: str) -> Path:
+    """Return the path of another file of a history, which has the same number."""
+    return history.with_name(history.stem.replace("history", Path(name).stem) + Path(name).suffix)
 
 
 def shown(path: Path) -> str:

@@ -18,7 +18,7 @@ from gong.harness.cluster.disk.mount import Disk
 from gong.harness.cluster.hooks import missing_hooks
 from gong.harness.cluster.hosts.network import NO_CLIENT_LINKS, HostNetwork
 from gong.harness.cluster.interface import Node
-from gong.harness.cluster.network.interface import CLIENTS, Ability
+from gong.harness.cluster.network.interface import CLIENTS, Ability, hits_of
 from gong.harness.cluster.network.partitions import apart, cut_links
 from gong.harness.cluster.nodes import SystemCluster
 from gong.harness.errors import InputError
@@ -33,11 +33,9 @@ from gong.harness.faults.record import FaultRecord
 from gong.harness.planning.faults import select_faults
 from gong.harness.streams import stream
 from gong.harness.testing.errors import Misuse, NotJudged
-from gong.harness.testing.recording import SharedRecording
+from gong.harness.testing.recording import Marks
 from gong.harness.testing.verdict import ManualRun
 from gong.harness.workloads import Gate
-from gong.history import Info, Recorder
-from gong.history.event import Value
 from gong.node.runtime.nursery import bare_errors
 
 DiskFailure: TypeAlias = Literal[
@@ -79,7 +77,7 @@ class ManualFaults:
         self._options = run.context.options
         self._target = Target(
             cluster=cluster,
-            recorder=_Marks(run.recording),
+            recorder=Marks(run.recording),
             barrier=Gate(),
             clients=0,
             interval_s=0.0,
@@ -90,6 +88,7 @@ class ManualFaults:
         )
         self._kills: list[ActiveFault] = []
         self._cuts: list[ActiveFault] = []
+        self._hits_before_cuts = 0
         self._paused: dict[int, _Begun] = {}
         self._failing: dict[int, tuple[_Begun, DiskFailure]] = {}
         self._skewed: dict[int, tuple[_Begun, SkewedClock]] = {}
@@ -201,13 +200,21 @@ class ManualFaults:
         if from_clients:
             others.add(CLIENTS)
         cut = partial(cut_links, apart([node], others))
+        if not self._cuts:
+            self._hits_before_cuts = hits_of(network, Ability.CUT)
         cut(network)
         self._cuts.append(self._begin(_Isolation, node, step="isolate").state)
         self._cuts[-1].set_links = cut
 
     def heal(self) -> None:
         """Restore all links."""
-        self.cluster.network.heal()
+        network = self.cluster.network
+        # Hooks count no traffic, and other hosts report it only later.
+        is_counted = self.cluster.system.implements("command") and not self._options.hosts
+        if self._cuts and is_counted:
+            hits = hits_of(network, Ability.CUT) - self._hits_before_cuts
+            self._target.fault_stats.count_effect(_Isolation.name, hits)
+        network.heal()
         while self._cuts:
             self._forget(self._cuts.pop(), *self.nodes)
         # In a history, a plain "heal" would end the other faults too.
@@ -412,20 +419,4 @@ class ManualFaults:
 
 
 class _Isolation(Fault):
-    name = "partition"
-
-
-class _Marks(Recorder):
-    """Writes the annotations of faults to the recording of a test."""
-
-    def __init__(self, recording: SharedRecording) -> None:
-        super().__init__(None, keep_events=True)
-        self._recording = recording
-
-    @property
-    def in_flight(self) -> int:
-        return self._recording.load.in_flight if self._recording.is_used else 0
-
-    def annotate(self, name: str, f: str, value: Value = None, *, node: str | None = None) -> Info:
-        self._recording.mark(f, value, node=node or value.get("node"))
-        return super().annotate(name, f, value, node=node)
+    name, affects = "partition", "traffic"

@@ -17,7 +17,8 @@ from msgspec.structs import replace
 from gong.checker import Budget, Model, find_model
 from gong.checker.assumptions import NO_ASSUMPTIONS, Assumptions
 from gong.harness.testing.errors import Misuse, UncheckedCall
-from gong.history import Call, Operation, Recorder, Recording, pair
+from gong.history import Call, Info, Operation, Recorder, Recording, pair
+from gong.history.event import Value
 from gong.history.formats.merge import in_one_order
 from gong.history.recording.objects import Named
 
@@ -182,6 +183,24 @@ class SharedRecording(Recording[Any]):
                 f'recording(client, {{"fetch": "{known[0]}"}}, model="{self.model.name}")'
             )
         return found
+
+
+class Marks(Recorder):
+    """Writes the annotations of faults and leaders to the recording of a test."""
+
+    def __init__(self, recording: SharedRecording) -> None:
+        super().__init__(None, keep_events=True)
+        self._recording = recording
+
+    @property
+    def in_flight(self) -> int:
+        """The number of the loads' operations that have no response yet."""
+        return self._recording.load.in_flight if self._recording.is_used else 0
+
+    def annotate(self, name: str, f: str, value: Value = None, *, node: str | None = None) -> Info:
+        """Mark the event in the recording."""
+        self._recording.mark(f, value, node=node or (value or {}).get("node"))
+        return super().annotate(name, f, value, node=node)
 
 
 def _call(f: str, method: Callable[..., Any], refuses: tuple[type[BaseException], ...]) -> Call:

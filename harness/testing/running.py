@@ -1,6 +1,5 @@
 """The Trio API with which a test injects faults into a system, calls it and runs loads."""
 
-from collections import Counter
 from collections.abc import AsyncIterator, Callable, Mapping, Sequence
 from contextlib import (
     asynccontextmanager,
@@ -24,7 +23,6 @@ from gong.harness.cluster.session import Session
 from gong.harness.concurrency.waiting import until
 from gong.harness.run.factories.assembly import assembly_for
 from gong.harness.run.factories.configuration import checked_as
-from gong.harness.run.observations import Observed
 from gong.harness.run.phases.adapter import AdapterRun, concurrency_of
 from gong.harness.testing.by_hand import CheckedClient, SessionClient
 from gong.harness.testing.errors import Misuse, NoAnswer, NotJudged, ServerEnded
@@ -38,12 +36,14 @@ from gong.harness.workloads.load import TXN
 from gong.harness.workloads.objects import ObjectsLoad
 from gong.harness.workloads.predicates import PredicatesLoad
 from gong.harness.workloads.ranges import RangesLoad
-from gong.harness.workloads.transactions import TransactionsLoad, too_little_contention
-from gong.history import MISMATCH, Event, Fail, Info, Ok, pair
+from gong.harness.workloads.transactions import TransactionsLoad
+from gong.history import MISMATCH, Event, Fail, Ok
 from gong.node.runtime.nursery import bare_errors
 
 _WARM_UP_TIMEOUT_S: Final = 10.0
 """How long a load may run before its block begins, if some kind of operation gets no response."""
+_BY_HAND: Final = "by hand"
+"""A load that expects faults has standby clients, and lets a fault ask it for a burst."""
 _VALUES_PER_LOAD: Final = 10_000_000
 _CLIENTS_MAX: Final = 100_000
 """The limit for all loads of a test together. After an unknown outcome, a client's process number
@@ -65,6 +65,7 @@ class RunningSystem(ManualFaults):
         *,
         clocks: Mapping[int, Clock] | None = None,
         nursery: trio.Nursery | None = None,
+        on_end: Callable[[], None] = lambda: None,
     ) -> None:
         """`new_recording` returns a further recording that is checked when the test ends."""
         super().__init__(cluster, run, disks or {}, clocks or {}, nursery)
@@ -77,6 +78,9 @@ class RunningSystem(ManualFaults):
         self._other_recordings: dict[str, SharedRecording] = {}
         """The histories of individual requests that belong to other models, by model."""
         self._sessions: list[Session] = []
+        self._loads: list[AdapterRun] = []
+        self._ending, self._watching = trio.Event(), trio.Lock()
+        self._on_end = on_end
         self._served: set[int] = set()
         """The nodes whose clients had a request of a load served before the first fault."""
 
@@ -148,16 +152,17 @@ class RunningSystem(ManualFaults):
             consistency: the guarantee or isolation level to check, as for `gong run --consistency`.
 
         Raises:
-            NotJudged: the load is inconclusive, because some kind of operation was never answered
-                or too few transactions conflicted; or the workload cannot run with this adapter.
+            NotJudged: the workload cannot run with this adapter.
             NoAnswer: a node did not serve the final reads, although no fault was active.
             ServerEnded: a server exited unexpectedly.
         """
-        tested, observed = await self._prepare(
+        tested = await self._prepare(
             workload, clients=clients, keys=keys, rate=rate, level=consistency
         )
         self._check_with(workload, tested.workload, consistency)
+        observed = self._observed
         began, seen = trio.current_time(), len(self.recording.load.events)
+        precedes_faults = not observed.fault_stats.faults
         with bare_errors():
             async with trio.open_nursery() as loading:
                 loading.start_soon(tested.load)
@@ -167,16 +172,20 @@ class RunningSystem(ManualFaults):
                 yield tested.played
                 self._target.clients = 0
                 tested.stop_loading()
-        self._observed.load_s += trio.current_time() - began
+        observed.load_s += trio.current_time() - began
+        if precedes_faults and observed.fault_stats.faults:
+            observed.has_load_at_first_fault = True
         await self.settle()
-        self._refuse_ends(tested, observed)
+        self._refuse_ends()
+        has_faults, observed.final_reads = self._has_active_fault(), None
         with bare_errors():
-            stuck = await tested.read_finally(has_faults=self._has_active_fault())
-        self._observed.quiet, self._observed.final_reads = observed.quiet, observed.final_reads
-        self._refuse_ends(tested, observed)
-        if stuck is not None:
+            stuck = None if has_faults else await tested.wait_serving()
+            stuck = stuck or await tested.read_finally(has_faults=has_faults)
+        self._refuse_ends()
+        observed.stuck = observed.stuck or stuck
+        if stuck is not None and not self._options.known_failures:
+            self.run.reported.add(stuck)
             raise NoAnswer(stuck)
-        self._refuse_silence(observed.asked)
 
     async def _prepare(
         self,
@@ -186,19 +195,14 @@ class RunningSystem(ManualFaults):
         keys: int | None,
         rate: float | None,
         level: str | None,
-    ) -> tuple[AdapterRun, Observed]:
+    ) -> AdapterRun:
         """Prepare one load as `gong run` does, with processes and values that no other load uses."""
-        shared = self.run.context
-        observed = Observed(
-            fault_stats=self._observed.fault_stats,
-            tracebacks=self._observed.tracebacks,
-            notes=self._observed.notes,
-            coverage_notes=self._observed.coverage_notes,
-        )
+        shared, asked = self.run.context, self._observed.asked
         options = replace(
             shared.options,
             clients=clients,
             rate=rate,
+            nemesis=(_BY_HAND,),
             consistency=level or self.recording.consistency,
             seed=shared.options.seed + self._processes.start,
         )
@@ -209,7 +213,6 @@ class RunningSystem(ManualFaults):
             shared,
             test=replace(shared.test, workload=workload),
             options=options,
-            observed=observed,
             recorder=self.recording.load,
         )
         if len(self._processes) < concurrency_of(options):
@@ -226,10 +229,11 @@ class RunningSystem(ManualFaults):
             raise NotJudged(f"cannot run the workload: {problem}{advice}")
         if not self._has_active_fault() and (problem := await tested.read_initially()):
             raise NotJudged(problem)
-        self._observed.client = observed.client
+        self._observed.asked = tuple(dict.fromkeys((*asked, *self._observed.asked)))
         load = numbered_from(next(self._first_values), tested.workload.load)
         tested.workload = replace(tested.workload, load=load)
-        return tested, observed
+        self._loads.append(tested)
+        return tested
 
     def _check_with(self, given: Workload | str, workload: Workload, level: str | None) -> None:
         """Set the model and the invariants that check the history when the test ends."""
@@ -260,51 +264,45 @@ class RunningSystem(ManualFaults):
                 seen += len(new)
                 answered |= _answered(new)
 
-    def observe(self) -> None:
-        """Record the unexpected exits and the protocol violations so far, for the verdict."""
+    async def watch(self, tested: AdapterRun, task_status: trio.TaskStatus[None]) -> None:
+        """Record what a run watches, such as the leaders, until the test ends."""
+        async with self._watching, tested.watched():
+            task_status.started()
+            await self._ending.wait()
+
+    async def end(self, *, probes: bool) -> None:
+        """Go through the phases that follow the final reads of a run, if that is still due.
+
+        The probes write values that no history has, so they must wait for the end of the test.
+        """
+        if self._ending.is_set():
+            return
+        self._ending.set()
+        observed = self._observed
+        with trio.CancelScope(shield=True):
+            async with self._watching:
+                pass
+        if probes and not (observed.problem or observed.stuck or self._has_active_fault()):
+            for tested in self._loads:
+                await tested.probe_recovery()
+        topology, run_class, _ = assembly_for(self.cluster.system)
+        for tested in self._loads or [run_class(self.cluster, self.run.context, topology)]:
+            tested.end()
+        for found in (getattr(observed, each.name) for each in fields(observed)):
+            if isinstance(found, list):  # each load has reported the state of the same cluster
+                found[:] = [each for n, each in enumerate(found) if each not in found[:n]]
+        self._on_end()
+
+    def _refuse_ends(self) -> None:
+        """End the test at once if the rest of it would be pointless."""
+        self._refuse_lost_hosts()
         self.cluster.check_alive()
         ends = [*self.cluster.unexpected_ends, *self.cluster.system.complaints()]
-        self._observed.unexpected_ends = ends
-        self._observed.last_words = self.cluster.reported
-
-    def _refuse_ends(self, tested: AdapterRun, observed: Observed) -> None:
-        self._refuse_lost_hosts()
-        tested.end()
-        if observed.unexpected_ends:
-            self.run.reported.update(observed.unexpected_ends)
-            raise ServerEnded("; ".join(observed.unexpected_ends))
-        if observed.defects:
-            raise NotJudged(f"the adapter has a bug: {'; '.join(observed.defects)}")
-        if observed.problem:
-            raise NotJudged(observed.problem)
-
-    def _refuse_silence(self, asked: Sequence[str]) -> None:
-        """Raise NotJudged if so little happened that the history would pass vacuously."""
-        events = self.recording.load.events
-        answered = _answered(events)
-        for f in asked:
-            if f not in answered:
-                errors = Counter(
-                    event.error
-                    for event in events
-                    if isinstance(event, Fail | Info) and event.f == f and event.error
-                )
-                if errors:
-                    why = f"; its usual error was: {errors.most_common(1)[0][0]}"
-                else:
-                    why = self._last_error()
-                raise NotJudged(f"the load is inconclusive: no {f} was ever answered{why}")
-        if TXN in asked:
-            operations = pair(enumerate(events, start=1)).operations
-            if reason := too_little_contention(operations):
-                raise NotJudged(f"the load is inconclusive: {reason.removeprefix('too quiet: ')}")
-
-    def _last_error(self) -> str:
-        """Return the last error as a clause to append to a message, or "" if there was none."""
-        for event in reversed(self.recording.load.events):
-            if isinstance(event, Fail | Info) and event.error and not _is_mismatch(event):
-                return f"; the last error was: {event.error}"
-        return ""
+        if ends and not self._options.known_failures:
+            self.run.reported.update(ends)
+            raise ServerEnded("; ".join(ends))
+        if self._observed.problem:
+            raise NotJudged(self._observed.problem)
 
     async def close_clients(self) -> None:
         """Close all clients that `client` has created."""

@@ -49,7 +49,6 @@ from gong.harness.run.user_tests.definition import adapter_of
 from gong.harness.testing.errors import Misuse, NotJudged
 from gong.harness.testing.evidence import Evidence
 from gong.harness.testing.loop import Held, LoopThread
-from gong.harness.testing.recording import SharedRecording
 from gong.harness.testing.running import RunningSystem
 from gong.harness.testing.verdict import ManualRun, prepare_manual
 from gong.node.runtime.nursery import bare_errors
@@ -139,6 +138,7 @@ class Systems:
         self._signals = ExitStack()
         self._data = self._running.enter_context(ExitStack())
         self._loop: LoopThread | None = None
+        self._is_closing = False
 
     def __call__(
         self,
@@ -154,7 +154,7 @@ class Systems:
         held = Held(self.open(adapter, **options), self._loop)
         running = held.__enter__()
         self._running.push(held)
-        running.run.observe = partial(self._loop.run, running.observe)
+        running.run.end = partial(self._loop.run, running.end, probes=False)
         return BlockingSystem(running, self._loop)
 
     def open(
@@ -167,6 +167,7 @@ class Systems:
         clocks: bool = False,
         hosts: str | Sequence[str] | None = None,
         transport: str | None = None,
+        known_failure: str | Sequence[str] | None = None,
     ) -> AbstractAsyncContextManager[RunningSystem]:
         """Run a system during an `async with` block in a Trio test.
 
@@ -181,6 +182,7 @@ class Systems:
                 skipped if it is not installed.
             hosts: the machine of each node, as for `gong run --hosts`.
             transport: a command prefix that reaches the hosts, as for `gong run --transport`.
+            known_failure: the failures to accept, as for `gong run --known-failure`.
 
         Raises:
             StartError: a node did not start, or did not become healthy.
@@ -202,6 +204,7 @@ class Systems:
             "disk_model": disks if isinstance(disks, str) else None,
             "hosts": hosts,
             "transport": transport,
+            "known_failure": known_failure,
         }
         try:
             run = prepare_manual(found, self.seed, out, given)
@@ -218,20 +221,19 @@ class Systems:
     async def _open(
         self, prepared: PreparedRun, needs: Sequence[object]
     ) -> AsyncIterator[RunningSystem]:
-        run = ManualRun.create(prepared, SharedRecording(), needs)
+        run = ManualRun.create(prepared, self._evidence.recording_of_system(), needs)
         logs, observed = run.context.directory.path / "logs", run.context.observed
         self._evidence.logs.append(logs)
         self._data.callback(run.remove_data_unless_failed)
         with self._termination.cancelling(), timing_logs(logs, time.perf_counter_ns), bare_errors():
             async with (
                 open_testbed(prepared.system, run.context) as testbed,
-                trio.open_nursery() as skewing,
+                trio.open_nursery() as background,
             ):
                 if problem := await testbed.start():
                     raise NotJudged(problem)
                 await testbed.sync_disks()
                 assert isinstance(testbed.tested, AdapterRun)
-                run.recording = self._evidence.recording_of_system()
                 run.recording.declare(
                     trust_stamps=prepared.options.trust_stamps or None,
                     effect_within_s=prepared.options.effect_within_s,
@@ -242,18 +244,24 @@ class Systems:
                     self._evidence.recording_of_system,
                     testbed.disks,
                     clocks=testbed.clocks,
-                    nursery=skewing,
+                    nursery=background,
+                    on_end=testbed.store_calls,
                 )
                 await running.wait_reachable(*running.nodes)
                 self._evidence.runs.append(run)
+                await background.start(running.watch, testbed.tested)
+                has_passed = False
                 try:
                     yield running
+                    has_passed = not self._is_closing  # by then the test has its outcome
                 finally:
                     await running.close_clients()
-                    running.observe()
-                skewing.cancel_scope.cancel()
-        if problem := observed.problem:  # such as a fault that could not be undone
-            observed.problem = None
+                    await running.end(probes=has_passed)
+                    run.end = lambda **_: None
+                    known_problem = observed.problem
+                background.cancel_scope.cancel()
+        if (problem := observed.problem) != known_problem:  # a fault could not be undone
+            observed.problem = known_problem
             raise NotJudged(problem)
 
     def _found(self, adapter: type[System] | System | str | None) -> System:
@@ -277,5 +285,7 @@ class Systems:
         traceback: TracebackType | None,
     ) -> None:
         self._termination.begin_clean_up()
+        self._is_closing = True
         with self._signals:
             self._running.close()
+        self._evidence.judge_shutdown()

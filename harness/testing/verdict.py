@@ -12,6 +12,7 @@ from typing import Any, Final, Self
 import msgspec
 
 from gong.checker import Invalid, NotLinearizable, Undecided, Verdict
+from gong.harness.cluster.fatal_signals import read_fatal_signals
 from gong.harness.cluster.interface import System
 from gong.harness.planning.options import PartialOptions, RunOptions
 from gong.harness.run.checks.mistakes import find_mistake
@@ -25,11 +26,11 @@ from gong.harness.run.user_tests.definition import Test
 from gong.harness.run.user_tests.references import PYTEST, UNNAMED, model_name
 from gong.harness.run.verdicts import judge
 from gong.harness.streams import stream
-from gong.harness.testing.recording import SharedRecording
+from gong.harness.testing.recording import Marks, SharedRecording
 from gong.harness.virtual.supervisor import DATE_VARIABLE, is_supervised
 from gong.harness.workloads import Workload
 from gong.harness.workloads.workload import Invariant
-from gong.history import History, Recorder
+from gong.history import History
 from gong.history.formats.saving import save as save_history
 
 ASKING: Final = 10
@@ -37,9 +38,8 @@ ASKING: Final = 10
 
 
 class _ByHand(Adapted):
-    """An adapter whose test function decides how much load and how many faults are enough."""
+    """An adapter whose test function starts the loads and injects the faults."""
 
-    requires_stress = False
     watches_hosts = False  # the test's own calls raise an error if a host cannot do what they ask
 
     def __init__(self, test: Test) -> None:
@@ -69,13 +69,15 @@ class ManualRun:
     prepared: PreparedRun
     context: RunContext
     recording: SharedRecording
-    observe: Callable[[], None] = lambda: None
-    """Adds to `context.observed` what is known about servers that are still running."""
+    end: Callable[..., None] = lambda **_: None
+    """Calls `RunningSystem.end`, if the servers are still running."""
     workload: Workload | None = None
     """The model of the test's loads, with the invariants of all of them."""
     reported: set[str] = field(default_factory=set)
-    """The exits of servers that the test has already seen as an exception."""
+    """The failures that the test has already seen as an exception."""
     finished: FinishedRun | None = None
+    _signals: int = 0
+    """The number of fatal signals that the verdict has seen."""
 
     @classmethod
     def create(
@@ -88,9 +90,9 @@ class ManualRun:
             options=options,
             needs=needs,
             directory=RunDirectory.create(options, model=prepared.model),
-            recorder=Recorder(None, keep_events=True),  # each load records into `recording`
+            recorder=Marks(recording),  # each load has its own
             random=stream(options.seed, "load"),
-            observed=Observed(asked=()),
+            observed=Observed(asked=(), has_load_at_first_fault=False),
             progress=Progress(),
         )
         return cls(prepared, context, recording)
@@ -115,19 +117,24 @@ class ManualRun:
         self, name: str, verdict: Verdict | None, *, has_failed: bool = False
     ) -> FinishedRun:
         """Store the run of the named test. `verdict` is that of the model, if it has one."""
-        self.observe()
-        options, observed = self.context.options, copy(self.context.observed)
-        if has_failed and not observed.unexpected_ends:
-            observed.problem = "the test function failed"
-        elif not has_failed:
+        self.end(probes=not has_failed)
+        observed = copy(self.context.observed)
+        # Each fault was asked for by name. Without a load, none can interrupt a request.
+        options = replace(self.context.options, nemesis=tuple(observed.fault_stats.faults))
+        options = options if self.workload else replace(options, clients=0)
+        if not has_failed:  # the test has caught those exceptions, and so expects them
             observed.unexpected_ends = [
                 e for e in observed.unexpected_ends if e not in self.reported
             ]
+            observed.stuck = None if observed.stuck in self.reported else observed.stuck
+        elif not (observed.unexpected_ends or observed.stuck or observed.problem):
+            observed.problem = "the test function failed"
         # An invariant may rely on the final reads, which a failed test may not have reached.
         test = replace(self.prepared.test, workload=None if has_failed else self.workload)
         if verdict is None and not (test.own_workload and test.own_workload.model is None):
             verdict = Undecided("gong did not check the history")
         run, directory = replace(self.prepared, test=test, options=options), self.context.directory
+        self._signals = self._count_signals()
         result = judge(run, directory, observed, history=self._store_history(), by_model=verdict)
         replay = shlex.join(["pytest", name, f"--gong-seed={options.seed}"])
         if day := os.environ.get(DATE_VARIABLE):
@@ -136,6 +143,13 @@ class ManualRun:
             directory, msgspec.structs.replace(result, replay=replay), run.secrets, keeps_data=True
         )
         return self.finished
+
+    def has_crashed_since_verdict(self) -> bool:
+        """Return whether a process has died of a signal while the system was being stopped."""
+        return self.finished is not None and self._count_signals() > self._signals
+
+    def _count_signals(self) -> int:
+        return len([*read_fatal_signals(self.context.directory.path / "logs")])
 
     def mistake(self, verdict: Verdict | None) -> str | None:
         """Describe a mistake in the test that makes the verdict worthless, if there is one."""

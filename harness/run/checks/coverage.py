@@ -18,6 +18,7 @@ from gong.harness.planning.options import RunOptions
 from gong.harness.run.checks.findings import UNLESS_FAILED, EndedRun, Finding, Level, findings
 from gong.harness.run.result import FindingKind
 from gong.harness.run.topology import REPLICAS, Topology
+from gong.harness.run.user_tests.references import PYTEST
 from gong.harness.timeline.coverage import Coverage, by_kind
 from gong.harness.timeline.timeline import Timeline
 from gong.harness.workloads.transactions import too_little_contention
@@ -48,6 +49,7 @@ def check_coverage(run: EndedRun) -> Iterator[Finding]:
     # A varied run may draw a rate at which only a few requests precede the first fault.
     rate_min = 0.0 if options.vary else min(1.0, (options.rate or inf) / 2)
     is_paced = run.topology.has_short_operations and not stats.survey.amounts  # a survey may idle
+    is_paced = is_paced and run.observed.has_load_at_first_fault
     too_light = (
         too_little_contention(operations)
         or too_slow_before(operations, first if is_paced else None, rate=rate_min)
@@ -65,7 +67,8 @@ def check_coverage(run: EndedRun) -> Iterator[Finding]:
         subject = Obstacle.of(too_light).place or subject
         text = advised(too_light, run.more_time)
         yield Finding(level, text, UNLESS_FAILED, kind=FindingKind.TOO_QUIET, subject=subject)
-    if run.requires_stress and not (options.nemesis or run.timeline.coverage or options.vary):
+    is_meant = options.vary or options.test == PYTEST
+    if run.requires_stress and not (options.nemesis or run.timeline.coverage or is_meant):
         yield Finding(
             Level.WARNING,
             "no fault was injected, so this run does not show that the system tolerates faults; "

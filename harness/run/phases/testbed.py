@@ -1,6 +1,6 @@
 """Set up a system on the disks and clocks that its faults need, for `gong run` and for pytest."""
 
-from collections.abc import AsyncIterator, Mapping
+from collections.abc import AsyncIterator, Callable, Mapping
 from contextlib import asynccontextmanager
 from dataclasses import dataclass
 
@@ -25,6 +25,8 @@ class Testbed:
     disks: Mapping[int, Disk]
     clocks: Mapping[int, Clock]
     calls: Calls | None = None
+    store_calls: Callable[[], None] = lambda: None
+    """Writes the journal of the calls so far, if the run keeps one."""
 
     async def start(self) -> str | None:
         """Start the nodes, or raise StartError. Return the reason if their clocks cannot be set."""
@@ -70,13 +72,17 @@ async def open_testbed(system: SystemFactory, context: RunContext) -> AsyncItera
             calls = _follow_calls(tested, layout, system.secrets(options)) if is_followed else None
             if calls and is_recorded:
                 calls.journal = Journal(calls.secrets)
-            try:
-                yield Testbed(tested, disks, clocks, calls)
-            finally:
-                observed.final_log_sizes = log_sizes(run / "logs")
+
+            def store_calls() -> None:
                 if calls and calls.journal:
                     calls.catch_up()
                     calls.journal.write(run, (CLIENT, *layout.names))
+
+            try:
+                yield Testbed(tested, disks, clocks, calls, store_calls)
+            finally:
+                observed.final_log_sizes = log_sizes(run / "logs")
+                store_calls()
 
 
 def _follow_calls(tested: SystemUnderTest, layout: Layout, secrets: Secrets) -> Calls:

@@ -115,12 +115,12 @@ async def test_the_block_of_each_load_begins_when_every_operation_has_been_answe
 
 async def test_a_load_is_inconclusive_if_an_operation_is_never_answered(tmp_path, mock_clock):
     async with running(InMemory("delete"), tmp_path, mock_clock) as store:
-        with pytest.raises(NotJudged, match=r"no delete was ever answered; .*no delete"):  # noqa: PT012
-            async with store.load(rate=100):
-                waited_s = trio.current_time()
-                await pause_all(store)  # the errors that follow are not the cause
-                await trio.sleep(0.1)
+        async with store.load(rate=100):
+            waited_s = trio.current_time()
+        await store.end(probes=True)
     assert 10 <= waited_s < 20
+    findings = store.run.conclude("test", None).result["findings"]
+    assert [each["subject"] for each in findings if each["kind"] == "no success"] == ["delete"]
 
 
 async def test_a_block_begins_at_once_during_a_fault(tmp_path, mock_clock):
