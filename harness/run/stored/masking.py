@@ -14,6 +14,7 @@ import stat
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager, suppress
 from functools import partial
+from itertools import chain, count
 from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Any, Final
@@ -34,6 +35,8 @@ _PART_BYTES: Final = 6
 """A text that was shortened may have only the beginning or the end of a secret."""
 _COLOUR_STARTS: Final = (b"\x1b[", b"\\u001b[")
 """Colour codes may split a secret into parts of any size. The second spelling is that of JSON."""
+_NAME_MAX: Final = 60
+"""So many characters leave room for a number in the name of a file, however they are encoded."""
 _HISTORY: Final = "history.jsonl"
 _OWN_FIELDS: Final = frozenset(
     {
@@ -61,7 +64,7 @@ def masked_result(result: RunResult, secrets: Secrets) -> RunResult:
 
 
 def mask_files(run: Path, secrets: Secrets) -> None:
-    """Mask the logs and all other text files of a run directory whose processes have ended.
+    """Mask the logs, all other text files and the names of files of a run whose processes have ended.
 
     Binary files stay as they are, because a database could no longer open them.
     """
@@ -83,6 +86,33 @@ def mask_files(run: Path, secrets: Secrets) -> None:
             else:
                 is_own = path.parent in (run, run / "virtual-time")
                 _overwrite(path, _masked_file(path, secrets, is_own=is_own))
+    _mask_names(run, secrets)
+
+
+def _mask_names(run: Path, secrets: Secrets) -> None:
+    """Rename what the nodes have created in their directories, and mask the targets of their links."""
+    places = (each for each in (*run.glob("data/*"), *run.glob("logs/*")) if not each.is_symlink())
+    for place in places:
+        for directory, folders, names in os.walk(place, topdown=False):
+            for path in (Path(directory, name) for name in (*folders, *names)):
+                with suppress(FileNotFoundError, PermissionError):
+                    _mask_name(path, secrets)
+
+
+def _mask_name(path: Path, secrets: Secrets) -> None:
+    if path.is_symlink() and (target := _masked_path(path.readlink(), secrets)):
+        path.unlink()
+        path.symlink_to(target)
+    if name := _masked_path(Path(path.name), secrets):
+        # Two secrets of one length have the same mask.
+        names = chain([name], (f"{name[:_NAME_MAX]}-{number}" for number in count(2)))
+        path.rename(next(n for n in map(path.with_name, names) if not os.path.lexists(n)))
+
+
+def _masked_path(path: Path, secrets: Secrets) -> str | None:
+    """Return None if the path has no secret."""
+    masked = os.fsdecode(secrets.masked(os.fsencode(path)))
+    return None if masked == str(path) else masked
 
 
 @contextmanager

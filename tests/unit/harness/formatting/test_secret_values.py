@@ -261,3 +261,21 @@ def test_short_tokens_in_urls_are_secret_and_the_previous_directory_is_not():
         "HOOK": "https://hooks.example/services/madeup77777",
     }
     assert secrets_among(variables.items()) == ["made-up-password", "madeup77777", "madeupkey"]
+
+
+def test_a_secret_in_the_name_of_a_file_or_a_link_is_masked(tmp_path):
+    (folder := tmp_path / "data/n1/for-hunter22").mkdir(parents=True)
+    for name in ("hunter22.key", "hunter33.key"):
+        (folder / name).write_text(name[6])
+    (folder / "current").symlink_to("hunter22.key")
+    (outside := tmp_path / "mine/hunter22").mkdir(parents=True)
+    (tmp_path / "data/n2").symlink_to(outside.parent)
+    mask_files(tmp_path, Secrets(["hunter22", "hunter33"]))
+    masked = tmp_path / "data/n1/for-********"
+    assert sorted(each.name for each in masked.iterdir()) == [
+        "********.key",
+        "********.key-2",
+        "current",
+    ]
+    assert {each.read_text() for each in masked.iterdir()} == {"2", "3"}
+    assert outside.exists()
