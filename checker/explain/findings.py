@@ -158,6 +158,26 @@ class Differs(Struct, frozen=True):
     """All values that this part can have had when the culprit completed, in words."""
 
 
+class Fault(Struct, frozen=True):
+    """Writes that may have had no effect, or one that may have taken effect twice."""
+
+    writes: tuple[Mention, ...]
+    is_repeated: bool
+
+
+class FaultyWrites(Struct, frozen=True):
+    """With any one of the faults, the operations up to the culprit and some later ones have a valid order."""
+
+    culprit: Mention
+    faults: tuple[Fault, ...]
+    difference: Difference | None
+    """How the result differs from that in a valid order of the earlier operations."""
+    later_count: int
+    """The number of later responses that the order also explains."""
+    seen_later: Mention | None
+    """A later result that needs the missing write. The later results are valid if only the culprit is wrong."""
+
+
 class InvalidPrefix(Struct, frozen=True):
     """The operations that had completed with the culprit have no valid order. An earlier one may be at fault."""
 
@@ -787,6 +807,7 @@ class Cycle(Struct, frozen=True):
 Finding = (
     NoLinearizationPoint
     | Differs
+    | FaultyWrites
     | InvalidPrefix
     | Incompatible
     | Counted

@@ -19,14 +19,14 @@ from gong.checker.input.class_mistakes import reject_class_mistakes
 from gong.checker.input.trials import Trial, attempt, in_likely_order, sample, spread
 from gong.checker.limits import LimitReached, limited, watched
 from gong.checker.model import ILLEGAL, UNKNOWN, Action, Model, State, as_written
-from gong.checker.models.classes.model import class_model, place_of_model
+from gong.checker.models.classes.model import acknowledges, class_model, place_of_model
 from gong.checker.models.classes.results import Raised, UnrecordableError, as_recorded, fields_in
 from gong.checker.models.source.comparisons import Comparisons, FailedComparison
 from gong.checker.values import Value, scalars, show, token
 from gong.checker.verdict import Counterexample
 from gong.history import Operation
 
-_LIMIT_S: Final = 5.0
+_WORK_MAX: Final = 3_000_000
 """The examination takes a few thousand steps, and usually some milliseconds."""
 
 _TRIED_MAX: Final = 20
@@ -61,7 +61,7 @@ def reject_false_rejection(
         ModelError: the model has one of the mistakes.
     """
     # The check's own limit may be up, and one step of a model may be slow.
-    with suppress(LimitReached, RecursionError), limited(Meter(Budget(time_limit_s=_LIMIT_S))):
+    with suppress(LimitReached, RecursionError), limited(Meter(Budget()).allowing(_WORK_MAX)):
         _examine(operations, model, found)
 
 
@@ -191,6 +191,8 @@ class _Examination:
             self._reject_other_argument(trial)
         for trial in {(one.action.f, token(one.action.output)): one for one in rejected}.values():
             self._reject_other_emptiness(trial, rejected, states)
+        for trial in {one.action.f: one for one in rejected}.values():
+            self._reject_missing_result(trial, states)
 
     def _reject_wrapped_state(self, trial: Trial) -> None:
         state, initial = trial.state, as_written(self._model).initial
@@ -309,6 +311,23 @@ class _Examination:
                     f"expects {show(empty)} where {where}, as in {len(cases) - 1} other "
                     "operations. Use the same value in the model and the history",
                 )
+
+    def _reject_missing_result(self, trial: Trial, states: list[State]) -> None:
+        """Refuse a method that returns None through another function, where the history acknowledges it."""
+        _, action, state = trial
+        recorded = self._actions[action.f]
+        if class_model(self._model) is None or self._model.is_observer(action):
+            return
+        if not all(
+            one.output is not None and acknowledges(one.output, one.value) for one in recorded
+        ):
+            return
+        if all(self._allows(each, action, output=None) for each in (state, *states)):
+            self._refuse(
+                action,
+                f"returns None where {action.f} returned {show(action.output)} "
+                f"({place_of(trial.operation)}). Return that result, or remove the `return`",
+            )
 
     def _raised(self, state: State, action: Action) -> Raised | None:
         """Return the exception that a method of a class raises in place of its usual result."""

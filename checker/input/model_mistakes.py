@@ -12,7 +12,6 @@ from collections import Counter
 from collections.abc import Hashable, Iterator, Sequence
 from contextlib import suppress
 from enum import Enum
-from time import process_time
 from typing import Final, NamedTuple, NoReturn
 
 from msgspec import Struct, structs
@@ -20,7 +19,7 @@ from msgspec import Struct, structs
 from gong.checker.errors import ModelError, StepError
 from gong.checker.input.class_mistakes import reject_class_mistakes
 from gong.checker.input.trials import in_likely_order, sample
-from gong.checker.limits import LimitReached, watched
+from gong.checker.limits import LimitReached, current_meter, watched
 from gong.checker.model import ILLEGAL, Action, Model, Several, State, as_written
 from gong.checker.models.classes.model import class_model
 from gong.checker.support.user_code import place_of_definition
@@ -29,8 +28,8 @@ from gong.history import Operation, Outcome
 _TRIALS_PER_KIND: Final = 10
 """The number of operations with one name and one type of result that are tried on immutable states."""
 
-_TRIALS_S: Final = 0.1
-"""The CPU time after which no further operation is tried."""
+_TRIALS_WORK: Final = 100_000
+"""The work after which no further operation is tried."""
 
 _SCALARS: Final = (str, int, float, bytes, type(None), Enum)
 
@@ -64,9 +63,9 @@ def reject_mistakes(operations: Sequence[Operation], model: Model) -> None:
 
 def _reject_hidden_state(trials: list[_Trial], model: Model) -> None:
     """Repeat the trials backwards. A model may have a cache, so only its results show a mistake."""
-    end = process_time() + _TRIALS_S
+    end = current_meter().spent + _TRIALS_WORK
     for state, action, after in reversed(trials):
-        if process_time() > end:
+        if current_meter().spent > end:
             break
         with suppress(StepError):
             if _differs(after, model.after(state, action)):
@@ -81,14 +80,14 @@ def _reject_hidden_state(trials: list[_Trial], model: Model) -> None:
 def _trials(operations: Sequence[Operation], model: Model) -> Iterator[_Trial]:
     """Apply operations until each kind has been tried, and refuse a `step` that changes its state."""
     states: dict[Hashable, State] = {}
-    tried, end = Counter[tuple[str, type, bool]](), process_time() + _TRIALS_S
+    tried, end = Counter[tuple[str, type, bool]](), current_meter().spent + _TRIALS_WORK
     has_mutable_states = False
     completed = [o for o in watched(operations) if o.outcome is Outcome.OK]
     for operation in watched(sorted(completed, key=lambda o: o.return_ or 0)):
         tried[kind := (operation.f, type(operation.output), operation.output is True)] += 1
         if tried[kind] > _TRIALS_PER_KIND and not has_mutable_states:
             continue  # any branch of `step` might change a mutable state
-        if process_time() > end:
+        if current_meter().spent > end:
             return
         action, part = model.action(operation), model.partition(operation)
         if (model.operations and action.f not in model.operations) or model.problem(action):

@@ -173,8 +173,8 @@ def _key_warning(records: _Lined) -> list[str]:
             if plain(name) == "key":
                 keys.setdefault(name, set()).add(repr(data[name]))
     return [
-        f"the inputs have several values for {name}, and are checked as one object. If the keys are "
-        f"independent, pass --key-fields {name}"
+        f"the inputs have several values for {name}, and are checked as one object. If the "
+        f"keys are independent, pass --key-fields {name}"
         for name, values in keys.items()
         if len(values) > 1
     ]

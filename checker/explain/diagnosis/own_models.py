@@ -22,6 +22,9 @@ from gong.history import Operation
 _STATES_MAX: Final = 200
 """The number of states that are compared with a result."""
 
+_SHORT: Final = 3
+"""A list of this length may be a record, whose fields are not entries."""
+
 _COLLECTIONS: Final = (tuple, list, set, frozenset)
 
 
@@ -76,6 +79,14 @@ def suspected_difference(culprit: Mention, state: State, part: Sequence[Operatio
     """Compare a result with one state."""
     differs = _with_sources(culprit, next(iter(_differences(culprit, [state])), None), part, ())
     return structs.replace(differs, is_proved=False)
+
+
+def closest_difference(culprit: Mention, states: Sequence[State]) -> Difference | None:
+    """Compare a result with the closest of some states. Short values are shown whole."""
+    found = next(iter(_differences(culprit, states)), None)
+    if found is not None and found.missing and found.extra and len(found.found) <= _SHORT:
+        return Difference(found.expected, found.found, found.place)
+    return found
 
 
 def _in_order(value: State) -> tuple[float, str]:

@@ -41,6 +41,33 @@ def _(found: findings.Differs, timeline: Timeline) -> Words:
     return Words(anomaly, summary, sentences(reason, _in_part(found, step)))
 
 
+@words_for.register
+def _(found: findings.FaultyWrites, timeline: Timeline) -> Words:
+    step, (fault, *others) = timeline.step(found.culprit), found.faults
+    writes = timeline.several(fault.writes)
+    summary = f"the result of {step} does not show the effect of {writes}"
+    anomaly = Anomaly.LOST_WRITE
+    if fault.is_repeated:
+        anomaly, summary = Anomaly.DUPLICATE_WRITE, f"{writes} appears to have taken effect twice"
+    how = "is impossible" if found.difference is None else differs(found.difference)
+    difference = f"The result of {step} {how}."
+    right = f"It would be right if {_supposed(fault, timeline)}"
+    if found.seen_later is not None:
+        seen = f"But {timeline.step(found.seen_later)} shows that effect, so it was not lost."
+        return Words(Anomaly.STALE_READ, summary, sentences(difference, f"{right}.", seen))
+    if found.later_count:
+        later = "result" if found.later_count == 1 else f"{found.later_count} results"
+        right += f", and so would the next {later}"
+    also = " or if ".join(_supposed(one, timeline) for one in others)
+    also = also and f"The same holds if {also}."
+    return Words(anomaly, summary, sentences(difference, f"{right}.", also))
+
+
+def _supposed(fault: findings.Fault, timeline: Timeline) -> str:
+    what = "taken effect twice" if fault.is_repeated else "not taken effect"
+    return f"{timeline.several(fault.writes)} had {what}"
+
+
 def _in_part(found: findings.Differs, step: str) -> str:
     if found.part is None:
         return ""

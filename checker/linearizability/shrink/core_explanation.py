@@ -2,15 +2,17 @@
 
 from collections.abc import Sequence
 from contextlib import suppress
+from dataclasses import replace
 from typing import Final
 
 from gong.checker.explain.diagnosis import diagnose
 from gong.checker.explain.diagnosis.own_models import difference_among, difference_in_part
-from gong.checker.explain.explanation import Explanation
+from gong.checker.explain.explanation import Anomaly, Explanation
 from gong.checker.explain.findings import (
     LISTED_MAX,
     Counted,
     Element,
+    FaultyWrites,
     Finding,
     Lock,
     NoLinearizationPoint,
@@ -75,6 +77,22 @@ def explain_core(
         return explanation_of(_counted(core, model, part), found.key, context=context)
     finding = as_recorded(core.finding, originals)
     return explanation_of(finding, found.key, _scope(core, model, part), context)
+
+
+def with_faulty_writes(found: Counterexample, faulty: FaultyWrites) -> Counterexample:
+    """Explain a violation by the writes, unless its explanation already has a name and shows them."""
+    details = explanation_of(faulty, found.key)
+    first = faulty.faults[0]
+    if (
+        found.details is not None
+        and found.anomaly != Anomaly.NO_VALID_ORDER
+        and not first.is_repeated
+    ):
+        listed = {step.operation for step in found.details.steps}
+        if listed.issuperset(one.operation.index for one in first.writes):
+            return found
+    shown = sorted({*found.operations, *(step.operation for step in details.steps)})
+    return replace(found.explained(details), operations=tuple(shown))
 
 
 def _of_own_model(

@@ -1,6 +1,7 @@
 """Shrink a counterexample to its core, and explain the violation in terms of that core."""
 
 from collections.abc import Iterable, Sequence
+from contextlib import suppress
 from dataclasses import replace
 from typing import Final
 
@@ -14,9 +15,16 @@ from gong.checker.limits import LimitReached, limited, watched
 from gong.checker.linearizability.key_engine import Refuted
 from gong.checker.linearizability.per_key.one_key import check_key, try_engines
 from gong.checker.linearizability.search.general import explain_known
-from gong.checker.linearizability.shrink.core_explanation import BEGINNINGS, explain_core
+from gong.checker.linearizability.shrink.core_explanation import (
+    BEGINNINGS,
+    explain_core,
+    with_faulty_writes,
+)
+from gong.checker.linearizability.shrink.faulty_writes import find_faulty_writes
 from gong.checker.linearizability.shrink.shrinker import Core, shrink
 from gong.checker.model import Model
+from gong.checker.models.built_in import is_built_in
+from gong.checker.models.classes.model import class_model
 from gong.checker.support.shrink_steps import Rule, Step
 from gong.checker.verdict import Counterexample, NotLinearizable
 from gong.history import Operation, Outcome
@@ -24,6 +32,11 @@ from gong.history.ranks import with_distinct_ranks
 
 SHRINKING_WORK_MAX: Final = 10_000_000
 """The most work for shrinking, even if the budget allows more: a small core is only a convenience.
+"""
+
+_EXPLAINED_WORK_MAX: Final = 1_000_000
+"""The same for a class whose faulty write is known. Without declarations, each deleted read makes the next
+check harder, and the explanation no longer needs the core.
 """
 
 _RECHECK_MAX: Final = 5_000
@@ -63,22 +76,27 @@ def cut_down_within(
     meter = check_meter.rest().allowing(SHRINKING_WORK_MAX)
     if meter.is_late():
         return verdict
-    try:
+    faulty = None
+    # `step` may fail in a state that a part of the history allows, but that no order reaches.
+    with suppress(LimitReached, StepError, VariantError):
         with limited(meter):
-            return _cut_down(operations, verdict, model, meter, taken)
-    except (LimitReached, StepError, VariantError):
-        # `step` may fail in a state that a part of the history allows, but that no order reaches.
+            part, model = _object_of(operations, verdict.counterexample, model)
+        if not (taken or is_built_in(model)):
+            culprit = verdict.counterexample.operation
+            faulty = find_faulty_writes(part, model, culprit, check_meter.part(2))
+        is_explained = faulty is not None and class_model(model) is not None
+        work = _EXPLAINED_WORK_MAX if is_explained else SHRINKING_WORK_MAX
+        with limited(meter := check_meter.rest().allowing(work)):
+            verdict = _cut_down(part, verdict, model, meter, taken)
+    if faulty is None:
         return verdict
+    return replace(verdict, counterexample=with_faulty_writes(verdict.counterexample, faulty))
 
 
-def _cut_down(
-    operations: Iterable[Operation],
-    verdict: NotLinearizable,
-    model: Model,
-    meter: Meter,
-    taken: tuple[Step, ...],
-) -> NotLinearizable:
-    found = verdict.counterexample
+def _object_of(
+    operations: Iterable[Operation], found: Counterexample, model: Model
+) -> tuple[list[Operation], Model]:
+    """Return the operations on the object of the violation, and the model that reads them."""
     ranked = with_distinct_ranks(interpreted(list(watched(operations)), model))
     by_index = {operation.index: operation for operation in ranked}
     model = model.reading(without_annotations(list(by_index.values()), model))
@@ -88,7 +106,17 @@ def _cut_down(
         for operation in watched(by_index.values())
         if operation.outcome is not Outcome.FAILED and model.partition(operation) == name
     ]
-    part = list(without_annotations(part, model))
+    return list(without_annotations(part, model)), model
+
+
+def _cut_down(
+    part: list[Operation],
+    verdict: NotLinearizable,
+    model: Model,
+    meter: Meter,
+    taken: tuple[Step, ...],
+) -> NotLinearizable:
+    found = verdict.counterexample
     if found.is_brief and not (found.window and len(part) > _RECHECK_MAX):
         found = _in_full(part, model, found, meter)
         verdict = replace(verdict, counterexample=found)

@@ -129,7 +129,6 @@ def _copied(value: Value) -> Value:
 
 def returns_nothing(function: object) -> bool:
     """Return whether the function is written in Python, and None is all that it can return."""
-    function = inspect.unwrap(function) if isinstance(function, FunctionType) else None
     if not isinstance(function, FunctionType) or inspect.isgeneratorfunction(function):
         return False
     for before, one in pairwise(dis.get_instructions(function)):

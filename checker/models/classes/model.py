@@ -4,10 +4,11 @@ import builtins
 import inspect
 from collections.abc import Hashable, Iterable, Iterator
 from contextlib import suppress
+from dataclasses import dataclass
 from typing import Any, Final, NoReturn
 
 from gong.checker.errors import ModelError, StepError, VariantError
-from gong.checker.limits import LimitReached, watched
+from gong.checker.limits import LimitReached, spend, watched
 from gong.checker.model import ILLEGAL, UNKNOWN, Action, Model, State, as_written, copy_with
 from gong.checker.models.classes.calls import Parameters, returns_nothing
 from gong.checker.models.classes.orders import observed, without_order
@@ -32,7 +33,21 @@ _BUGS: Final = (
 )  # fmt: skip
 """These exceptions are mistakes in a method. With any other, the method refuses the call."""
 
+_STEP_WORK: Final = 20
+_BYTES_PER_WORK: Final = 10
+"""The work of a step, in about microseconds, grows with the snapshot."""
+
+_REMEMBERED_MAX: Final = 500
+
 _SCALARS: Final = frozenset({type(None), bool, int, str})
+
+
+@dataclass(slots=True)
+class _Transition:
+    value: object
+    """The object after a call. Nothing changes it any more, so `result` may refer to its parts."""
+    result: Value
+    after: Snapshot | None = None
 
 
 def model_of(kind: type, /, *arguments: object, **named: object) -> Model:
@@ -67,6 +82,8 @@ class ClassModel(Model):
         """The attributes whose order `initial` does not keep."""
         self._iterated: set[str] = set()
         """The attributes over which a method has iterated unexpectedly. The variants share this set."""
+        self._transitions: dict[Hashable, _Transition] = {}
+        """The latest calls. A search asks for one call with each of the results that it has in the history."""
         sample = restored(self.initial)
         self._parameters = {f: Parameters(f, getattr(sample, f)) for f in names}
         self._observers = frozenset(f for f in names if is_read_only(kind, f))
@@ -155,7 +172,7 @@ class ClassModel(Model):
         f, value, output = action.f, action.value, action.output
         if (parameters := self._parameters.get(f)) is None:
             return action
-        if f in self._silent and output is not UNKNOWN and _acknowledges(output, value):
+        if f in self._silent and output is not UNKNOWN and acknowledges(output, value):
             output = None
         if parameters.is_request(value):
             value = parameters.unpacked(value, action.key)
@@ -202,13 +219,22 @@ class ClassModel(Model):
 
     def compared(self, state: Snapshot, action: Action) -> tuple[State, Value]:
         """Return the result of `step`, and what the method returned, in the form of the recorded result."""
-        value, output = restored(state), action.output
-        result = self.call(value, action)
-        if action.f in self._observers:
-            if self._snapshot(value, action.f) != state:
-                self._check_unchanged(state, action)
-            return state if is_match(result, output) else ILLEGAL, result
-        return self._snapshot(value, action.f) if is_match(result, output) else ILLEGAL, result
+        spend(_STEP_WORK + len(state.data) // _BYTES_PER_WORK)
+        name = state, action.f, _identity_of(action.value)
+        if (known := self._transitions.get(name)) is None:
+            value = restored(state)
+            known = _Transition(value, self._returned(value, action))
+            if action.f in self._observers:
+                self._check_unchanged(state, value, action)
+                known.after = state
+            if len(self._transitions) >= _REMEMBERED_MAX:
+                self._transitions.clear()
+            self._transitions[name] = known
+        result = self._recorded(known.result, action)
+        if not is_match(result, action.output):
+            return ILLEGAL, result
+        known.after = known.after or self._snapshot(known.value, action.f)
+        return known.after, result
 
     def call(self, value: object, action: Action) -> Value:
         """Call the method on this very object. Return a copy of its result, or `Raised`.
@@ -217,13 +243,18 @@ class ClassModel(Model):
             VariantError: see `reading`.
             StepError: the method has a bug.
         """
+        return self._recorded(self._returned(value, action), action)
+
+    def _returned(self, value: object, action: Action) -> Value:
         seen: list[str] = []
         try:
-            result = self._call(value, action, seen)
+            return self._call(value, action, seen)
         finally:
             if seen:
                 self._iterated.update(seen)
                 raise VariantError(f"{self.name}.{action.f} iterates over self.{seen[0]}")
+
+    def _recorded(self, result: Value, action: Action) -> Value:
         if action.output is UNKNOWN or type(result) is Raised:
             return result if type(result) is Raised else None
         try:
@@ -266,8 +297,10 @@ class ClassModel(Model):
                 "object, so a model needs only data, and no locks, files or connections"
             ) from None
 
-    def _check_unchanged(self, state: Snapshot, action: Action) -> None:
-        """Compare one object with itself, because a restored object may have another snapshot."""
+    def _check_unchanged(self, state: Snapshot, after: object, action: Action) -> None:
+        if self._snapshot(after, action.f) == state:
+            return
+        # Compare one object with itself, because a restored object may have another snapshot.
         value = restored(state)
         before = snapshot(value)
         self.call(value, action)
@@ -328,7 +361,17 @@ def is_match(result: Value, output: Value) -> bool:
     return token(result) == token(output)
 
 
-def _acknowledges(output: Value, value: Value) -> bool:
+def _identity_of(value: Value) -> Hashable:
+    """Return a key that tells apart all arguments that a method can tell apart, or a new one."""
+    if type(value) in _SCALARS:
+        return type(value).__name__, value
+    if type(value) is list and _SCALARS.issuperset(map(type, value)):
+        return "list", repr(value)
+    return object()
+
+
+def acknowledges(output: Value, value: Value) -> bool:
+    """Whether a result only says that the operation took effect."""
     return (
         output is True
         or output in ("ok", "Ok", "OK", {"Ok": None})

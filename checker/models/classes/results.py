@@ -6,7 +6,7 @@ and a recording in memory keep some of them. The recorded result shows which for
 
 import dataclasses
 from collections import Counter
-from collections.abc import Iterable, Mapping, Sequence, Set as AbstractSet
+from collections.abc import Iterable, Iterator, Mapping, Sequence, Set as AbstractSet
 from contextlib import suppress
 from datetime import date
 from decimal import Decimal
@@ -71,6 +71,8 @@ def _converted(result: Value, like: Value) -> Value:
         return _set(result, like)
     if isinstance(result, tuple) and isinstance(like, dict) and hasattr(result, "_asdict"):
         return _mapping(result._asdict(), like)
+    if isinstance(result, Iterator):  # a second comparison would find it empty
+        raise UnrecordableError(type(result).__name__)
     if isinstance(result, Iterable) and not dataclasses.is_dataclass(result):
         return _list(list(result), like)
     return _record(result, like)

@@ -15,6 +15,7 @@ from collections import OrderedDict, deque
 from collections.abc import Iterable
 from enum import Enum
 from gc import get_referents
+from itertools import chain
 from types import BuiltinFunctionType, FunctionType, ModuleType
 from typing import Any, Final
 
@@ -129,8 +130,8 @@ class _Writer:
         level, mutable = [value], []
         for _ in range(_DEPTH_MAX):
             mutable += [id(one) for one in level if type(one) is not tuple]
-            # The garbage collector leaves out the keys of a dictionary only if all are strings.
-            parts = get_referents(*level)
+            values = [one.values() for one in level if type(one) is dict]
+            parts = [*chain.from_iterable(level), *chain.from_iterable(values)]
             kinds = set(map(type, parts))
             if not kinds <= _IN_TREES:
                 return False
@@ -150,7 +151,9 @@ class _Writer:
         kinds = set(map(type, items))
         if kinds in ({str}, {int}):
             return sorted(items)
-        if kinds <= _ATOMS or (kinds == {tuple} and {*map(type, get_referents(*items))} <= _ATOMS):
+        if kinds <= _ATOMS or (
+            kinds == {tuple} and {*map(type, chain.from_iterable(items))} <= _ATOMS
+        ):
             return sorted(items, key=lambda item: marshal.dumps(item, _MARSHAL_VERSION))
         if not self._enters_sets and type(items) is not frozenset:
             return []  # an item may refer back to the set
@@ -189,6 +192,8 @@ def _taken_apart(value: Any) -> tuple[Any, ...] | None:  # noqa: ANN401 - any ob
     kind = type(value)
     if kind is FunctionType and not all(map(_is_constant, _captured(value))):
         raise UncopyableError(f"the function {value.__qualname__}, which refers to mutable data")
+    if isinstance(value, Enum):  # members of two enumerations may be equal
+        return kind, (value.value,), None, None, None, None
     if _is_constant(value):
         return None
     try:
@@ -202,12 +207,13 @@ def _taken_apart(value: Any) -> tuple[Any, ...] | None:  # noqa: ANN401 - any ob
 
 
 def _captured(function: FunctionType) -> list[object]:
+    """Return the contents of the cells, of which some may be empty."""
     return get_referents(*function.__closure__ or ())
 
 
-def _is_constant(value: object) -> bool:
+def _is_constant(value: Any) -> bool:  # noqa: ANN401 - any object
     if type(value) in (tuple, frozenset):
-        return all(map(_is_constant, get_referents(value)))
+        return all(map(_is_constant, value))
     if isinstance(value, BuiltinFunctionType):
         return isinstance(value.__self__, ModuleType | type | None)
     return type(value) in _ATOMS or type(value) is object or isinstance(value, _CONSTANTS)

@@ -23,6 +23,7 @@ from gong.checker.explain.findings import (
     Counted,
     Cycle,
     Differs,
+    FaultyWrites,
     Finding,
     Incompatible,
     InvalidPrefix,
@@ -201,7 +202,7 @@ OF_ENGINES = {
     for kind in get_args(Finding)
     if kind not in OF_DIAGNOSES_ONLY
     and kind not in {NoLinearizationPoint, InvalidPrefix, Incompatible, Counted}
-    and kind is not Differs  # only custom models have it, and they have no engine
+    and kind not in {Differs, FaultyWrites}  # only custom models have them, and they have no engine
     and kind
     not in {SuffixRuleBroken, NotInOrder, OverwritesNeededValue, LongestPrefix, NoSource, Cycle}
 }

@@ -231,3 +231,56 @@ def served(kind, seed, *, length, clients=3, crashes=0, bug=None):
         for _, n, process, _, _, f, value in plans
     ]  # fmt: skip
     return history, hit
+
+
+class Stepping(gong.Model):
+    """One of the classes, written with a `step`. `respond` returns the result and the next state."""
+
+    def step(self, state, action):
+        result, after = self.respond(state, action.f, action.value)
+        return after if action.output in (result, gong.UNKNOWN) else gong.ILLEGAL
+
+    def is_observer(self, action):
+        return action.f in ("holder", "read", "tail", "count")
+
+
+class SteppingSeats(Stepping):
+    name, initial = "seats", frozenset()
+
+    def respond(self, state, f, value):
+        taken = dict(state)
+        if f == "book":
+            result = taken.setdefault(value[0], value[1]) == value[1]
+        else:
+            result = taken.get(value) if f == "holder" else taken.pop(value, None)
+        return result, frozenset(taken.items())
+
+
+class SteppingBank(Stepping):
+    name, initial = "bank", (("a", 50), ("b", 50), ("c", 50))
+
+    def respond(self, state, f, value):
+        balances = dict(state)
+        if f == "read" or (f == "move" and balances[value[0]] < value[2]):
+            return f == "read" and balances, state
+        if f == "move":
+            balances[value[0]] -= value[2]
+        balances[value[-2]] += value[-1]
+        return f == "move" or None, tuple(balances.items())
+
+
+class SteppingLog(Stepping):
+    name, initial = "log", ()
+
+    def respond(self, state, f, value):
+        return (list(state), state) if f == "tail" else (None, (*state, value)[-12:])
+
+
+class SteppingIds(Stepping):
+    name, initial = "ids", 0
+
+    def respond(self, state, _, value):
+        return state + value, state + value
+
+
+STEPPING = {Seats: SteppingSeats(), Bank: SteppingBank(), Log: SteppingLog(), Ids: SteppingIds()}

@@ -5,8 +5,10 @@ import itertools
 import pickle  # noqa: TID251 - process pools use it
 import threading  # noqa: TID251 - for a lock
 from collections import Counter, defaultdict, deque, namedtuple
+from concurrent.futures import ProcessPoolExecutor
 from dataclasses import dataclass
 from decimal import Decimal
+from pathlib import Path
 
 import pytest
 
@@ -144,6 +146,9 @@ class Shelf:
     def take(self):
         return self.items.pop()
 
+    def push(self, item):
+        return self.items.append(item)
+
     def typo(self):
         return self.itmes
 
@@ -203,6 +208,7 @@ def test_a_call_with_unknown_outcome_keeps_what_it_changed_before_it_raised():
     [
         (("typo", None, 1), r"failed on typo: AttributeError.*test_model\.py, line \d+"),
         (("opaque", None, 1), "has an object of the type lock"),
+        (("push", 5, 5), "returns None where push returned 5"),
         (("later", None, 1), "is async"),
         (("take", None, None), "raises IndexError where take returned null"),
     ],
@@ -332,6 +338,30 @@ def test_each_way_to_see_the_order_of_a_dictionary_is_noticed(first, make):
     for a, b in ("ab", "ba"):
         assert check(Ordered, ("put", a, None), ("put", b, None), ("first", None, a))
         assert not check(Ordered, ("put", a, None), ("put", b, None), ("first", None, b))
+
+
+@pytest.mark.slow
+def test_keys_are_checked_in_worker_processes():
+    rows = [("book", ["1A", "Ann"], True), ("holder", "1A", "Ann"), ("holder", "1A", None)]
+    history = [
+        operation(3 * key + n, *row, call=6 * key + 2 * n, return_=6 * key + 2 * n + 1, key=key)
+        for key in range(4)
+        for n, row in enumerate(rows if key == 3 else rows[:2])
+    ]
+    with ProcessPoolExecutor(1) as executor:
+        assert gong.check(history[:-1], gong.model_of(Seats), executor=executor)
+        found = gong.check(history, gong.model_of(Seats), executor=executor).counterexample
+    assert found.key == 3
+
+
+def test_the_page_shows_what_its_example_finds(tmp_path):
+    page = (Path(__file__).parents[5] / "docs/histories/models.md").read_text()
+    section = page.partition("## Writing a custom model")[2]
+    for name, language in (("seats.py", "python"), ("history.jsonl", "jsonl")):
+        (tmp_path / name).write_text(section.partition(f"```{language}\n")[2].partition("```")[0])
+    model = gong.find_model(str(tmp_path / "seats.py"))
+    found = gong.check(gong.load(tmp_path / "history.jsonl"), model).counterexample
+    assert f"is a *{found.anomaly}*" in section
 
 
 def test_a_state_is_shown_by_its_attributes():

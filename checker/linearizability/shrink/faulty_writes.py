@@ -1,0 +1,333 @@
+"""Find the write whose loss or repetition explains a violation of a user's model.
+
+gong does not know what such a model's operations mean, so it experiments. It takes a valid order of the
+operations before the violation, and replays it without a write, or with that write twice. A change that brings
+the impossible result closer is a *hypothesis*. The search then checks the history with that change, some way
+beyond the violation. This only chooses what the explanation shows; the verdict does not depend on it.
+"""
+
+from collections import Counter
+from collections.abc import Iterator, Sequence
+from contextlib import suppress
+from math import inf
+from typing import Final, NamedTuple
+
+from msgspec.structs import replace
+
+from gong.checker.budget import Meter
+from gong.checker.errors import ModelError
+from gong.checker.explain.diagnosis.own_models import closest_difference
+from gong.checker.explain.findings import Fault, FaultyWrites, mention
+from gong.checker.limits import LimitReached, limited, watched
+from gong.checker.linearizability.key_engine import Accepted, Refuted
+from gong.checker.linearizability.search.general import OutOfBudget, search_key
+from gong.checker.linearizability.search.lowering import NativeResult, lower, native_search, run
+from gong.checker.linearizability.search.prepare import prepare
+from gong.checker.model import ILLEGAL, UNKNOWN, Model, Restarted, State
+from gong.checker.models.source.comparisons import Comparisons, FailedComparison
+from gong.checker.support.distance import Distance
+from gong.checker.values import scalars
+from gong.history import Operation, Outcome
+from gong.history.ranks import with_distinct_ranks
+
+_WORK_MAX: Final = 6_000_000
+"""The work for everything. The first order, and the replays, may each take a third."""
+
+_SEARCH_WORK: Final = 400_000
+"""The work for checking one hypothesis. A right one rarely needs a tenth of that."""
+
+_BEFORE: Final = 30
+"""The search may reorder this many operations before the changed write."""
+
+_AFTER: Final = 60
+"""The number of responses after the violation that a hypothesis should also explain."""
+
+_MISFITS_MAX: Final = 6
+"""A replay ends when more earlier results than this contradict its change."""
+
+_RUN_MAX: Final = 5
+"""The most consecutive writes that are tried as lost together, as after a failover."""
+
+_TESTED_MAX: Final = 12
+
+_COMPARED: Final = 5
+"""This many hypotheses are checked even if the first fits, because the results may allow several."""
+
+_SHOWN_MAX: Final = 3
+
+
+class _Hypothesis(NamedTuple):
+    writes: tuple[Operation, ...]
+    is_repeated: bool
+    position: int | None = None
+    """The position in the order at which the change makes the culprit legal, if a replay has shown one."""
+    is_late: bool = False
+    """Whether the repetition comes long after the write. That explains much, so it is the last choice."""
+
+
+class _Outcome(NamedTuple):
+    hypothesis: _Hypothesis
+    reach: float
+    """The rank of the first response that remains unexplained."""
+
+
+def find_faulty_writes(
+    part: Sequence[Operation], model: Model, culprit: int, meter: Meter
+) -> FaultyWrites | None:
+    """Return the best hypotheses for a violation at the operation with the index `culprit`, if there are any."""
+    meter = meter.allowing(_WORK_MAX)
+    with suppress(LimitReached, ModelError), limited(meter):
+        stuck = next(one for one in part if one.index == culprit)
+        for _ in range(_SHOWN_MAX):  # the culprit of a search need not be the first
+            found = _search(_until(part, stuck.return_ or 0), model, meter, _WORK_MAX // 3)
+            if isinstance(found, Accepted):
+                return _Experiments(part, model, stuck, found.order, meter).best()
+            if not isinstance(found, Refuted):
+                break
+            stuck = next(one for one in part if one.index == found.counterexample.operation)
+    return None
+
+
+def _search(
+    operations: list[Operation], model: Model, meter: Meter, work: int
+) -> Accepted | Refuted | OutOfBudget:
+    return search_key(operations, model, meter.allowing(work))[1]
+
+
+def _without_result(operation: Operation) -> Operation:
+    return replace(operation, outcome=Outcome.UNKNOWN, return_=None, output=None)
+
+
+def _until(part: Sequence[Operation], end: float) -> list[Operation]:
+    """Return the history as it was just before this rank."""
+    return [
+        one if one.return_ is None or one.return_ < end else _without_result(one)
+        for one in watched(part)
+        if one.call < end
+    ]
+
+
+class _Experiments:
+    def __init__(
+        self,
+        part: Sequence[Operation],
+        model: Model,
+        culprit: Operation,
+        order: Sequence[int],
+        meter: Meter,
+    ) -> None:
+        self._part, self._model, self._culprit, self._meter = part, model, culprit, meter
+        self._end = culprit.return_ or 0
+        self._comparisons, self._distance = Comparisons(model), Distance(())
+        known = {one.index: one for one in _until(part, self._end)}
+        self._order = [known[index] for index in order if index != culprit.index]
+        self._actions = [model.action(one) for one in self._order]
+        self._states = [model.initial]
+        for at in range(len(self._order)):
+            self._states.append(self._forced(self._states[-1], at)[0])
+        before = [at for at, one in enumerate(self._order) if (one.return_ or inf) < culprit.call]
+        self._first = max(before, default=-1) + 1
+        """The first position at which the culprit can take effect."""
+        later = sorted(o.return_ for o in part if o.return_ is not None and o.return_ >= self._end)
+        self._horizon = later[: _AFTER + 1][-1]
+        self._by_index = {one.index: one for one in part}
+
+    def best(self) -> FaultyWrites | None:
+        """Check the likeliest hypotheses, and report those that explain the most."""
+        outcomes: list[_Outcome] = []
+        with suppress(LimitReached):  # what has been found is still right
+            for hypothesis in self._ranked()[:_TESTED_MAX]:
+                if len(outcomes) >= _COMPARED and any(one.reach == inf for one in outcomes):
+                    break
+                outcomes.append(_Outcome(hypothesis, self._reach(hypothesis)))
+        reach = max((one.reach for one in outcomes), default=0)
+        if reach <= self._end:
+            return None
+        chosen = [one.hypothesis for one in outcomes if one.reach == reach]
+        missed = [o for o in outcomes if o.reach > self._end and not o.hypothesis.is_repeated]
+        # If later results need a write that the culprit lacks, only that one result may be wrong.
+        is_stale = (
+            bool(missed)
+            and all(one.reach < inf for one in missed)
+            and self._reach(None) >= max(reach, *(one.reach + 1 for one in missed))
+        )
+        if is_stale and (swapped := self._culprit_as_lost(missed[0].hypothesis.writes[-1])):
+            return swapped
+        if is_stale:
+            reach, chosen = missed[0].reach, [missed[0].hypothesis]
+        chosen.sort(key=lambda one: (one.is_late, len(one.writes), one.is_repeated))
+        kind = chosen[0].is_late, len(chosen[0].writes)
+        fewest = [one for one in chosen if (one.is_late, len(one.writes)) == kind]
+        return self._finding(fewest[:_SHOWN_MAX], reach, is_stale=is_stale)
+
+    def _culprit_as_lost(self, other: Operation) -> FaultyWrites | None:
+        """Of two updates that both started from one state, the lost one may have been the last to return."""
+        model, lost = self._model, _Hypothesis((self._culprit,), is_repeated=False)
+        after = model.after(self._states[self._order.index(other)], model.action(self._culprit))
+        if after is ILLEGAL or model.after(after, model.action(other)) is not ILLEGAL:
+            return None
+        if self._reach(lost) < inf:
+            return None
+        rejected = replace(mention(other, model), is_rejected=True)
+        fault = Fault((mention(self._culprit, model),), is_repeated=False)
+        return FaultyWrites(rejected, (fault,), closest_difference(rejected, [after]), 0, None)
+
+    def _finding(self, chosen: list[_Hypothesis], reach: float, *, is_stale: bool) -> FaultyWrites:
+        model, culprit = self._model, self._culprit
+        completed = sorted(
+            (o for o in self._part if self._end <= (o.return_ or 0) <= self._horizon),
+            key=lambda one: one.return_ or 0,
+        )
+        explained = [one for one in completed if (one.return_ or 0) < reach]
+        rejected = replace(mention(culprit, model), is_rejected=True)
+        at = chosen[0].position
+        faults = (
+            Fault(tuple(mention(self._by_index[w.index], model) for w in writes), is_repeated)
+            for writes, is_repeated, *_ in chosen
+        )
+        return FaultyWrites(
+            rejected,
+            tuple(faults),
+            closest_difference(
+                rejected, self._states[self._first :] if at is None else [self._states[at]]
+            ),
+            later_count=len(explained) - 1,
+            seen_later=mention(completed[len(explained)], model) if is_stale else None,
+        )
+
+    # Replays
+
+    def _forced(self, state: State, at: int) -> tuple[State, bool]:
+        """Return the state after an operation of the order, whatever it returns, and whether its result fits."""
+        action = self._actions[at]
+        with suppress(ModelError):  # the model need not expect this state
+            if (after := self._model.after(state, action)) is not ILLEGAL:
+                return after, True
+            if self._states[at + 1 : at + 2] != [self._states[at]]:
+                after = self._model.after(state, replace(action, output=UNKNOWN))
+                return state if after is ILLEGAL else after, False
+        return state, False
+
+    def _gap(self, states: Sequence[State]) -> tuple[float, list[object]]:
+        """Estimate how far the culprit's result is from the closest state, and return what those expect.
+
+        The list ends before the first state in which the culprit is legal.
+        """
+        action, gaps, expected = self._model.action(self._culprit), [inf], list[object]()
+        for state in states:
+            found: object = FailedComparison(None, None)
+            with suppress(ModelError):
+                found = self._comparisons.step(state, action)
+            if not isinstance(found, FailedComparison):
+                return 0, expected
+            gaps.append(1 + self._distance(*found))
+            expected.append(found)
+        return min(gaps), expected
+
+    def _replayed(self, start: int, state: State) -> tuple[list[State], int] | None:
+        """Replay from a position. Return the states that the culprit can meet, and the number of misfits.
+
+        Return None if the change is overwritten before the culprit, or is contradicted too often.
+        """
+        misfits, states = 0, []
+        for at in range(start, len(self._order)):
+            if at >= self._first:
+                states.append(state)
+            elif misfits > _MISFITS_MAX or state == self._states[at]:
+                return None
+            state, fits = self._forced(state, at)
+            misfits += not fits and at < self._first
+        return [*states, state], misfits
+
+    def _changes(self) -> Iterator[tuple[_Hypothesis, int, State]]:
+        """Yield each hypothesis with a position and the state there, the cheapest and likeliest first."""
+        order, states, count = self._order, self._states, len(self._order)
+        writes = [at for at in reversed(range(count)) if states[at] != states[at + 1]]
+        wanted = {*scalars([self._culprit.value, self._culprit.output])}
+        wanted.update(scalars(self._gap(states[-1:])[1]))
+        shared = {at: wanted.intersection(scalars(order[at].value)) for at in writes}
+        uses = Counter(value for values in shared.values() for value in values)
+        ages = {at: age for age, at in enumerate(writes)}
+        for at in sorted(writes, key=lambda at: min([ages[at], *(uses[v] for v in shared[at])])):
+            write = (order[at],)
+            if order[at].return_ is not None:
+                yield _Hypothesis(write, is_repeated=False), at + 1, states[at]
+            yield _Hypothesis(write, is_repeated=True), at + 1, self._forced(states[at + 1], at)[0]
+            if at < self._first:  # a retry may arrive much later
+                again = self._forced(states[self._first], at)[0]
+                yield _Hypothesis(write, is_repeated=True, is_late=True), self._first, again
+        for age in range(min(len(writes), _BEFORE)):
+            for length in range(2, min(_RUN_MAX, len(writes) - age) + 1):
+                places = writes[age : age + length][::-1]
+                lost = tuple(order[at] for at in places)
+                yield _Hypothesis(lost, is_repeated=False), places[-1] + 1, states[places[0]]
+
+    def _ranked(self) -> list[_Hypothesis]:
+        _, usual = self._gap(self._states[self._first :])
+        scores: dict[tuple[tuple[int, ...], bool], tuple[tuple[float, ...], _Hypothesis]] = {}
+        with suppress(LimitReached), limited(self._meter.allowing(_WORK_MAX // 3)):
+            for hypothesis, start, state in self._changes():
+                if (replayed := self._replayed(start, state)) is None:
+                    continue
+                gap, expected = self._gap(replayed[0])
+                if gap and (len(hypothesis.writes) > 1 or all(one in usual for one in expected)):
+                    continue
+                name = tuple(one.index for one in hypothesis.writes), hypothesis.is_repeated
+                score = gap > 0, len(hypothesis.writes) > 1, hypothesis.is_late, replayed[1], gap
+                if name not in scores or score < scores[name][0]:
+                    position = None if gap else max(start, self._first) + len(expected)
+                    scores[name] = score, hypothesis._replace(position=position)
+        ranked = sorted(scores.values(), key=lambda pair: pair[0])
+        fitting = [hypothesis for score, hypothesis in ranked if not score[0] and not score[1]]
+        others = [hypothesis for score, hypothesis in ranked if score[0] or score[1]]
+        return [*fitting, *self._in_flight(), *others]
+
+    def _in_flight(self) -> Iterator[_Hypothesis]:
+        """Yield the repetitions of the updates that the order need not have, such as the culprit."""
+        placed, state = {one.index for one in self._order}, self._states[-1]
+        for one in self._part:
+            if one.call < self._end <= (one.return_ or 0) and one.index not in placed:
+                with suppress(ModelError):
+                    after = self._model.after(state, self._model.action(_without_result(one)))
+                    if after is not ILLEGAL and after != state:
+                        yield _Hypothesis((one,), is_repeated=True)
+
+    # Searches
+
+    def _reach(self, hypothesis: _Hypothesis | None) -> float:
+        """Check the history with a hypothesis, or else without the culprit's result."""
+        writes = (self._culprit,) if hypothesis is None else hypothesis.writes
+        earliest = min(one.call for one in writes)
+        ends = (self._by_index[one.index].return_ or 0 for one in self._order)
+        cut = next((at for at, end in enumerate(ends) if end > earliest), len(self._order))
+        cut = min([cut, *(at for at, one in enumerate(self._order) if one in writes)])
+        cut = max(0, cut - _BEFORE)
+        settled, changed = {one.index for one in self._order[:cut]}, {one.index for one in writes}
+        window = [o for o in _until(self._part, self._horizon + 1) if o.index not in settled]
+        if hypothesis is None:
+            window = [_without_result(one) if one.index in changed else one for one in window]
+        elif hypothesis.is_repeated:
+            index = max(self._by_index) + 1
+            window = with_distinct_ranks(
+                [*window, replace(_without_result(writes[0]), index=index)]
+            )
+        else:
+            window = [one for one in window if one.index not in changed]
+        stuck = _first_unexplained(window, Restarted(self._model, self._states[cut]), self._meter)
+        return inf if stuck is None else self._by_index[stuck].return_ or 0
+
+
+def _first_unexplained(window: list[Operation], model: Model, meter: Meter) -> int | None:
+    """Return the index of the first operation that no search gets past, or None if there is a valid order."""
+    problem, native = prepare(window, model), native_search()
+    if native is not None:  # this saves the work of explaining a failure
+        share = meter.allowing(_SEARCH_WORK)
+        plain = run(native, problem.table, lower(problem), share, look_ahead=False)
+        if isinstance(plain, NativeResult):
+            return None if plain.status == "found" else problem.operations[plain.event].index
+    found = _search(window, model, meter, _SEARCH_WORK)
+    if isinstance(found, Refuted):
+        return found.counterexample.operation
+    if isinstance(found, Accepted):
+        return None
+    return problem.operations[0].index if found.stuck is None else found.stuck

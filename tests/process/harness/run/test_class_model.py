@@ -1,0 +1,81 @@
+"""An ordinary class checks a run against a real Redis, and then its stored history."""
+
+import json
+import shutil
+import subprocess
+import sys
+
+import pytest
+
+pytestmark = [
+    pytest.mark.process,
+    pytest.mark.skipif(not shutil.which("redis-server"), reason="redis-server is not installed"),
+]
+
+TEST = """
+import socket
+import gong
+
+class Totals:
+    def __init__(self):
+        self.totals = {}
+
+    def add(self, name, amount):
+        self.totals[name] = self.totals.get(name, 0) + amount
+        return self.totals[name]
+
+    @gong.read_only
+    def total(self, name):
+        return self.totals.get(name, 0)
+
+class Client:
+    def __init__(self, node):
+        with socket.create_connection((node.host, node.port()), 5) as connection:
+            self.stream = connection.makefile("rw")
+
+    def close(self):
+        self.stream.close()
+
+    def add(self, name, amount):
+        print(f"INCRBY {name} {amount}", file=self.stream, flush=True)
+        return int(self.stream.readline().removeprefix(":"))
+
+    def total(self, name):
+        return self.add(name, 0)
+
+class Redis(gong.System):
+    nodes = 1
+
+    def command(self, node):
+        address = ["--bind", node.host, "--port", str(node.port()), "--protected-mode", "no"]
+        return ["redis-server", *address, "--appendonly", "DURABLE", "--appendfsync", "always"]
+
+    def client(self, node):
+        return Client(node)
+
+def load(context):
+    name = context.random.choice("abc")
+    if context.random.random() < 0.5:
+        return gong.Request("total", value=name)
+    return gong.Request("add", value=[name, context.random.randrange(1, 1000)])
+
+workload = gong.Workload(load, model=Totals)
+test = gong.Test(system=Redis, workload=workload, faults=["kill"], rate=30, time_limit_s=8)
+"""
+
+
+@pytest.mark.parametrize(("durable", "status"), [("yes", 0), ("no", 1)])
+def test_a_class_tells_a_durable_server_from_one_that_forgets(durable, status, tmp_path):
+    def gong(*arguments):
+        command = [sys.executable, "-m", "gong", *arguments]
+        return subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, check=False)
+
+    (tmp_path / "totals.py").write_text(TEST.replace("DURABLE", durable))
+    run = gong("run", "totals.py", "--nemesis-interval", "2", "--json")
+    assert run.returncode == status, run.stderr
+    history = tmp_path / json.loads(run.stdout)["run"] / "history.jsonl"
+    assert json.loads(history.read_text().splitlines()[0])["model"].endswith("totals.py:Totals")
+    assert (history.parent / "report.html").exists()
+    checked = gong("check", history, "--model", "totals.py:Totals", "--certificate", "proof.json")
+    assert checked.returncode == status, checked.stderr
+    assert gong("verify", history, "proof.json").returncode == 0

@@ -1,0 +1,65 @@
+"""The explanation for a user's model shows the write that was lost or repeated."""
+
+import pytest
+
+import gong
+from gong.checker import Anomaly
+from tests.support.checker.classes import STEPPING, Bank, Ids, Scheduler, Stock, served
+from tests.support.strategies import operation
+
+MODELS = [
+    *((kind, gong.model_of(kind)) for kind in (Bank, Ids, Stock, Scheduler)),
+    *((kind, model) for kind, model in STEPPING.items() if kind.__name__ != "Seats"),
+]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("bug", ["lost", "repeated"])
+@pytest.mark.parametrize(("kind", "model"), MODELS, ids=[model.name for _, model in MODELS])
+def test_the_write_that_a_bug_has_hit_is_shown(kind, model, bug):
+    """Some faults leave no trace in the results, so this takes the first history with a violation."""
+    cases = (served(kind, seed, length=60, clients=3, crashes=1, bug=bug) for seed in range(9))
+    verdicts = ((gong.check(history, model), hit) for history, hit in cases)
+    found, hit = next((verdict.counterexample, hit) for verdict, hit in verdicts if not verdict)
+    assert hit in [step.operation for step in found.details.steps], found.explanation
+    assert hit in found.operations
+
+
+def explained(kind, *rows):
+    history = [
+        operation(n, f, value, output, call=2 * n, return_=2 * n + 1)
+        for n, (f, value, output) in enumerate(rows)
+    ]
+    found = gong.check(history, gong.model_of(kind)).counterexample
+    return found.anomaly, [step.operation for step in found.details.steps]
+
+
+ADDS = [("add", ["a", amount], None) for amount in (1, 10, 100)]
+
+
+def counts(*values):
+    return [("count", "a", value) for value in values]
+
+
+def test_later_results_tell_a_lost_write_from_a_stale_read():
+    assert explained(Stock, *ADDS, *counts(101, 101)) == (Anomaly.LOST_WRITE, [1, 3])
+    assert explained(Stock, *ADDS, *counts(101, 111)) == (Anomaly.STALE_READ, [1, 3, 4])
+
+
+def test_a_repeated_write_and_several_lost_ones_are_named():
+    assert explained(Stock, *ADDS, *counts(121, 121)) == (Anomaly.DUPLICATE_WRITE, [1, 3])
+    assert explained(Stock, *ADDS, *counts(1, 1)) == (Anomaly.LOST_WRITE, [1, 2, 3])
+
+
+def test_no_write_is_blamed_for_a_result_that_none_explains():
+    assert explained(Stock, *ADDS, *counts(7))[0] == Anomaly.NO_VALID_ORDER
+
+
+def test_the_lost_update_may_be_the_last_to_return():
+    history = [
+        operation(0, "take", 5, 5, call=0, return_=3),
+        operation(1, "take", 7, 7, call=1, return_=2),
+        operation(2, "take", 1, 8, call=4, return_=5),
+    ]
+    found = gong.check(history, gong.model_of(Ids)).counterexample
+    assert found.details.headline.endswith("step 2 does not show the effect of step 1.")
