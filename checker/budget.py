@@ -124,6 +124,8 @@ class Meter:
         self._tally = _Tally()
         self._work_end = self._share_work_end = inf
         self._cap: float | None = None
+        self.is_excerpt = False
+        """Whether the stage checks only a part of the history, as shrinking does."""
         if isinstance(budget, _Remainder):
             vars(self).update(vars(budget.meter))
 
@@ -155,10 +157,12 @@ class Meter:
             self._deadline is not None and time.monotonic() >= self._deadline
         )
 
-    def allowing(self, work: float) -> "Meter":
+    def allowing(self, work: float, *, is_excerpt: bool = True) -> "Meter":
         """Return a meter for one stage, which ends after this much work or with the current share."""
         cap = min(self._cap or inf, time.monotonic() + _CAP_S + 2 * work / WORK_PER_S)
-        return self._narrowed(min(self._share_work_end, self.spent + work), cap)
+        narrow = self._narrowed(min(self._share_work_end, self.spent + work), cap)
+        narrow.is_excerpt |= is_excerpt
+        return narrow
 
     def part(self, parts: int) -> "Meter":
         """Return a meter for one of so many equal parts of what is left."""

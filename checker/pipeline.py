@@ -45,6 +45,7 @@ from gong.checker.linearizability.engine import (
 from gong.checker.linearizability.witness import interleave, validate_order
 from gong.checker.model import CAUSAL, Model, defines
 from gong.checker.models.built_in import is_built_in, load, traits_of
+from gong.checker.support.progress import preferring
 from gong.checker.values import IncomparableError
 from gong.checker.verdict import (
     Invalid,
@@ -88,6 +89,8 @@ class Options(Struct, frozen=True, kw_only=True):
     proposed: Sequence[int] | None = None
     assumptions: Assumptions = NO_ASSUMPTIONS
     """The declared facts. They require linearizability and a model with a `step`."""
+    uses_hints: bool = True
+    """Whether stamps and a deadline that are not declared guide the search."""
     distrusts_model: bool = True
     """Whether a user's model is examined for mistakes, and its violation is confirmed. Checks that only
     add to a verdict skip both.
@@ -193,7 +196,11 @@ def _decide(
             if options.distrusts_model and not is_built_in(model):
                 load("input.model_mistakes:reject_mistakes")(_listed(valid), model)
             if options.assumptions and why_nothing_to_check(valid) is None:
-                return _under_facts(valid, history, model, meter, options)
+                load("linearizability.facts.decide:reject_missing_facts")(
+                    _listed(valid),
+                    options.assumptions,
+                    has_times=getattr(history, "has_times", True),
+                )
             verdict = _without_engines(valid, model, meter, options)
             if verdict is not None:
                 return verdict
@@ -225,22 +232,27 @@ def _recheck(
 
 
 def _under_facts(
-    valid: History | list[Operation], given: object, model: Model, meter: Meter, options: Options
-) -> Verdict:
-    from gong.checker.linearizability.facts import decide  # noqa: PLC0415 - see above
+    history: History | list[Operation], model: Model, meter: Meter, options: Options
+) -> Verdict | Unshrunk:
+    from gong.checker.linearizability.facts.decide import under_facts  # noqa: PLC0415 - see above
 
-    operations, facts = _listed(valid), options.assumptions
-    decide.reject_missing_facts(operations, facts, has_times=getattr(given, "has_times", True))
-    reject_ambiguous_results(valid, model)
-    plainly = partial(_recheck, valid, options, model, assumptions=NO_ASSUMPTIONS)
-    with suppress(VariantError):
-        return decide.under_facts(operations, model.reading(operations), facts, meter, plainly)
-    return decide.under_facts(operations, model, facts, meter, plainly)
+    plain = structs.replace(
+        options, assumptions=NO_ASSUMPTIONS, uses_hints=False, distrusts_model=False
+    )
+
+    def check_plainly(turn: Meter) -> Verdict | Unshrunk:
+        decision = _decide(history, model, turn, plain, ObjectNames(model))
+        if isinstance(decision, Unshrunk):
+            decision.task.meter = meter  # shrinking is not a part of the turn
+        return decision
+
+    reject_ambiguous_results(history, model)
+    return under_facts(_listed(history), model, options.assumptions, meter, check_plainly)
 
 
 def _hints(history: History | list[Operation], options: Options) -> Assumptions:
     """Return the facts that a history carries. They guide only the automatic choice of engines."""
-    if options.engine != "auto":
+    if options.engine != "auto" or not options.uses_hints:
         return NO_ASSUMPTIONS
     if isinstance(history, History) and history.columns is not None:
         has_stamps = history.columns.native.stamp is not None
@@ -261,7 +273,8 @@ def _guided(task: Task, engines: Sequence[str], hints: Assumptions) -> Verdict |
     found = guided(_listed(task.history), task.model, hints)
     if isinstance(found, Linearizable):
         return found
-    decision = run_plan(task, (plan.PER_KEY,))
+    with preferring(None if found is None else (found.operation, found)):
+        decision = run_plan(task, (plan.PER_KEY,))
     assert decision is not None
     if found is None or not isinstance(decision, Undecided):
         return decision
@@ -321,11 +334,11 @@ def _validated(
 
 def _without_engines(
     history: History | list[Operation], model: Model, meter: Meter, options: Options
-) -> Verdict | None:
+) -> Verdict | Unshrunk | None:
     """Return the verdict in the cases that do not go through this model's plan.
 
-    These are a history without results, results that need a variant of the model, a proposed order that
-    is valid, and a consistency model other than linearizability.
+    These are a history without results, results that need a variant of the model, declared facts, a
+    proposed order that is valid, and a consistency model other than linearizability.
     """
     if (reason := why_nothing_to_check(history)) is not None:
         from gong.checker.linearizability.search.prepare import validate_against_model  # noqa: PLC0415 - see above
@@ -343,6 +356,8 @@ def _without_engines(
     if chosen is not model:
         with suppress(VariantError):  # the model itself is checked then
             return recheck(chosen, meter.rest(), proposed=options.proposed)
+    if options.assumptions:
+        return _under_facts(history, model, meter, options)
     if options.consistency == CAUSAL:
         from gong.checker.causal.decide import check_causal  # noqa: PLC0415 - see above
 

@@ -29,6 +29,17 @@ class _Listener:
 
 
 _listener: Final[ContextVar[_Listener | None]] = ContextVar("listener", default=None)
+_preferred: Final[ContextVar[tuple[int, object] | None]] = ContextVar("preferred", default=None)
+
+
+@contextmanager
+def preferring(suspicion: tuple[int, object] | None) -> Iterator[None]:
+    """Within this block, show this operation and explanation in place of what a search suspects."""
+    token = _preferred.set(suspicion)
+    try:
+        yield
+    finally:
+        _preferred.reset(token)
 
 
 @contextmanager
@@ -44,4 +55,4 @@ def showing_suspicions(show: Callable[[str], None]) -> Iterator[None]:
 def suspect(operation: int, explanation: object) -> None:
     """Say that the result of this operation is still suspected. A search calls this again and again."""
     if (listener := _listener.get()) is not None:
-        listener.note(operation, explanation)
+        listener.note(*_preferred.get() or (operation, explanation))

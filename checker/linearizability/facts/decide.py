@@ -2,7 +2,7 @@
 
 from collections.abc import Callable, Sequence
 from dataclasses import replace
-from typing import Final
+from typing import Final, TypeVar
 
 from gong.checker.assumptions import Assumptions
 from gong.checker.budget import Meter
@@ -18,8 +18,13 @@ from gong.checker.verdict import Linearizable, NotLinearizable, Undecided, Verdi
 from gong.checker.verifier.facts import TooLarge, flaw_under_facts, has_order_under_facts
 from gong.history import Operation
 
-_TURN: Final = 100
-"""The work for each operation in one turn. With both facts, `benchmarks/facts.py` needs a tenth of it."""
+ViolationT = TypeVar("ViolationT")
+
+_TURN: Final = 40
+"""The work for each operation in the first turn. With stamps, it decides most of `benchmarks/facts.py`."""
+
+_WITH_STAMPS: Final = 0.25
+"""The share of the other engines if stamps are trusted. They do not use them, and so rarely finish first."""
 
 _CONFIRMING: Final = 2_000
 """The configurations that the verifier may try beyond the work of the search itself."""
@@ -54,28 +59,29 @@ def under_facts(
     model: Model,
     facts: Assumptions,
     meter: Meter,
-    check_plainly: Callable[[Meter], Verdict],
-) -> Verdict:
-    """Return the verdict under declared facts. `check_plainly` checks the history without them.
+    check_plainly: Callable[[Meter], Linearizable | Undecided | ViolationT],
+) -> Verdict | ViolationT:
+    """Return the verdict under declared facts.
 
-    If the first turn decides nothing, the specialized engines of a built-in model get half of the time,
-    because they decide many histories that are too hard for a general search.
+    `check_plainly` checks the history without them, and takes turns with this search. Its engines decide
+    many histories that are too hard for a general search. Its violation needs no assumption, and its order
+    counts if it respects the facts. It cannot be continued, so each turn is twice as long as the last.
     """
     validate_against_model(operations, model)
-    check = FactCheck(operations, model, facts)
+    check, turn, is_plain_open = FactCheck(operations, model, facts), _TURN, True
     try:
-        is_valid = check.advance(_TURN)
-        if is_valid is None and is_built_in(model):
-            left_s, end = meter.left_s(), meter.deadline
-            half = None if left_s is None or end is None else end - left_s / 2
-            plain = check_plainly(Meter(meter.budget, deadline=half))
-            if isinstance(plain, NotLinearizable):
-                return plain
-            order = plain.witness.order if isinstance(plain, Linearizable) else None
-            if order is not None and flaw_under_facts(operations, model, facts, order) is None:
-                return Linearizable(Witness(order), plain.statistics, assumptions=facts)
-        while is_valid is None:
-            is_valid = check.advance(_TURN)
+        began = meter.spent
+        while (is_valid := check.advance(turn)) is None:
+            if is_plain_open:
+                work = (meter.spent - began) * (_WITH_STAMPS if facts.trust_stamps else 1)
+                plain = check_plainly(meter.allowing(work, is_excerpt=False))
+                if isinstance(plain, Linearizable):
+                    if flaw_under_facts(operations, model, facts, plain.witness.order) is None:
+                        return replace(plain, assumptions=facts)
+                    is_plain_open = False
+                elif not isinstance(plain, Undecided):
+                    return plain
+            began, turn = meter.spent, 2 * turn
     except LimitReached as why:
         reason = f"{why} before the search ended"
         return Undecided(reason, check.statistics, hard_keys=check.hard_keys(), assumptions=facts)

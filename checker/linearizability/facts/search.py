@@ -15,7 +15,7 @@ from operator import le, or_
 from typing import Final, NamedTuple
 
 from gong.checker.assumptions import Assumptions
-from gong.checker.limits import check_limits, watched
+from gong.checker.limits import spend, watched
 from gong.checker.linearizability.facts.transitions import Transitions
 from gong.checker.model import State
 from gong.checker.stamps import Shard
@@ -24,6 +24,9 @@ from gong.history.schema.times import SECOND_NS
 
 _POLL_EVERY: Final = 256
 """The number of configurations between two checks of the limits, which is a few milliseconds."""
+
+_MOVE_WORK: Final = 8
+"""What a move counts on the meter, in about microseconds."""
 
 _PENALTY: Final = 10
 """How many completed operations an order must gain to be worth one more with an unknown outcome."""
@@ -149,7 +152,7 @@ class FactSearch:
                 continue
             self._moved += 1
             if not self._moved % _POLL_EVERY:
-                check_limits()
+                spend(_POLL_EVERY * _MOVE_WORK)
             if self._is_new(node):
                 if node.length > self._deepest.length:
                     self._deepest = node

@@ -102,7 +102,7 @@ class _Searches:
             Entry(_Steps(self._in_windows)),
         ]
         # A stage such as shrinking checks an excerpt. No traced proof is verified there, and no suspect matters.
-        if not current_meter().is_allowance:
+        if not current_meter().is_excerpt:
             entries.append(Entry(_Steps(self._reporting)))
             if is_users(self._problem.table.model.step):
                 entries.append(Entry(_Steps(self._in_parts), 4))

@@ -15,6 +15,7 @@ from gong.checker.verifier.certificate import certify
 from gong.checker.verifier.facts import has_order_under_facts
 from gong.checker.verifier.verify import verify
 from tests.support.checker.facts import generated_class, generated_history, has_order
+from tests.support.checker.generators import KINDS, histories
 
 pytestmark = [pytest.mark.slow, pytest.mark.filterwarnings("ignore::gong.checker.ModelWarning")]
 
@@ -39,7 +40,8 @@ def compare(seed, keys):
         verdict = gong.check(history, model, **facts)
         assert bool(verdict) == expected, (seed, facts)
         declared = Assumptions(**facts)
-        swept = all(has_order_under_facts(history, model, declared, o, 10**6) for o in history)
+        each_key = {o.key: o for o in history}.values()
+        swept = all(has_order_under_facts(history, model, declared, o, 10**6) for o in each_key)
         assert swept == expected, (seed, facts)
         if facts:
             certificate = certify(history, verdict, model="kv")
@@ -56,6 +58,17 @@ def test_generated_classes_get_the_verdicts_of_brute_force(keys):
     assert seen[True, False, True, False] > 10
     assert seen[True, True, False, False] > 0
     assert seen[True, True, True, True] > 100
+
+
+@pytest.mark.parametrize("name", KINDS)
+def test_a_deadline_that_never_passes_changes_no_verdict_of_a_built_in_model(name):
+    model = KINDS[name].model
+    for history in histories(name, 40):
+        plain = gong.check(history, model, shrink=False)
+        verdict = gong.check(history, model, effect_within_s=10**6)
+        assert verdict.kind == plain.kind
+        if verdict.kind != "undecided":
+            assert verify(history, certify(history, verdict, model="kv"), model) is None
 
 
 @pytest.mark.parametrize("batch_share", [0, 0.3])

@@ -144,6 +144,23 @@ def test_the_explanation_shows_the_lost_or_repeated_write(total, anomaly):
     assert (found.anomaly, found.operations) == (anomaly, (1, 5))
 
 
+def test_the_sums_that_a_counter_returns_are_still_checked():
+    def verdict(second):
+        history = history_of(operation(0, 1, "add", 2, 12, 1), operation(2, 3, "add", 3, second, 2))
+        return gong.check(history, find_model("counter"), initial=10, trust_stamps=True).kind
+
+    assert (verdict(15), verdict(13)) == ("linearizable", "undecided")
+
+
+def test_the_other_engines_take_turns_and_convict_without_an_assumption():
+    history = history_of(
+        *(operation(0, 1, "enqueue", n) for n in range(30)), operation(2, 3, "dequeue", None, None)
+    )
+    verdict = gong.check(history, find_model("fifo-queue"), effect_within_s=1)
+    assert (verdict.kind, verdict.assumptions) == ("not-linearizable", Assumptions())
+    assert verdict.counterexample.core
+
+
 def test_a_nondeterministic_model_may_be_read_after_an_unknown_update():
     class Coin(gong.Model):
         name, initial, nondeterministic = "coin", "edge", True
