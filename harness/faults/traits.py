@@ -94,8 +94,7 @@ class Placement(Enum):
     END_OF_PARTITION = auto()
     """It starts just before a long partition heals. With `Role.NODE`, it hits the other side."""
     CONTINUOUS = auto()
-    """Without other kinds, it is in place for the whole run. Varied runs use it under contention,
-    and before each of a series of kills."""
+    """Without other kinds, it is in place for the whole run."""
     LAST = auto()
     """It lasts beyond the time limit, so a search gives it runs of its own."""
     OWN_RUNS = auto()

@@ -8,6 +8,7 @@ from dataclasses import replace
 from itertools import product
 from typing import Final
 
+from gong.harness.errors import InputError
 from gong.harness.planning.costs import Costs
 from gong.harness.planning.draft import fit_size
 from gong.harness.planning.memory import Experience
@@ -28,25 +29,33 @@ def ruled_out(given: PartialOptions, system: VariedSystem, *, is_virtual: bool) 
     `is_virtual` says whether the search is in virtual time. Raises InputError.
     """
     search = given | {"virtual_time": is_virtual}
-    flags: dict[str, str] = {name: flags_of(name)[0] for name in _CONSTRAINTS if name in given}
+    flags: dict[str, str] = {
+        name: flags_of(name)[0]
+        for name in _CONSTRAINTS
+        if name in given and _if_valid(without(search, [name]), system) is not None
+    }
     free = without(search, flags)
     if given.get("virtual_time") is False:
         flags["virtual_time"], free["virtual_time"] = "--no-virtual-time", True
     if not flags:
         return {}
     possible = possible_recipes(search, system)
-    lost = [name for name in possible_recipes(free, system) if name not in possible]
-    if not lost:
-        return {}
-    alone = {
-        flag: possible_recipes(free | without(search, search.keys() - {name}), system)
-        for name, flag in flags.items()
-    }
+    lost = [name for name in _if_valid(free, system) or () if name not in possible]
+    causes: dict[str, list[str]] = {name: [] for name in lost}
+    for option, flag in flags.items() if lost else ():
+        alone = _if_valid(free | without(search, search.keys() - {option}), system)
+        for name in (name for name in lost if alone is not None and name not in alone):
+            causes[name].append(flag)
     # If no option suffices by itself, they rule the recipe out together.
-    return {
-        name: ", ".join([flag for flag in alone if name not in alone[flag]] or alone)
-        for name in lost
-    }
+    return {name: ", ".join(causes[name] or flags.values()) for name in lost}
+
+
+def _if_valid(options: PartialOptions, system: VariedSystem) -> list[str] | None:
+    """Return the recipes for options that the user has not given, or None if gong would refuse those."""
+    try:
+        return possible_recipes(options, system)
+    except InputError:
+        return None
 
 
 def possible_recipes(given: PartialOptions, system: VariedSystem) -> list[str]:

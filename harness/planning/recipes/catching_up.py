@@ -22,7 +22,6 @@ _PROFILE: Final = Profile(
     rate=(10, 20),
     length_s=(10, 10),
     clients_per_node=(6,),
-    has_main_workload=True,
     has_all_settings=True,
     maintenance=share_of_methods(0.0),
 )

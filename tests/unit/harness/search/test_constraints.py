@@ -1,15 +1,21 @@
 """What a search does with named faults, and what it says about the kinds of run that it omits."""
 
 import json
+import sys
 from pathlib import Path
 
 import pytest
 import trio
 
+from gong import Test as Definition
+from gong.harness.adapters.catalogue import MAELSTROM_TEST
 from gong.harness.planning.memory import with_injected
+from gong.harness.run.job import Job
 from gong.harness.run.preparation import prepare_job
 from gong.harness.run.result import RunResult
+from gong.harness.search.planning import try_out
 from tests.support.harness import varied_systems
+from tests.support.harness.planned_searches import planned_search
 from tests.support.harness.varied_systems import capable_machine
 
 __all__ = ["capable_machine"]  # an automatic fixture
@@ -65,3 +71,20 @@ def test_a_pass_names_its_most_important_gaps_first(prepared, gong):
     assert "ruled out" not in text
     assert "not tested pause-leader, " in text
     assert "and other faults; untried faults, elections and " in text
+
+
+def test_options_that_are_valid_only_together_do_not_keep_a_search_from_starting(prepared, gong):
+    done = gong(*SEARCH, "--time=0.1", "--no-virtual-time", "--network=namespaces", "--json")
+    assert json.loads(done.out)["search"]["ruled_out"]["lock races"] == "--no-virtual-time"
+
+
+def test_a_named_kill_allows_the_other_kills_of_maelstrom_nodes_in_every_run():
+    options = {"system": f"{MAELSTROM_TEST}:{sys.executable}", "workload": "lin-kv"}
+    options |= {"nemesis": ("all", "kill")}
+    runs, _ = planned_search(Definition(), 8, **options)
+    assert any("kill" not in run.options.named_faults for run in runs)
+    assert not [run for run in runs if "-kill-all" in run.options.exclusions]
+    assert "kill-all" in {name for run in runs for name in run.kinds}
+    assert try_out(Job(options=options | {"vary": True, "time_limit_s": 5.0}), {}).ruled_out == {
+        "staggered outages": "--time-limit"
+    }
