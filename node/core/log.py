@@ -17,9 +17,13 @@ A *truncated* slot is chosen, and its entry is gone. A peer that fetches it gets
 
 from collections.abc import Iterator
 from dataclasses import dataclass
+from typing import Final
 
 from gong.node.core.ballot import Ballot
 from gong.node.types import Command, ReplicaId, ReplicaInfo
+
+_FREEING_STEPS: Final = 50
+"""The calls of `Log.free_some` that free a truncated log: half a second, with one call per tick."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -84,6 +88,8 @@ class Log:
     def __init__(self) -> None:
         self._entries: list[Entry | None] = []
         """The entries of the slots after `truncated_upto`."""
+        self._unfreed: list[Entry | None] = []
+        self._freed_at_once = 1
         self.truncated_upto = 0
         """Every slot up to this one is chosen, and its entry is no longer here."""
         self.chosen_upto = 0
@@ -130,8 +136,15 @@ class Log:
     def truncate(self, upto: int) -> None:
         """Discard the entries up to `upto`. They must be chosen and covered by a snapshot."""
         assert self.truncated_upto <= upto <= self.chosen_upto, f"{upto} of {self.chosen_upto}"
-        del self._entries[: upto - self.truncated_upto]
+        count = upto - self.truncated_upto
+        self._unfreed = self._entries[:count]
+        self._freed_at_once = len(self._unfreed) // _FREEING_STEPS + 1
+        del self._entries[:count]
         self.truncated_upto = upto
+
+    def free_some(self) -> None:
+        """Free a share of the truncated entries. A million commands at once would take 50 ms."""
+        del self._unfreed[-self._freed_at_once :]
 
     def skip_to(self, upto: int) -> None:
         """Mark all slots up to `upto` as chosen and truncated, regardless of their entries."""

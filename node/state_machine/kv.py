@@ -9,6 +9,7 @@ from gong.node.errors import MalformedFrame, WireError
 from gong.node.state_machine.digest import encoded, hashed, sum_of
 from gong.node.state_machine.key_index import KeyIndex
 from gong.node.state_machine.snapshot import PIECE_BYTES
+from gong.node.types import WireStruct
 from gong.node.wire.codec import Codec
 from gong.node.wire.kv import (
     PAGE_KEYS_MAX,
@@ -45,8 +46,7 @@ INDEXED_PER_QUERY: Final = 1000
 """How many keys one listing request adds to an incomplete index. This takes a few milliseconds."""
 
 
-@dataclass(frozen=True, slots=True)
-class Pairs:
+class Pairs(WireStruct, frozen=True, tag=1):
     """A piece of a snapshot: alternating keys and values."""
 
     texts: tuple[str, ...]

@@ -387,6 +387,7 @@ class MultiPaxos:
 
     def _on_tick(self) -> None:
         self.clock.now += 1
+        self.log.free_some()
         self._grant.observe_clock(self.clock.shown_ns)
         if self.leadership is None:
             self._tick_election()

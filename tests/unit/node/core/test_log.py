@@ -1,5 +1,7 @@
 """The log of one acceptor."""
 
+import sys
+
 import pytest
 
 from gong.node.core.ballot import NO_BALLOT, Ballot
@@ -106,3 +108,17 @@ def test_skipping_drops_possibly_unchosen_entries_and_keeps_later_ones() -> None
     assert (log.truncated_upto, log.accepted_upto) == (9, 9)
     log.put(Entry(10, LOW, Noop()))
     assert log.choose(10).slot == 10
+
+
+def test_truncated_entries_are_freed_in_steps() -> None:
+    log, value = Log(), Noop()
+    unused = sys.getrefcount(value)
+    for slot in range(1, 1001):
+        log.put(Entry(slot, Ballot(1, ReplicaId(1)), value))
+        log.choose(slot)
+    log.truncate(1000)
+    log.free_some()
+    assert 900 < sys.getrefcount(value) - unused < 1000
+    for _ in range(49):
+        log.free_some()
+    assert sys.getrefcount(value) == unused
