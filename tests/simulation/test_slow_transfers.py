@@ -19,7 +19,7 @@ def world(seed: int, *, protocol: str = "multipaxos", mutant: str = "") -> World
         clients=3,
         operations=200,
         keys=4,
-        padding=3000,
+        padding=600,
         think_mean=20 * MS,
         horizon=4 * SECOND,
         snapshot_slots=8,

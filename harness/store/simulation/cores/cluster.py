@@ -86,6 +86,8 @@ class Cluster(SimulatedCluster):
         )
         self.current: Replica | None = None
         """The replica whose code is running, which is the one that a failpoint crashes."""
+        self.transfer_time = 0
+        """How long the largest snapshot that has been sent occupies a slow link."""
         self._free_at: dict[tuple[ReplicaId, ReplicaId], int] = {}
         """When the last chunk on each slow link will have been sent."""
         self.holds: Final[list[Hold]] = []
@@ -277,6 +279,8 @@ class Cluster(SimulatedCluster):
         free_at = max(now, self._free_at.get((sender, to), 0))
         if isinstance(message, Chunk):
             self.effects["slow-chunk"] += 1
+            chunks = message.size // self.world.chunk_bytes + 1
+            self.transfer_time = max(self.transfer_time, chunks * self.world.chunk_time)
             free_at = self._free_at[sender, to] = free_at + self.world.chunk_time
         return free_at - now
 

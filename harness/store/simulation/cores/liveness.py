@@ -4,6 +4,7 @@ A cluster without a quorum of intact disks is allowed to stay unavailable. A clu
 of healthy replicas, reliable links and accurate clocks must make progress.
 """
 
+from collections.abc import Callable
 from typing import Final
 
 from gong.harness.simulation.programs.rates import SECOND
@@ -16,6 +17,9 @@ from gong.node.types import ReplicaId
 
 BOUND: Final = 20 * SECOND
 """The time limit. An election and a client's attempt take 0.3 s each, so this allows dozens."""
+
+_TRANSFERS: Final = 4
+"""A replica may have to finish an old snapshot, and then fetch a newer one over a busy link."""
 
 
 def play_liveness_phase(cluster: Cluster, faults: Faults) -> None:
@@ -33,11 +37,7 @@ def play_liveness_phase(cluster: Cluster, faults: Faults) -> None:
             client.is_patient = True
             if client.pending is None:
                 clients.ask(client, clients.last_work(client))
-    begun = cluster.loop.now
-    cluster.loop.run_until(
-        begun + BOUND,
-        unless=lambda: cluster.failure is not None or not clients.has_pending,
-    )
+    _wait(cluster, lambda: not clients.has_pending)
     if cluster.failure is None and clients.has_pending:
         _blame(cluster, quorum)
     orders = cluster.orders
@@ -49,6 +49,17 @@ def play_liveness_phase(cluster: Cluster, faults: Faults) -> None:
         )
     if cluster.failure is None and cluster.effects["slow-chunk"]:
         _await_transfers(cluster, quorum)
+
+
+def _wait(cluster: Cluster, is_done: Callable[[], bool]) -> None:
+    """Run until `is_done`, for at most `BOUND` and the time of a few slow transfers."""
+    begun, allowed = cluster.loop.now, -1
+    while allowed < cluster.transfer_time:  # the first transfer may begin only now
+        allowed = cluster.transfer_time
+        cluster.loop.run_until(
+            begun + BOUND + _TRANSFERS * allowed,
+            unless=lambda: cluster.failure is not None or is_done(),
+        )
 
 
 def _await_transfers(cluster: Cluster, quorum: list[ReplicaId]) -> None:
@@ -66,15 +77,13 @@ def _await_transfers(cluster: Cluster, quorum: list[ReplicaId]) -> None:
     def lagging() -> list[ReplicaId]:
         return [m for m, goal in goals.items() if cluster.is_up(m) and executed(m) < goal]
 
-    cluster.loop.run_until(
-        cluster.loop.now + BOUND, unless=lambda: cluster.failure is not None or not lagging()
-    )
+    _wait(cluster, lambda: not lagging())
     if cluster.failure is None and (stuck := lagging()):
         cluster.fail(
             FailureKind.LIVENESS,
             "never catches up",
             f"replica {stuck[0]} has executed only {executed(stuck[0])} of {goals[stuck[0]]} "
-            f"slots, {BOUND // SECOND} s after the last client was served",
+            "slots, although there was time for several snapshot transfers",
         )
 
 
