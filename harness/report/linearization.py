@@ -106,6 +106,8 @@ def _linearization(
     is_local = consistency == "linearizable"
     if isinstance(model, GuaranteeModel) or not (is_valid or is_local):
         return Linearization()
+    if judged.get("assumptions") and not is_valid:  # the longest order would ignore them
+        return Linearization()
     seconds = _SEARCH_S + _OPERATION_S * len(history.operations)
     checking_s = judged.get("checking_s", judged.get("seconds")) or 0
     if judged.get("verdict") != "undecided":

@@ -10,7 +10,6 @@ from msgspec import structs
 from gong.checker.errors import StepError
 from gong.checker.explain.explanation import Anomaly, Explanation
 from gong.checker.explain.findings import WHOLE, mention
-from gong.checker.explain.wording.phrases import sentences
 from gong.checker.explain.wording.timeline import Timeline
 from gong.checker.limits import LimitReached
 from gong.checker.linearizability.facts.regression import Regression
@@ -64,7 +63,7 @@ def explain_regression(
         anomaly, summary = Anomaly.STALE_READ, "a read has an older stamp than an earlier operation"
     else:
         anomaly, summary = Anomaly.REORDERED_WRITES, "the stamps contradict real time"
-    return steps.counterexample(later, anomaly, summary, sentences(reason, notes))
+    return steps.counterexample(later, anomaly, summary, _lines(reason, notes))
 
 
 def explain_stuck(
@@ -97,9 +96,7 @@ def explain_stuck(
     if is_legal:
         summary = "an update has a position that was already in use"
         reason = f"{result} changes the {model.state_noun}, so it needs a position of its own."
-        return steps.counterexample(
-            culprit, Anomaly.NO_VALID_ORDER, summary, sentences(reason, notes)
-        )
+        return steps.counterexample(culprit, Anomaly.NO_VALID_ORDER, summary, _lines(reason, notes))
     reason = (
         f"No order explains the result of {result}. In the longest valid order, the "
         f"{model.state_noun} before it is {_shortened(model.describe_states(states[-1]))}."
@@ -117,7 +114,7 @@ def explain_stuck(
         reason += f" The result would be right without {steps.of(suspect.update)}."
     if suspect is not None and len({o.index for o in shown}) > 1:
         reason += " Its position was used twice."
-    return steps.counterexample(culprit, anomaly, summary, sentences(reason, notes))
+    return steps.counterexample(culprit, anomaly, summary, _lines(reason, notes))
 
 
 def _is_seen_later(
@@ -135,6 +132,10 @@ def _is_seen_later(
     )
     following = min(again, key=lambda o: o.call, default=None)
     return following is not None and model.after(state, model.action(following)) is not ILLEGAL
+
+
+def _lines(reason: str, notes: str) -> str:
+    return f"{reason[0].upper()}{reason[1:]}\n{notes}".strip()
 
 
 def _shortened(state: str, length: int = 200) -> str:

@@ -25,7 +25,7 @@ ENGINE: Final = "facts"
 _SHORT: Final = 100
 """A shorter object gets as much work as one with this many operations."""
 
-_WHAT_IF: Final = 15
+_WHAT_IF: Final = 6
 """The work for each operation to find out whether a violation remains without one of the facts."""
 
 
@@ -110,13 +110,15 @@ class FactCheck:
             notes=" ".join(notes),
         )  # fmt: skip
 
-    def _what_if(self, part: list[Operation], **changes: object) -> list[Operation] | bool | None:
+    def _what_if(
+        self, part: list[Operation], work: int, **changes: object
+    ) -> list[Operation] | bool | None:
         """Return an order under other facts, False if there is none, or None if that is unknown."""
         assert self._refuted is not None
         table = self._refuted[1].table
         try:
             search = FactSearch(table, structs.replace(self.facts, **changes), self._batching)
-            has_order = search.advance(self.work + _WHAT_IF * max(len(part), _SHORT))
+            has_order = search.advance(work + _WHAT_IF * max(len(part), _SHORT))
         except LimitReached:
             return None
         return search.order if has_order else has_order
@@ -128,7 +130,7 @@ class FactCheck:
         within_s = self.facts.effect_within_s
         if within_s is None or all(o.return_ is not None for o in part):
             return None, ""
-        order = self._what_if(part, effect_within_s=None)
+        order = self._what_if(part, self.work, effect_within_s=None)
         if order is None:
             return None, "gong did not find out whether a later effect would explain the history."
         if not isinstance(order, list):
@@ -142,12 +144,12 @@ class FactCheck:
         _, delay_s, late = min(delays, key=lambda each: each[0])
         return late, (
             "A later effect would explain the history: it has a valid order in which {late} takes "
-            f"effect {delay_s:.3g} s after its call. A paused node or a proxy that retries can "
-            "cause such a delay."
+            f"effect at least {delay_s:.3g} s after its call. A paused node or a proxy that "
+            "retries can cause such a delay."
         )
 
     def _without_stamps(self, part: list[Operation]) -> str:
-        if self.facts.trust_stamps and self._what_if(part, trust_stamps=False):
+        if self.facts.trust_stamps and self._what_if(part, 0, trust_stamps=False):
             subject = "The history" if len(self._parts) == 1 else "This key"
             return f"{subject} has a valid order that contradicts the stamps."
         return ""

@@ -59,6 +59,8 @@ def cut_down(
     `operations` and `model`, including its initial state, must be those that were checked.
     `started` is the `time.monotonic()` at which the budget began to run; the default is now.
     """
+    if verdict.assumptions:  # it has no core, because the history may have an order without them
+        return verdict
     return cut_down_within(meter_since(budget, started), operations, verdict, model)
 
 

@@ -57,7 +57,8 @@ def test_a_deadline_convicts_only_if_it_is_declared_and_names_the_later_effect()
     assert verdict.assumptions == Assumptions(effect_within_s=2)
     text = verdict.counterexample.explanation
     assert "assumes that an operation with an unknown outcome takes effect within 2 s" in text
-    assert "a valid order in which step 1 takes effect 5 s after its call" in text
+    assert "a valid order in which step 1 takes effect at least 5 s after its call" in text
+    assert gong.checker.cut_down(LATE, verdict, REGISTER) is verdict
 
 
 def test_the_explanation_says_if_no_later_effect_would_help():
