@@ -6,7 +6,9 @@ Each is a pair of functions: `step` without `self`, and one that draws a request
 
 import bisect
 import enum
-from collections import Counter, namedtuple
+import heapq
+import itertools
+from collections import Counter, defaultdict, namedtuple
 from dataclasses import asdict, dataclass, field, replace
 from operator import itemgetter
 from typing import NamedTuple
@@ -407,3 +409,71 @@ def hiding(state, action):
     if action.f == "add":
         return (*state, Entry(action.value))
     return state[-1].verdict if state else state
+
+
+@styled((), refused="an iterator inside a comprehension", add=few, read=None)
+def numbering(state, action):
+    if action.f == "add":
+        return (*state, action.value)
+    numbers = itertools.count()
+    return returns(action, [[next(numbers), one] for one in state], state)
+
+
+@styled((), refused="an iterator inside a comprehension", add=few, read=None)
+def pairing(state, action):
+    if action.f == "add":
+        return (*state, action.value)
+    backwards = reversed(state)
+    return returns(action, [[one, next(backwards)] for one in state], state)
+
+
+@styled((), refused="a call of heappop", add=few, read=None)
+def draining(state, action):
+    if action.f == "add":
+        return (*state, action.value)
+    ranks = list(range(99))
+    return returns(action, [one + heapq.heappop(ranks) for one in state], state)
+
+
+@styled((), refused="a call of defaultdict", add=few, read=None)
+def defaulting(state, action):
+    if action.f == "add":
+        return (*state, action.value)
+    seen = defaultdict(int)
+    return returns(action, [len(seen) + seen[0] + one for one in state], state)
+
+
+@styled((), refused="during an iteration", add=few, last=None)
+def outdated(state, action):
+    if action.f == "add":
+        return (*state, action.value)
+    items = [0, *state]
+    backwards = reversed(items)
+    items.append(9)
+    return returns(action, next(backwards), state)
+
+
+@styled((), refused="a generator function", add=few, read=None)
+def generating(state, action):
+    def entries():
+        yield from state
+
+    return (*state, action.value) if action.f == "add" else returns(action, [*entries()], state)
+
+
+@styled((), add=few, rotate=None, read=None)
+def rotating(state, action):
+    items = list(state)
+    if action.f == "rotate":
+        return (*items, items.pop(0))[-5:] if items else state
+    return (*state, action.value) if action.f == "add" else returns(action, items, state)
+
+
+@styled((("a", 1),), put=key_and(few), move=key, read=None)
+def moving(state, action):
+    entries = dict(state)
+    if action.f == "move":
+        return tuple({**entries, "last": entries.pop(action.value, None)}.items())
+    if action.f == "put":
+        return tuple((entries | dict([action.value])).items())
+    return returns(action, entries, state)

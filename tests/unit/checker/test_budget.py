@@ -2,6 +2,7 @@
 
 import subprocess
 import sys
+import time
 from pathlib import Path
 
 import pytest
@@ -50,3 +51,25 @@ def test_the_peak_does_not_include_the_memory_of_the_parent():
     parent = "import subprocess, sys; held = b'x' * (400 << 20); subprocess.run(sys.argv[1:])"
     python = [sys.executable, "-c"]
     assert 1 < float(subprocess.check_output([*python, parent, *python, child])) < 400
+
+
+def test_an_allowance_ends_with_its_work_and_leaves_the_check_its_time() -> None:
+    whole = Meter(Budget(time_limit_s=100))
+    stage = whole.allowing(10)
+    assert not stage.spend(10)
+    assert stage.allowing(1_000).spend(1)
+    assert stage.exhausted() is not None
+    assert (whole.spent, whole.exhausted()) == (11, None)
+
+
+def test_a_further_check_counts_against_the_share_of_an_allowance() -> None:
+    stage = Meter(Budget()).allowing(100)
+    further = Meter(stage.part(4).as_budget()).rest()
+    assert [further.spend(25), further.spend(1)] == [False, True]
+    assert (stage.spent, stage.is_over()) == (26, False)
+
+
+def test_an_allowance_also_ends_if_the_work_is_very_slow(monkeypatch: pytest.MonkeyPatch) -> None:
+    stage, later = Meter(Budget()).allowing(1_000_000), time.monotonic() + 13
+    monkeypatch.setattr(time, "monotonic", lambda: later)
+    assert stage.exhausted() == "the limit on the work of this stage was reached"

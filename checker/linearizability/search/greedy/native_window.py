@@ -18,8 +18,8 @@ from gong.checker.linearizability.search.lowering import (
 from gong.checker.linearizability.search.table import TransitionTable
 from gong.checker.models.starting import starting_in
 
-_SLICE: Final = 1_000
-"""The work between two yields."""
+_SLICE: Final = 10_000
+"""The work between two yields. It is that of many turns, because this search finds the best repairs if it ends."""
 
 
 def search_window(
