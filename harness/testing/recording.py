@@ -14,8 +14,9 @@ from typing import Any, Final, TypeVar
 
 from msgspec.structs import replace
 
-from gong.checker import Budget, Model, find_model
+from gong.checker import Budget, Model, find_model, model_of
 from gong.checker.assumptions import NO_ASSUMPTIONS, Assumptions
+from gong.checker.models.classes.model import class_model
 from gong.harness.testing.errors import Misuse, UncheckedCall
 from gong.history import Call, Info, Operation, Recorder, Recording, pair
 from gong.history.event import Value
@@ -65,7 +66,7 @@ class SharedRecording(Recording[Any]):
         client: T,
         methods: Mapping[str, str | Call] | None = None,
         *,
-        model: str | Model | None = None,
+        model: str | Model | type | None = None,
         refuses: tuple[type[BaseException], ...] = (),
         consistency: str | None = None,
         node: str | Callable[[], str | None] | None = None,
@@ -79,7 +80,7 @@ class SharedRecording(Recording[Any]):
             methods: the operation for each method, as for `gong.record`. By default, the methods
                 named after operations of the model are recorded. If a method takes a key, the key
                 must be its first argument.
-            model: the model, or its name, against which the history is checked when the test ends.
+            model: the model, its name or an ordinary class, against which the history is checked when the test ends.
             refuses: the exceptions that mean that an operation certainly did not take effect. After
                 any other exception, the outcome is unknown.
             consistency: the guarantee to check, as for `gong.check`. It requires `model`.
@@ -99,7 +100,9 @@ class SharedRecording(Recording[Any]):
             methods = self._named_as_in_the_model(client)
         self.is_used = True
         calls = {
-            name: _call(how, getattr(client, name), refuses) if isinstance(how, str) else how
+            name: _call(how, getattr(client, name), refuses, self.model)
+            if isinstance(how, str)
+            else how
             for name, how in methods.items()
         }
         calls = {name: replace(call, node=call.node or node) for name, call in calls.items()}
@@ -117,10 +120,11 @@ class SharedRecording(Recording[Any]):
         """Record another client, using the methods named after the model's operations."""
         return self(another)
 
-    def judge_by(self, model: str | Model, consistency: str | None = None) -> None:
+    def judge_by(self, model: str | Model | type, consistency: str | None = None) -> None:
         """Set the model and the guarantee to check. A recording can have only one model."""
         __tracebackhide__ = True
         model = find_model(model) if isinstance(model, str) else model
+        model = model_of(model) if isinstance(model, type) else model
         if self.model is not None and model.name != self.model.name:
             raise Misuse(
                 f"this test already uses model {self.model.name}, and everything that it records "
@@ -203,12 +207,17 @@ class Marks(Recorder):
         return super().annotate(name, f, value, node=node)
 
 
-def _call(f: str, method: Callable[..., Any], refuses: tuple[type[BaseException], ...]) -> Call:
+def _call(
+    f: str,
+    method: Callable[..., Any],
+    refuses: tuple[type[BaseException], ...],
+    model: Model | None,
+) -> Call:
     """Describe how to record the operation `f`. Its key, if it has one, is the first argument."""
-    takes = _ARGUMENTS.get(f)
-    if takes is None:
+    takes, parameters = _ARGUMENTS.get(f), _parameters(method)
+    own = model and class_model(model)
+    if takes is None or (own and own.fits(f, len(set(parameters) - _HOW_LONG))):
         return Call(f, refuses=refuses)
-    parameters = _parameters(method)
 
     def key(*args: Any, **named: Any) -> Any:  # noqa: ANN401 - as the method takes them
         given = _values(parameters, args, named)

@@ -92,3 +92,16 @@ def test_a_client_stays_on_its_thread_and_uses_the_keys_of_its_run(store):
 def test_a_fault_without_a_hook_is_refused(store):
     with pytest.raises(Misuse, match="must implement `kill` and `start`"):
         store.kill(1)
+
+
+def test_a_class_receives_the_key_as_an_argument_only_if_its_method_has_room():
+    class Store:
+        def put(self, key, value): ...
+
+    class Register:
+        def put(self, value): ...
+
+    for kind, expected in ((Store, (None, ["x", 1])), (Register, ("x", 1))):
+        recording = SharedRecording()
+        recording(Store(), model=kind).put("x", 1)
+        assert [(one.key, one.value) for one in recording.operations] == [expected]
