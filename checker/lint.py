@@ -5,11 +5,12 @@ make a history unreadable, such as a response without an invocation, are rejecte
 """
 
 from collections.abc import Collection, Hashable, Iterable, Iterator, Sequence
+from contextlib import suppress
 from itertools import pairwise
 from typing import Any, Final, Protocol, runtime_checkable
 
 from gong.checker.answers import is_unused
-from gong.checker.budget import Budget
+from gong.checker.budget import Budget, Meter
 from gong.checker.check import check
 from gong.checker.errors import CheckerError
 from gong.checker.guarantee import GuaranteeModel
@@ -17,11 +18,12 @@ from gong.checker.input.beginning import LOOKED_AT
 from gong.checker.input.coverage import coverage_warnings
 from gong.checker.input.interpretation import doubtful_failures, interpreted
 from gong.checker.input.scope import annotations_of
+from gong.checker.limits import LimitReached, limited
 from gong.checker.model import Model, as_written, defines
-from gong.checker.models.built_in import traits_of
+from gong.checker.models.built_in import is_built_in, traits_of
 from gong.checker.models.names import GETS, OVERWRITES, PUTS, an_operation
 from gong.checker.values import show, token
-from gong.checker.verdict import Invalid, Linearizable, NotLinearizable, Valid, Verdict
+from gong.checker.verdict import Invalid, Linearizable, NotLinearizable, Undecided, Valid, Verdict
 from gong.history import History, Operation, Outcome
 from gong.history.operation import READS, is_transaction
 
@@ -111,7 +113,20 @@ def lint(
     found += doubtful_failures(history, model)
     if isinstance(verdict, Linearizable) and verdict.caveat:
         found.append(verdict.caveat)
+    if isinstance(verdict, Undecided) and not is_built_in(model):
+        found += _advice(operations, model)
     return [*found, *coverage]
+
+
+def _advice(operations: list[Operation], model: Model) -> list[str]:
+    from gong.checker.input.class_mistakes import class_advice  # noqa: PLC0415 - only for a user's model
+    from gong.checker.models.classes.model import class_model  # noqa: PLC0415
+
+    if (own := class_model(model)) is not None:
+        # The check has used up its time, and a method may be slow.
+        with suppress(LimitReached), limited(Meter(Budget(time_limit_s=_HINT_CHECK_S_MAX))):
+            return list(class_advice(operations, own))
+    return []
 
 
 def _failed_timeouts(history: History, verdict: Verdict | None) -> Iterator[str]:

@@ -4,15 +4,16 @@ A check copies objects and goes back to old ones. That is only right if a copy b
 and does so each time. This module compares the copies with one object that is never copied.
 """
 
-from collections.abc import Hashable, Sequence
+from collections.abc import Hashable, Iterator, Sequence
 from contextlib import suppress
 from typing import Final, NoReturn
 
 from msgspec.structs import replace
 
 from gong.checker.errors import ModelError, StepError
+from gong.checker.input.trials import attempt, in_likely_order, sample
 from gong.checker.limits import watched
-from gong.checker.model import UNKNOWN, Action, Model
+from gong.checker.model import ILLEGAL, UNKNOWN, Action, Model
 from gong.checker.models.classes.model import ClassModel, class_model
 from gong.checker.models.classes.orders import Ascending, Descending
 from gong.checker.models.classes.results import readable
@@ -56,6 +57,31 @@ def reject_class_mistakes(operations: Sequence[Operation], model: Model) -> None
             _refuse(own, action, f"returned {show(result)}, but {show(again)} on an equal object")
         if token(readable(value)) != token(readable(restored(after))):
             _refuse(own, action, "changed two equal objects in different ways")
+
+
+def class_advice(operations: Sequence[Operation], model: ClassModel) -> Iterator[str]:
+    """Yield the changes to a class that would shorten a search which was undecided."""
+    states: dict[Hashable, Snapshot] = {}
+    changes: dict[str, bool] = {}
+    for operation in sample(in_likely_order(operations, model)):
+        action, part = replace(model.action(operation), output=UNKNOWN), model.partition(operation)
+        state = states.get(part, model.initial)
+        if (after := attempt(model, state, action)) is not ILLEGAL:
+            states[part] = after
+            changes[action.f] = changes.get(action.f, False) or after != state
+    for f in (f for f in changes if not changes[f] and not model.is_observer(Action(f))):
+        yield (
+            f"{model.name}.{f} appears to change nothing. If so, mark it with @gong.read_only, "
+            f"which shortens the search ({model.place(f)})"
+        )
+    start, ends = restored(model.initial), [restored(state) for state in states.values()]
+    for name in model.iterated(operations):
+        if any(list(getattr(end, name, None) or ()) != list(getattr(start, name)) for end in ends):
+            yield (
+                f"a method of {model.name} iterates over self.{name}, so each order in which it "
+                "gains keys is another state. If that order does not matter, create all keys in "
+                "__init__, or sort the dictionary after each insertion"
+            )
 
 
 def _refuse(model: ClassModel, action: Action, what: str) -> NoReturn:

@@ -127,7 +127,13 @@ class ClassModel(Model):
         names = [name for name in self.dictionaries() if name not in self._iterated]
         if self._unordered or not names:
             return self
-        start, seen = self.without_orders(tuple(names)).initial, list[str]()
+        iterated = self.iterated(operations)
+        left = tuple(name for name in names if name not in iterated)
+        return self.without_orders(left) if left else self
+
+    def iterated(self, operations: Iterable[Operation]) -> list[str]:
+        """Return the `dictionaries` over which a method iterates in one run of the operations."""
+        start, seen = self.without_orders(tuple(self.dictionaries())).initial, list[str]()
         objects: dict[Hashable, object] = {}
         for one in watched(sorted(operations, key=lambda one: one.return_ or one.call)):
             if one.outcome is not Outcome.FAILED and one.f in self._parameters:
@@ -135,8 +141,7 @@ class ClassModel(Model):
                     objects[part] = restored(start)
                 with suppress(StepError):  # this need not be a valid order
                     self._call(objects[part], self.action(one), seen)
-        left = tuple(name for name in names if name not in seen)
-        return self.without_orders(left) if left else self
+        return list(dict.fromkeys(seen))
 
     def dictionaries(self) -> list[str]:
         """Return the attributes that start with a dictionary to which nothing else refers."""

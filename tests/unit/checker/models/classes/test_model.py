@@ -13,7 +13,7 @@ from pathlib import Path
 import pytest
 
 import gong
-from gong.checker import ModelError, OperationError
+from gong.checker import ModelError, OperationError, lint
 from gong.history.rich_values import Instance
 from tests.support.checker.classes import Bank, Cache, Groups, Seats, Stock
 from tests.support.strategies import operation
@@ -362,6 +362,19 @@ def test_the_page_shows_what_its_example_finds(tmp_path):
     model = gong.find_model(str(tmp_path / "seats.py"))
     found = gong.check(gong.load(tmp_path / "history.jsonl"), model).counterexample
     assert f"is a *{found.anomaly}*" in section
+
+
+def test_an_undecided_check_says_how_the_class_could_be_faster():
+    class Points(Seats):
+        def seats(self):
+            return sorted(self.taken)
+
+    history = in_turn(("book", ["1A", "Ann"], True), ("seats", None, ["1A"]))
+    undecided = gong.Undecided("the time limit was reached")
+    mark, order = lint(history, gong.model_of(Points), undecided)
+    assert mark.startswith("Points.seats appears to change nothing")
+    assert "iterates over self.taken" in order
+    assert lint(history[:1], gong.model_of(Seats), undecided) == []
 
 
 def test_a_state_is_shown_by_its_attributes():
