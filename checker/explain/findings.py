@@ -159,10 +159,12 @@ class Differs(Struct, frozen=True):
 
 
 class Fault(Struct, frozen=True):
-    """Writes that may have had no effect, or one that may have taken effect twice."""
+    """A write that may have had no effect, have taken effect twice, or have been undone."""
 
-    writes: tuple[Mention, ...]
+    write: Mention
     is_repeated: bool
+    undone: int = 0
+    """If the object went back to its state before the write: the number of writes that it lost by that."""
 
 
 class FaultyWrites(Struct, frozen=True):

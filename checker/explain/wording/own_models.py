@@ -44,11 +44,11 @@ def _(found: findings.Differs, timeline: Timeline) -> Words:
 @words_for.register
 def _(found: findings.FaultyWrites, timeline: Timeline) -> Words:
     step, (fault, *others) = timeline.step(found.culprit), found.faults
-    writes = timeline.several(fault.writes)
-    summary = f"the result of {step} does not show the effect of {writes}"
+    write = timeline.step(fault.write)
+    summary = f"the result of {step} does not show the effect of {write}"
     anomaly = Anomaly.LOST_WRITE
     if fault.is_repeated:
-        anomaly, summary = Anomaly.DUPLICATE_WRITE, f"{writes} appears to have taken effect twice"
+        anomaly, summary = Anomaly.DUPLICATE_WRITE, f"{write} appears to have taken effect twice"
     how = "is impossible" if found.difference is None else differs(found.difference)
     difference = f"The result of {step} {how}."
     right = f"It would be right if {_supposed(fault, timeline)}"
@@ -64,8 +64,13 @@ def _(found: findings.FaultyWrites, timeline: Timeline) -> Words:
 
 
 def _supposed(fault: findings.Fault, timeline: Timeline) -> str:
-    what = "taken effect twice" if fault.is_repeated else "not taken effect"
-    return f"{timeline.several(fault.writes)} had {what}"
+    step = timeline.step(fault.write)
+    if fault.undone > 1:
+        others = "write" if fault.undone == 2 else f"{fault.undone - 1} writes"
+        return f"{step} and the next {others} had been undone"
+    if fault.undone:
+        return f"{step} had been undone"
+    return f"{step} had {'taken effect twice' if fault.is_repeated else 'not taken effect'}"
 
 
 def _in_part(found: findings.Differs, step: str) -> str:

@@ -89,7 +89,7 @@ def with_faulty_writes(found: Counterexample, faulty: FaultyWrites) -> Counterex
         and not first.is_repeated
     ):
         listed = {step.operation for step in found.details.steps}
-        if listed.issuperset(one.operation.index for one in first.writes):
+        if first.write.operation.index in listed:
             return found
     shown = sorted({*found.operations, *(step.operation for step in details.steps)})
     return replace(found.explained(details), operations=tuple(shown))

@@ -1,7 +1,8 @@
 """Find the write whose loss or repetition explains a violation of a user's model.
 
 gong does not know what such a model's operations mean, so it experiments. It takes a valid order of the
-operations before the violation, and replays it without a write, or with that write twice. A change that brings
+operations before the violation, and replays it without a write, with that write twice, or with a
+rollback to the state before it. A change that brings
 the impossible result closer is a *hypothesis*. The search then checks the history with that change, some way
 beyond the violation. This only chooses what the explanation shows; the verdict does not depend on it.
 """
@@ -31,7 +32,7 @@ from gong.history import Operation, Outcome
 from gong.history.ranks import with_distinct_ranks
 
 _WORK_MAX: Final = 6_000_000
-"""The work for everything. The first order, and the replays, may each take a third."""
+"""The work for everything. The first order may take a third."""
 
 _SEARCH_WORK: Final = 400_000
 """The work for checking one hypothesis. A right one rarely needs a tenth of that."""
@@ -45,10 +46,13 @@ _AFTER: Final = 60
 _MISFITS_MAX: Final = 6
 """A replay ends when more earlier results than this contradict its change."""
 
-_RUN_MAX: Final = 5
-"""The most consecutive writes that are tried as lost together, as after a failover."""
+_RECENT: Final = 10
+"""A rollback is tried at this many of the last positions, and where the last two outcomes became unknown."""
 
-_TESTED_MAX: Final = 12
+_UNDONE_MAX: Final = 60
+"""A rollback is tried over at most this many writes, and over all."""
+
+_TESTED_MAX: Final = 16
 
 _COMPARED: Final = 5
 """This many hypotheses are checked even if the first fits, because the results may allow several."""
@@ -63,6 +67,8 @@ class _Hypothesis(NamedTuple):
     """The position in the order at which the change makes the culprit legal, if a replay has shown one."""
     is_late: bool = False
     """Whether the repetition comes long after the write. That explains much, so it is the last choice."""
+    rollback: tuple[int, int] | None = None
+    """For writes that took effect and were then undone: the position of the first, and that of the rollback."""
 
 
 class _Outcome(NamedTuple):
@@ -137,28 +143,28 @@ class _Experiments:
         outcomes: list[_Outcome] = []
         with suppress(LimitReached):  # what has been found is still right
             for hypothesis in self._ranked()[:_TESTED_MAX]:
-                if len(outcomes) >= _COMPARED and any(one.reach == inf for one in outcomes):
+                is_explained = any(one.reach == inf for one in outcomes)
+                if is_explained and len(outcomes) >= _COMPARED:
                     break
-                outcomes.append(_Outcome(hypothesis, self._reach(hypothesis)))
-        reach = max((one.reach for one in outcomes), default=0)
-        if reach <= self._end:
+                if not (is_explained and hypothesis.rollback):
+                    outcomes.append(_Outcome(hypothesis, self._reach(hypothesis)))
+        outcomes = [one for one in outcomes if one.reach > self._end]
+        # If the later results are valid as they are, only the culprit's may be wrong.
+        is_alone = any(one.reach < inf for one in outcomes) and self._reach(None) == inf
+        if is_alone:
+            outcomes = [o for o in outcomes if o.reach == inf or not o.hypothesis.rollback]
+        if not outcomes:
             return None
+        missed = [o for o in outcomes if not (o.hypothesis.is_repeated or o.hypothesis.rollback)]
+        if is_alone and missed and all(one.reach < inf for one in missed):
+            hypothesis, reach = missed[0]
+            swapped = self._culprit_as_lost(hypothesis.writes[0])
+            return swapped or self._finding([hypothesis], reach, is_stale=True)
+        reach = max(one.reach for one in outcomes)
         chosen = [one.hypothesis for one in outcomes if one.reach == reach]
-        missed = [o for o in outcomes if o.reach > self._end and not o.hypothesis.is_repeated]
-        # If later results need a write that the culprit lacks, only that one result may be wrong.
-        is_stale = (
-            bool(missed)
-            and all(one.reach < inf for one in missed)
-            and self._reach(None) >= max(reach, *(one.reach + 1 for one in missed))
-        )
-        if is_stale and (swapped := self._culprit_as_lost(missed[0].hypothesis.writes[-1])):
-            return swapped
-        if is_stale:
-            reach, chosen = missed[0].reach, [missed[0].hypothesis]
-        chosen.sort(key=lambda one: (one.is_late, len(one.writes), one.is_repeated))
-        kind = chosen[0].is_late, len(chosen[0].writes)
-        fewest = [one for one in chosen if (one.is_late, len(one.writes)) == kind]
-        return self._finding(fewest[:_SHOWN_MAX], reach, is_stale=is_stale)
+        chosen.sort(key=lambda one: (one.is_late, bool(one.rollback), one.is_repeated))
+        others = [one for one in chosen[1:] if not (one.is_late or one.rollback)]
+        return self._finding([chosen[0], *others][:_SHOWN_MAX], reach, is_stale=False)
 
     def _culprit_as_lost(self, other: Operation) -> FaultyWrites | None:
         """Of two updates that both started from one state, the lost one may have been the last to return."""
@@ -169,7 +175,7 @@ class _Experiments:
         if self._reach(lost) < inf:
             return None
         rejected = replace(mention(other, model), is_rejected=True)
-        fault = Fault((mention(self._culprit, model),), is_repeated=False)
+        fault = Fault(mention(self._culprit, model), is_repeated=False)
         return FaultyWrites(rejected, (fault,), closest_difference(rejected, [after]), 0, None)
 
     def _finding(self, chosen: list[_Hypothesis], reach: float, *, is_stale: bool) -> FaultyWrites:
@@ -182,8 +188,12 @@ class _Experiments:
         rejected = replace(mention(culprit, model), is_rejected=True)
         at = chosen[0].position
         faults = (
-            Fault(tuple(mention(self._by_index[w.index], model) for w in writes), is_repeated)
-            for writes, is_repeated, *_ in chosen
+            Fault(
+                mention(self._by_index[one.writes[0].index], model),
+                one.is_repeated,
+                undone=len(one.writes) if one.rollback else 0,
+            )
+            for one in chosen
         )
         return FaultyWrites(
             rejected,
@@ -224,7 +234,9 @@ class _Experiments:
             expected.append(found)
         return min(gaps), expected
 
-    def _replayed(self, start: int, state: State) -> tuple[list[State], int] | None:
+    def _replayed(
+        self, start: int, state: State, misfits_max: int = _MISFITS_MAX
+    ) -> tuple[list[State], int] | None:
         """Replay from a position. Return the states that the culprit can meet, and the number of misfits.
 
         Return None if the change is overwritten before the culprit, or is contradicted too often.
@@ -233,7 +245,7 @@ class _Experiments:
         for at in range(start, len(self._order)):
             if at >= self._first:
                 states.append(state)
-            elif misfits > _MISFITS_MAX or state == self._states[at]:
+            elif misfits > misfits_max or state == self._states[at]:
                 return None
             state, fits = self._forced(state, at)
             misfits += not fits and at < self._first
@@ -256,31 +268,54 @@ class _Experiments:
             if at < self._first:  # a retry may arrive much later
                 again = self._forced(states[self._first], at)[0]
                 yield _Hypothesis(write, is_repeated=True, is_late=True), self._first, again
-        for age in range(min(len(writes), _BEFORE)):
-            for length in range(2, min(_RUN_MAX, len(writes) - age) + 1):
-                places = writes[age : age + length][::-1]
-                lost = tuple(order[at] for at in places)
-                yield _Hypothesis(lost, is_repeated=False), places[-1] + 1, states[places[0]]
+
+    def _rollbacks(self) -> Iterator[tuple[tuple[float, ...], _Hypothesis]]:
+        """Yield the shortest returns to an earlier state that make the culprit legal, each with its score."""
+        order, states = self._order, self._states
+        crashes = [one.call for one in self._part if one.return_ is None and one.call < self._end]
+        places = [sum(one.call < call for one in order) for call in sorted(crashes)[-2:]]
+        places += range(min(len(order), self._first + 2), max(0, self._first - _RECENT), -1)
+        for at in dict.fromkeys(places):
+            writes = [one for one in reversed(range(at)) if states[one] != states[one + 1]]
+            for starts in (writes[:_UNDONE_MAX], writes[1:][-1:]):
+                for start in starts:
+                    replayed = self._replayed(at, states[start], misfits_max=0)
+                    if replayed is None or (found := self._gap(replayed[0]))[0]:
+                        continue
+                    undone = tuple(order[one] for one in reversed(writes) if one >= start)
+                    position = max(at, self._first) + len(found[1])
+                    yield (
+                        (replayed[1], len(undone)),
+                        _Hypothesis(undone, False, position, rollback=(start, at)),
+                    )
+                    break
 
     def _ranked(self) -> list[_Hypothesis]:
         _, usual = self._gap(self._states[self._first :])
-        scores: dict[tuple[tuple[int, ...], bool], tuple[tuple[float, ...], _Hypothesis]] = {}
-        with suppress(LimitReached), limited(self._meter.allowing(_WORK_MAX // 3)):
+        scores: dict[tuple[int, bool], tuple[tuple[float, ...], _Hypothesis]] = {}
+        with suppress(LimitReached), limited(self._meter.allowing(_WORK_MAX // 4)):
             for hypothesis, start, state in self._changes():
                 if (replayed := self._replayed(start, state)) is None:
                     continue
                 gap, expected = self._gap(replayed[0])
-                if gap and (len(hypothesis.writes) > 1 or all(one in usual for one in expected)):
+                if gap and all(one in usual for one in expected):
                     continue
-                name = tuple(one.index for one in hypothesis.writes), hypothesis.is_repeated
-                score = gap > 0, len(hypothesis.writes) > 1, hypothesis.is_late, replayed[1], gap
+                name = hypothesis.writes[0].index, hypothesis.is_repeated
+                score = gap > 0, hypothesis.is_late, replayed[1], gap
                 if name not in scores or score < scores[name][0]:
                     position = None if gap else max(start, self._first) + len(expected)
                     scores[name] = score, hypothesis._replace(position=position)
-        ranked = sorted(scores.values(), key=lambda pair: pair[0])
-        fitting = [hypothesis for score, hypothesis in ranked if not score[0] and not score[1]]
-        others = [hypothesis for score, hypothesis in ranked if score[0] or score[1]]
-        return [*fitting, *self._in_flight(), *others]
+        scored = []
+        with suppress(LimitReached), limited(self._meter.allowing(_WORK_MAX // 8)):
+            for pair in self._rollbacks():
+                scored.append(pair)  # noqa: PERF402 - a limit keeps those so far
+        rollbacks = [one for _, one in sorted(scored, key=lambda pair: pair[0])]
+        ranked = [one for _, one in sorted(scores.values(), key=lambda pair: pair[0])]
+        fitting = [one for one in ranked if one.position is not None and not one.is_late]
+        others = [one for one in ranked if one not in fitting]
+        # The shortest rollbacks come first, but a restart may have undone everything.
+        rollbacks = rollbacks[:3] + rollbacks[3:][-2:]
+        return [*fitting[:_COMPARED], *rollbacks, *self._in_flight(), *others]
 
     def _in_flight(self) -> Iterator[_Hypothesis]:
         """Yield the repetitions of the updates that the order need not have, such as the culprit."""
@@ -302,6 +337,9 @@ class _Experiments:
         cut = next((at for at, end in enumerate(ends) if end > earliest), len(self._order))
         cut = min([cut, *(at for at, one in enumerate(self._order) if one in writes)])
         cut = max(0, cut - _BEFORE)
+        state = self._states[cut]
+        if hypothesis is not None and hypothesis.rollback is not None:
+            state, cut = self._states[hypothesis.rollback[0]], hypothesis.rollback[1]
         settled, changed = {one.index for one in self._order[:cut]}, {one.index for one in writes}
         window = [o for o in _until(self._part, self._horizon + 1) if o.index not in settled]
         if hypothesis is None:
@@ -313,7 +351,7 @@ class _Experiments:
             )
         else:
             window = [one for one in window if one.index not in changed]
-        stuck = _first_unexplained(window, Restarted(self._model, self._states[cut]), self._meter)
+        stuck = _first_unexplained(window, Restarted(self._model, state), self._meter)
         return inf if stuck is None else self._by_index[stuck].return_ or 0
 
 

@@ -48,7 +48,12 @@ def test_later_results_tell_a_lost_write_from_a_stale_read():
 
 def test_a_repeated_write_and_several_lost_ones_are_named():
     assert explained(Stock, *ADDS, *counts(121, 121)) == (Anomaly.DUPLICATE_WRITE, [1, 3])
-    assert explained(Stock, *ADDS, *counts(1, 1)) == (Anomaly.LOST_WRITE, [1, 2, 3])
+    assert explained(Stock, *ADDS, *counts(1, 1)) == (Anomaly.LOST_WRITE, [1, 3])
+
+
+def test_a_write_that_was_read_and_then_rolled_back_is_named():
+    rows = [*ADDS, *counts(111, 11), ("add", ["a", 1000], None), *counts(1011)]
+    assert explained(Stock, *rows) == (Anomaly.LOST_WRITE, [2, 4])
 
 
 def test_no_write_is_blamed_for_a_result_that_none_explains():
