@@ -245,7 +245,7 @@ LONG = [f"entry-{number}" for number in range(20)]
         (
             everyday_models.Journal(),
             [*(("append", one, None) for one in LONG), ("read", None, [*LONG, "entry-3"])],
-            'No valid order: the result of step 1 has the unexpected entry "entry-3".',
+            "Duplicate write: step 1 appears to have taken effect twice.",
         ),
         (
             everyday_models.Journal(),
