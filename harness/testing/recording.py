@@ -215,7 +215,7 @@ def _call(
 ) -> Call:
     """Describe how to record the operation `f`. Its key, if it has one, is the first argument."""
     takes, parameters = _ARGUMENTS.get(f), _parameters(method)
-    own = model and class_model(model)
+    own = None if model is None else class_model(model)
     if takes is None or (own and own.fits(f, len(set(parameters) - _HOW_LONG))):
         return Call(f, refuses=refuses)
 
