@@ -91,7 +91,8 @@ def with_faulty_writes(found: Counterexample, faulty: FaultyWrites) -> Counterex
         listed = {step.operation for step in found.details.steps}
         if first.write.operation.index in listed:
             return found
-    shown = sorted({*found.operations, *(step.operation for step in details.steps)})
+    named = (faulty.culprit, *(fault.write for fault in faulty.faults))
+    shown = sorted({*found.operations, *(one.operation.index for one in named)})
     return replace(found.explained(details), operations=tuple(shown))
 
 
