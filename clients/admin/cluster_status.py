@@ -240,6 +240,8 @@ async def _look_at(shard: int, located: Located, protocol: str) -> View:
                     silent[info.replica] = f"{address} is replica {status.replica}"
                     return
                 statuses[status.replica] = status
+                if status.change.startswith(LOADING):
+                    return  # it would refuse other requests
                 with suppress(CannotConnect):  # An older version does not know these requests.
                     replies[status.replica] = await replica.ask(ClusterRequest(), ClusterReply)
                     conditions[status.replica] = await replica.ask(
@@ -303,7 +305,7 @@ def _unheard(
             for link in reply.links:
                 if link.replica == replica and (not link.is_open or link.refused_because):
                     reasons.setdefault(_why(link, status), []).append(other)
-        if reasons:
+        if reasons and not status.change.startswith(LOADING):  # it opens its peer port later
             found[replica] = "; ".join(
                 f"{' and '.join(f'replica {other}' for other in others)} cannot reach it at {why}"
                 for why, others in reasons.items()

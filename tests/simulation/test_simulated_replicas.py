@@ -124,11 +124,12 @@ def test_an_answer_from_a_state_older_than_the_query_is_seen(mutant: str, rule: 
 @pytest.mark.slow
 @pytest.mark.parametrize("kind", [Kind.CLOCK_STEP, Kind.CLOCK_STROBE])
 def test_a_wall_clock_fault_takes_effect_when_the_clock_is_read(kind: Kind) -> None:
-    wrong = fault(kind, amount=SECOND, target=3)
+    # Replica 2 is frozen in the liveness phase, so that it logs no election then.
+    wrong = fault(kind, amount=SECOND, target=2)
     calm = run(world(wrong))
     assert calm.failure is None
     assert kind.value not in calm.effects  # it had nothing to log
-    crash = Fault(number=2, kind=Kind.CRASH, at=870 * MS, target=3, until=890 * MS)
+    crash = Fault(number=2, kind=Kind.CRASH, at=870 * MS, target=2, until=890 * MS)
     outcome = run(world(wrong, crash))
     assert outcome.failure is None
     assert outcome.effects[kind.value] > 0

@@ -20,7 +20,10 @@ from gong.clients.connection import CannotConnect
 from gong.harness.cli import ExitCode, main
 from gong.node.types import LOST_DISK, Address, ReplicaId, ReplicaInfo
 from gong.node.wire.messages import (
+    LOADING,
+    AddRequest,
     ChangeReply,
+    ConditionReply,
     Located,
     PeerState,
     RemoveRequest,
@@ -398,3 +401,36 @@ def test_the_status_says_why_a_shard_cannot_serve(protocol, statuses, problem):
     view = View((info(1), info(2), info(3)), by_id, protocol=protocol)
     assert problem in to_json(view)["problem"]
     assert (to_lines(view)[-1] == view.problem) == bool(view.problem) == bool(problem)
+
+
+def test_full_disks_and_progress_are_shown() -> None:
+    full = ConditionReply(is_disk_full=True, lacks_snapshot_space=False, lag="")
+    conditions = {1: full, 2: dataclasses.replace(full, lag="it has half")}
+    statuses = {1: linked(1, 2, 3, leader=1), 2: linked(2, 1, leader=1), 3: linked(3, 1, leader=1)}
+    view = View((info(1), info(2), info(3)), statuses, conditions=conditions)
+    assert to_lines(view)[-4:] == [
+        "replica 1: its disk is full, so it accepts no writes",
+        "replica 2: its disk is full, so it accepts no writes",
+        "replica 2: it is catching up: it has half",
+        "writes cannot succeed: the disk is full on 2 of 3 replicas",
+    ]
+    assert [each["is_disk_full"] for each in to_json(view)["replicas"]] == [True, True, None]
+
+
+def test_a_loading_replica_is_not_shown_as_a_follower() -> None:
+    loading = StatusReply(1, "follower", 0, 0, None, 0, 0, 0, change=f"{LOADING} from the disk")
+    lines = to_lines(View((info(1),), {1: loading}))
+    assert lines[1].split()[:2] == ["1", "loading"]
+    assert lines[2] == "replica 1: it is loading its data from the disk"
+
+
+async def test_the_progress_of_a_new_replica_is_printed(script, autojump_clock, capsys):
+    lag = ConditionReply(is_disk_full=False, lacks_snapshot_space=False, lag="it has half")
+    adding = dataclasses.replace(led_by_one(1).statuses[1], change="members 1, 2")
+    waits = View((info(1), info(2)), {1: adding}, conditions={2: lag})
+    script([led_by_one(1), *[waits] * 30, led_by_one(1, 2, slot=9)], [""])
+    contact = Contact(Address("master", 1))
+    await admin._change(admin._Admin(contact), AddRequest(info(2)), ReplicaId(2))
+    assert (
+        capsys.readouterr().err == "gong: waiting for replica 2; it is catching up: it has half\n"
+    )
