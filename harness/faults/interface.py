@@ -37,7 +37,7 @@ class Kill:
     in_flight: int
     """The number of operations in flight at the moment of the kill."""
     new_leader_s: float | None = None
-    """Seconds until a new leader was seen; None if there was none before the next such kill."""
+    """Seconds until a new leader was seen; None if no other node took over."""
     fault: str = ""
     """The name of the fault. If that was asked for, a run needs one kill that proves something."""
     time: int | None = None

@@ -123,7 +123,7 @@ def _ended_run(
     workload = run.test.own_workload
     timeline = Timeline(history, model=workload and workload.model)
     stats = observed.fault_stats
-    stats.kills = with_elections(stats.kills, timeline.leaders)
+    stats.kills = with_elections(stats.kills, timeline)
     return EndedRun(
         test=run.test,
         options=options,

@@ -170,9 +170,10 @@ class TemplateRun(StackRun):
         observed.was_probed = True
         for command in of_kind(self._commands, Kind.PARALLEL, Kind.SERIAL):
             errors: list[str] = []
-            while command.name in self._worked and len(errors) < _PROBES_MAX:
+            nodes = [n for n in command.nodes if not self.cluster.has_finished(self._numbers[n])]
+            while nodes and command.name in self._worked and len(errors) < _PROBES_MAX:
                 await trio.sleep(len(errors) * _PROBE_PAUSE_S)
-                if not (error := await self._try_again(command)):
+                if not (error := await self._try_again(command, self._random.choice(nodes))):
                     break
                 errors.append(error)
             if len(errors) < _PROBES_MAX:
@@ -190,9 +191,8 @@ class TemplateRun(StackRun):
                 )
             )
 
-    async def _try_again(self, command: Command) -> str:
+    async def _try_again(self, command: Command, node: str) -> str:
         """Run a command without a record of it or of its assertions. Describe its failure, if any."""
-        node = request_for(command, self._random).key
         try:
             with trio.move_on_after(self._stack.operation_timeout_s):
                 status = (await self._execute(command, node, _UNREAD)).status

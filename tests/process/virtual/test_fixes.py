@@ -147,7 +147,10 @@ def test_only_a_search_shows_a_fix(job, tmp_path):
     assert "server.py changed" in result["virtual_time"]["difference"]
     assert "shows no fix" in result["answer"]
     assert f"{job[2]} --search" in result["answer"]
-    code, result = gong_run(folder, "--replay", job[2], "--search=0.01", "--jobs=1")
+    check = "--replay", job[2], "--search=0.01", "--jobs=1"
+    code, result = gong_run(folder, *check)
+    assert (code, "DEPLOY_KEY" in result["reason"]) == (2, True)
+    code, result = gong_run(folder, *check, "--own-environment")
     assert (code, result["search"]["reached"]) == (0, result["runs"])
     assert "DEPLOY_KEY" in str(result["warnings"])
 

@@ -40,6 +40,8 @@ if HOW == "abort-at-start":
     os.waitpid(in_worker(os.abort), 0)
 if HOW == "crash-at-stop":
     signal.signal(signal.SIGTERM, crash)
+if HOW == "raises-again":
+    signal.signal(15, lambda *_: (signal.signal(15, signal.SIG_DFL), signal.raise_signal(15)))
 if HOW in ("idle-worker", "killed-worker"):
     worker = in_worker(lambda: time.sleep(1e6))
     if HOW == "killed-worker":
@@ -150,7 +152,9 @@ def test_a_crash_of_any_process_in_any_phase_is_reported(run, how, options, leve
     assert result["outcome"] == ("failed" if level == "failure" else "passed")
 
 
-@pytest.mark.parametrize(("how", "notes"), [("killed-worker", True), ("idle-worker", False)])
+@pytest.mark.parametrize(
+    ("how", "notes"), [("killed-worker", True), ("idle-worker", False), ("raises-again", False)]
+)
 def test_only_a_kill_that_gong_has_not_sent_gets_a_note(run, how, notes):
     result = run(how, VIRTUAL, "--faults=kill,terminate", "--time-limit=8", "--fault-interval=2")
     assert result["outcome"] == "passed"

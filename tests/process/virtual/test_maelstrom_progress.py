@@ -36,6 +36,8 @@ for line in sys.stdin:
         heard[source] = time.time(), me in body["hears"]
     elif HOW == "busy" or any(is_recent(n) and not heard[n][1] for n in list(heard)):
         reply(type="error", code=11)
+    elif HOW == "tired" and body["type"] == "cas" and time.monotonic() > values.setdefault("end", time.monotonic() + 4):
+        reply(type="error", code=11)
     elif HOW == "primary" and me != nodes[0]:
         send(source, nodes[0], body)
     elif HOW == "late" and body["type"] == "read" and values.setdefault("first", body) is body:
@@ -44,7 +46,8 @@ for line in sys.stdin:
         send(source, "lin-kv", body)
 """
 """A node that forwards requests to the service. `primary` does so only through the first node, and
-`one-way` not while it hears a node that does not hear it. `late` responds to one read wrongly."""
+`one-way` not while it hears a node that does not hear it. `late` responds to one read wrongly, and
+`tired` soon refuses every cas."""
 
 
 @pytest.fixture
@@ -65,6 +68,11 @@ def test_a_majority_that_cannot_serve_fails_only_a_varied_run(run):
     assert "although n1, n2 were up and connected" in failed["reason"]
     assert run("primary", options)["outcome"] == "passed"
     assert run("primary", f"{options} --vary --availability 0")["outcome"] == "passed"
+
+
+def test_an_operation_must_work_again_after_healing(run):
+    result = run("tired", "--node-count 1 --nemesis pause --nemesis-interval 2 --progress-within 9")
+    assert result["reason"].startswith("no recovery: cas still failed 9 s after healing")
 
 
 def test_a_node_that_never_serves_fails(run):

@@ -21,11 +21,13 @@ void note_delivery(const World& world, const Thread& thread, int signal) {
   siginfo_t cause;
   if (is_of_gong(process) || signal == SIGURG || signal == SIGCHLD) return;
   if (ptrace(PTRACE_GETSIGINFO, thread.id, 0, &cause) < 0) return;
-  Sender& sender = process.senders[signal];
+  const auto [entry, is_first] = process.senders.try_emplace(signal);
+  Sender& sender = entry->second;
   if (cause.si_code != SI_USER && cause.si_code != SI_TKILL && cause.si_code != SI_QUEUE) {
     sender = Sender::kItself;  // through a fault or a timer
   } else if (const Thread* known = thread_known_to(world, thread, cause.si_pid)) {
-    sender = sender_of(*known->process, process);
+    // A handler may clean up and then raise the signal again, as that of etcd does.
+    if (is_first || known->process.get() != &process) sender = sender_of(*known->process, process);
   } else {  // the sender has exited, or is outside the container
     sender = cause.si_pid == 0 ? Sender::kGong : Sender::kOtherProcess;
   }

@@ -77,6 +77,15 @@ def test_a_command_that_a_fault_kills_is_no_failure_and_the_run_repeats(run):
     assert run("--replay", result["run"])[0]["replay"] == "identical"
 
 
+@pytest.mark.parametrize(("ending", "level"), [({}, "failure"), ({"finally_a": "true"}, "warning")])
+def test_a_driver_must_work_again_after_healing(run, ending, level):
+    # Only the commands after the last one of the history have their assertions go to /dev/shm.
+    driver = "case $ANTITHESIS_SDK_LOCAL_OUTPUT in /dev/shm/*) exit 3;; esac"
+    result, _ = run("--faults=pause:server", parallel_driver_a=driver, **ending)
+    found = [each["level"] for each in result["findings"] if each["kind"] == "no recovery"]
+    assert found == [level]
+
+
 def test_a_status_other_than_zero_fails_the_run_with_the_output(run):
     result, _ = run("--faults=none", serial_driver_a="sleep 1", finally_a="echo 3 rows; exit 7")
     assert result["outcome"] == "failed"

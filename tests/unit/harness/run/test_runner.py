@@ -22,10 +22,11 @@ from gong.harness.run.observations import Observed, Progress
 from gong.harness.run.phases.fail_fast import Watch
 from gong.harness.run.runner import run_cluster
 from gong.harness.run.stored.directory import RunDirectory
+from gong.harness.store.requests import perform
 from gong.harness.store.system import FIRST_LEADER_TIMEOUT_S, HEAL_TIMEOUT_S
 from gong.harness.timeline.figures import Figures
 from gong.harness.timeline.timeline import Timeline
-from gong.history import Outcome, load
+from gong.history import Fail, Outcome, load
 from gong.node.config import ClusterConfig, ReplicaConfig
 from gong.node.runtime.replica import open_replica
 from gong.node.types import Address, ReplicaId
@@ -222,6 +223,21 @@ async def test_time_counts_from_the_first_answer(
     assert min(nemesis.struck_at) > 3
     assert len(nemesis.struck_at) == 2
     assert observed.load_s > 7
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("protocol", ["multipaxos", "mdl"])
+async def test_replicas_that_refuse_puts_after_healing_have_not_recovered(
+    weather: Weather, autojump_clock: MockClock, tmp_path: Path, monkeypatch, protocol
+) -> None:
+    async def refusing(client, request):
+        if request.f == "put" and client._recorder._events is not None:  # it is a probe
+            return Fail(process=0, f="put", error="rejected")
+        return await perform(client, request)
+
+    monkeypatch.setattr("gong.harness.store.system.perform", refusing)
+    observed, _, _ = await run(tmp_path, nemesis=("kill",), protocol=protocol, time_limit_s=2)
+    assert [(each.f, each.state) for each in observed.unserved] == [("put", "broken")]
 
 
 @pytest.mark.slow

@@ -1,4 +1,6 @@
-"""An election counts however long it takes, if the history has recorded its winner."""
+"""An election counts however long it takes, if another node has won it while the leader was down."""
+
+from types import SimpleNamespace
 
 import pytest
 
@@ -10,15 +12,21 @@ S = 10**9
 
 
 @pytest.mark.parametrize(
-    ("later", "expected"),
+    ("successor", "writes", "expected"),
     [
-        ([Leader(name="n2", time=35 * S)], [25.0, None]),
-        ([Leader(name="n2", time=35 * S), Leader(name="n3", time=62 * S)], [25.0, 12.0]),
-        ([Leader(name="n2", time=62 * S)], [None, None]),
-        ([Leader(name="n9", time=35 * S, shard="other")], [None, None]),
+        (Leader(name="n2", time=35 * S), 0, 25.0),
+        (Leader(name="n2", time=41 * S), 1, 31.0),
+        (Leader(name="n2", time=41 * S), 0, None),
+        (Leader(name="n1", time=41 * S), 1, None),
+        (Leader(name="n9", time=35 * S, shard="other"), 1, None),
     ],
+    ids=["slow", "seen late", "after the restart", "the same node", "another shard"],
 )
-def test_a_kill_gets_the_next_leader_of_its_shard(later, expected):
-    kills = [Kill(1, "", 10, time=10 * S), Kill(2, "", 10, time=50 * S)]
-    found = with_elections(kills, [Leader(name="n1", time=0), *later])
-    assert [each.new_leader_s for each in found] == expected
+def test_a_kill_from_second_10_to_40(successor, writes, expected):
+    timeline = SimpleNamespace(
+        leaders=[Leader(name="n1", time=0), successor],
+        faults=[SimpleNamespace(is_crash=True, start=10 * S, end=40 * S)],
+        possible_writes=SimpleNamespace(between=lambda *_: writes),
+    )
+    [kill] = with_elections([Kill(1, "", 10, time=10 * S)], timeline)
+    assert kill.new_leader_s == expected
