@@ -49,5 +49,8 @@ class KeyedStateMachine(StateMachine, Protocol):
         together. If that is 0, the answer is exact.
         """
 
-    def response_bytes(self, body: bytes) -> int:
-        """Estimate the size of the response to a command or query. A small response may give 0."""
+    def response_bytes(self, body: bytes, ahead_bytes: int = 0) -> int:
+        """Estimate the size of the response to a command or query. A small response may give 0.
+
+        A command of `ahead_bytes` may be executed first.
+        """

@@ -155,14 +155,14 @@ class KeyValueStore:
         length = len(self._values.get(operation.key, "")) + ahead_bytes + len(operation.suffix)
         return self._too_long(length) if length > self._characters_max else ""
 
-    def response_bytes(self, body: bytes) -> int:
+    def response_bytes(self, body: bytes, ahead_bytes: int = 0) -> int:
         """Estimate the size of the response to a get or a listing. Anything else gives 0."""
         if may_be_get(body):
             try:
                 value = self._values.get(decode_operation(body).key, "")
             except WireError:
                 return 0
-            return len(value) if value.isascii() else 4 * len(value)
+            return ahead_bytes + (len(value) if value.isascii() else 4 * len(value))
         listing = decode_listing(body)
         if listing is None:
             return 0

@@ -17,9 +17,9 @@ class TakesAnyKey(Screen):
 class ExpectsSmallResponses(Screen):
     """Reserves no room for responses, so that all reads of a burst are answered at once."""
 
-    def response_bytes(self, operation: bytes) -> int:
+    def response_bytes(self, operation: bytes, ahead_bytes: int = 0) -> int:
         """Expect nothing."""
-        del operation
+        del operation, ahead_bytes
         return 0
 
 

@@ -64,9 +64,9 @@ class TaggedStore(CountingStore):
         """Return why a tagged operation may be rejected."""
         return super().rejection(body[_TAG.size :], ahead_bytes)
 
-    def response_bytes(self, body: bytes) -> int:
+    def response_bytes(self, body: bytes, ahead_bytes: int = 0) -> int:
         """Estimate the size of the response to a tagged operation."""
-        return super().response_bytes(body[_TAG.size :])
+        return super().response_bytes(body[_TAG.size :], ahead_bytes)
 
     def capture(self) -> Any:  # noqa: ANN401 - for `encode`
         """Capture the number of executed operations and the map."""

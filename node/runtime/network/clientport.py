@@ -236,6 +236,8 @@ class ClientPort:
             self._let_another_lead()
         if refusal is None:
             self._replies.expect(name, connection, size)
+            if len(body) > FREE_BYTES:
+                connection.large_command = name, len(body)
             self._counters.proposals += 1
             command = Command(client, number, request.answered, body)
             self._inbox.post(Propose(command), len(body))
@@ -251,7 +253,9 @@ class ClientPort:
             operation = screen.operation_of(request)
             if (reason := screen.misdirection(operation)) and not connection.allows_misplaced:
                 return NotExecuted(client, number, reason, None, None), 0
-            if response_bytes := screen.response_bytes(operation):
+            large, large_bytes = connection.large_command
+            ahead_bytes = large_bytes if large in connection.waiting else 0
+            if response_bytes := screen.response_bytes(operation, ahead_bytes):
                 response_bytes = min(response_bytes, connection.share_bytes)
         if response_bytes > FREE_BYTES:
             held = self._replies.bytes + self.connections.output.total

@@ -77,6 +77,8 @@ class ClientConnection(Connection):
         """Present only while the reader waits for credit."""
         self.was_refused = False
         """Whether a request was refused and the pause that follows has not yet passed."""
+        self.large_command: tuple[RequestId | None, int] = (None, 0)
+        """The latest large command and its size. While it is in flight, a read may return as much."""
         self.allows_misplaced = False
         """Whether the client may use keys of other shards."""
         self.had_share = False

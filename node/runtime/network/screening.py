@@ -35,6 +35,6 @@ class Screen:
         touched = self._application.touches(operation)
         return "" if touched is None else misdirection(touched[0], self._shard, self._shards)
 
-    def response_bytes(self, operation: bytes) -> int:
-        """Estimate the size of the response from the current state."""
-        return self._application.response_bytes(operation)
+    def response_bytes(self, operation: bytes, ahead_bytes: int = 0) -> int:
+        """Estimate the size of the response, if a command of `ahead_bytes` may come first."""
+        return self._application.response_bytes(operation, ahead_bytes)

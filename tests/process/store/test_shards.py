@@ -1,6 +1,7 @@
 """Clusters of several shards as real processes: each runs a replica of every shard."""
 
 import json
+import math
 import os
 import shutil
 import signal
@@ -13,9 +14,12 @@ import pytest
 import trio
 
 from gong.clients import KvClient, open_client, shard_of
+from gong.clients.admin.discovery import Contact
+from gong.clients.admin.misplaced import open_shards
 from gong.clients.connection import CannotConnect, locate
 from gong.harness.store.cluster import MASTER_NODE
 from gong.node.types import Address, ReplicaId
+from gong.node.wire.kv import Put, encode_operation
 from tests.support.processes import (
     PATIENT,
     TIMEOUT_S,
@@ -150,6 +154,23 @@ async def test_processes_that_each_lost_another_replica_do_not_wait_for_each_oth
             assert len(keys) == 3
             for key in keys.values():
                 await KvClient(client).put(key, "v")
+
+
+async def test_admin_finds_a_misplaced_key_and_relocates_it(tmp_path: Path) -> None:
+    async with running_cluster(tmp_path, shards=2) as running:
+        master = master_of(running)
+        assert shard_of("a", 2) == 1
+        async with open_shards(await Contact(master).find(), TIMEOUT_S) as shards:
+            await shards._direct[0].execute(encode_operation(Put("a", "v")), math.inf)
+        options = ("--master", master, "--timeout", TIMEOUT_S)
+        before = await gong("admin", "check", *options)
+        assert before.code == 1, before.out + before.err
+        assert "misplaced: 'a' is in shard 0, but belongs to shard 1" in before.out
+        moved = await gong("admin", "relocate", *options)
+        assert (moved.code, moved.out) == (0, "keys moved: 1\n"), moved.err
+        after = await gong("admin", "check", "--json", *options)
+        assert json.loads(after.out)["misplaced"] == {"count": 0, "first": [], "reason": ""}
+        assert (await gong("kv", "get", "a", *options)).out == "v\n"
 
 
 async def test_a_process_may_be_stopped_while_one_of_its_replicas_waits(tmp_path: Path) -> None:

@@ -225,6 +225,16 @@ async def test_large_responses_wait_for_room(autojump_clock, way):
         assert cluster.running[1].counters.refused == 0
 
 
+@pytest.mark.slow
+async def test_so_do_the_responses_to_reads_of_a_value_that_is_still_in_flight(autojump_clock):
+    async with memory_cluster("mdl") as cluster, open_client(cluster.shards[0]) as client:
+        cluster.running[1].client_port.connections.output._bytes_max = 16 * len(HALF)
+        async with KvClient(client).session() as session:
+            _, *reads = [session.put(A, HALF), *(session.get(A) for _ in range(60))]
+        assert [handle.result() for handle in reads] == [HALF] * 60
+        assert cluster.running[1].counters.refused == 0
+
+
 @pytest.mark.parametrize("protocol", PROTOCOLS)
 async def test_a_rejected_call_does_not_affect_concurrent_calls(autojump_clock, protocol):
     async with cluster_for(protocol) as cluster, performer(protocol, cluster) as perform:

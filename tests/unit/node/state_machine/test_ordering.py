@@ -18,9 +18,11 @@ from gong.node.dispatch import (
     read_dispatch,
     read_entry,
 )
+from gong.node.state_machine.kv import KeyValueStore
 from gong.node.state_machine.ordering import OrderedStateMachine
 from gong.node.state_machine.sessions import Told
 from gong.node.types import OPEN_SESSION, ClientId, Command, RequestNumber
+from gong.node.wire.kv import Done, Get, Put, encode_operation, is_invalid
 from gong.node.wire.messages import Executed, Expired, Failed, Opened
 
 _TERM = (1, 1)
@@ -98,6 +100,19 @@ def test_an_announced_operation_is_placed_without_its_body() -> None:
     assert it.machine.standing(a, RequestNumber(1)) is Standing.PLACED
     assert it.machine.announced() == []
     assert it.machine.clock == 5
+
+
+def test_a_log_in_which_a_session_goes_on_after_a_rejection_is_executed_as_it_was_written() -> None:
+    """Leaders up to 0.6.0 placed such operations, and clients have seen what followed them."""
+    it, store = It(), KeyValueStore()
+    it.machine = OrderedStateMachine(store)
+    a = it.open(7)
+    it.begin()
+    (first,) = it.enter(a, 1, _place(1, 1, body=b"not an operation"))
+    it.enter(a, 2, _place(2, 2, body=encode_operation(Put("k", "v"))))
+    assert isinstance(first, Executed)
+    assert is_invalid(first.body)
+    assert store.apply(Get("k")) == Done("v")
 
 
 def test_a_decision_that_does_not_follow_the_last_one_is_void() -> None:
