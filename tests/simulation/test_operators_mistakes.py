@@ -263,7 +263,7 @@ def test_a_client_that_reaches_one_of_many_replicas_is_served(seed: int) -> None
         ("core", "old-copy-unnoticed", 73),
         ("core", "settings-not-compared", 334),
         ("core", "protocols-not-compared", 28),
-        ("runtime", "file-makes-members", 134),
+        ("runtime", "file-makes-members", 144),
         ("runtime", "old-copy-unnoticed", 42),
         ("runtime", "sends-everybody-away", 8),
         ("runtime", "takes-misdirected-links", 5),
