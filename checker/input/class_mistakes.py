@@ -49,7 +49,8 @@ def reject_class_mistakes(operations: Sequence[Operation], model: Model) -> None
                 _reject_order_of_sets(own, state, action)
             if token(real := own.call(original, action)) != token(result):
                 _reject_order_of_sets(own, state, action)
-                _refuse(own, action, f"returned {show(real)}, but {show(result)} on a copy")
+                what = f"returned {show(real)}, but {show(result)} on a copy"
+                _refuse(own, action, what, is_copy=True)
             objects[part] = original, after
     for state, action, result, after in (one for each in calls.values() for one in each):
         value = restored(state)
@@ -84,7 +85,7 @@ def class_advice(operations: Sequence[Operation], model: ClassModel) -> Iterator
             )
 
 
-def _refuse(model: ClassModel, action: Action, what: str) -> NoReturn:
+def _refuse(model: ClassModel, action: Action, what: str, *, is_copy: bool = False) -> NoReturn:
     shared = [
         name
         for base in model.kind.__mro__
@@ -92,6 +93,8 @@ def _refuse(model: ClassModel, action: Action, what: str) -> NoReturn:
         if not name.startswith("__") and hasattr(member, "clear") and not callable(member)
     ]
     advice = "A method must not use the time, random numbers or data outside its object"
+    if is_copy:
+        advice += ", and a sentinel for `is` must be a plain object() or a member of an Enum"
     if shared:
         advice += f". All copies share the class attribute {shared[0]}, so create it in __init__"
     raise ModelError(f"{model.name}.{action.f} {what} ({model.place(action.f)}). {advice}")

@@ -13,7 +13,7 @@ from typing import Final, NoReturn
 from msgspec.structs import replace
 
 from gong.checker.budget import Budget, Meter
-from gong.checker.errors import ModelError
+from gong.checker.errors import CheckerError, ModelError
 from gong.checker.input.beginning import place_of
 from gong.checker.input.class_mistakes import reject_class_mistakes
 from gong.checker.input.trials import Trial, attempt, in_likely_order, sample, spread
@@ -352,7 +352,7 @@ def _holds_unknown(state: State) -> bool:
 
 def _is_other_form(own: Value, recorded: Value) -> bool:
     """Whether two values are unequal, although a history would store the first as the second."""
-    with suppress(UnrecordableError, TypeError, ModelError):
+    with suppress(UnrecordableError, TypeError, CheckerError):
         return own != recorded and token(as_recorded(own, recorded)) == token(recorded)
     return False
 
