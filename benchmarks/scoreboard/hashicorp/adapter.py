@@ -199,10 +199,10 @@ class LostIsDefinite(Hashicorp):
     bug = "lost-is-definite"
 
 
-class UnverifiedReads(Hashicorp):
-    """A leader serves reads without confirming that it still leads."""
+class LocalReads(Hashicorp):
+    """Any node serves reads from its own state."""
 
-    bug = "unverified-reads"
+    bug = "local-reads"
 
 
 class LeaderSessions(Hashicorp):
