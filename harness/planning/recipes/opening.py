@@ -92,8 +92,8 @@ RACING_WRITES: Final = Recipe(
 
 
 def is_plain(kind: Kind) -> bool:
-    """Return whether one injection tests a fault. The others follow elections or visit many points."""
-    return {Placement.AT_ROLE_CHANGES, Placement.EVERY_ROUND}.isdisjoint(kind.placement)
+    """Return whether a fault can share a run with many others. One that follows elections cannot."""
+    return Placement.AT_ROLE_CHANGES not in kind.placement
 
 
 def _untried(situation: Situation) -> list[str] | None:
