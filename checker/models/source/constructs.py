@@ -16,6 +16,7 @@ from gong.checker.models.source.plain_data import CONTAINERS, is_atom, is_record
 from gong.checker.models.source.symbols import Lazy, Symbol, SymbolicMethod
 from gong.checker.models.source.terms import ATOMS, Data
 from gong.checker.support.records import fields_of
+from gong.checker.values import token
 
 STATEMENTS: Final = (
     ast.AnnAssign, ast.Assert, ast.Assign, ast.AugAssign, ast.Break, ast.Continue, ast.Delete,
@@ -31,9 +32,10 @@ EXPRESSIONS: Final = (
 )  # fmt: skip
 
 _PURE_FUNCTIONS: Final = (
-    abs, all, any, bool, dict, divmod, enumerate, filter, float, frozenset, int, isinstance, iter,
-    len, list, map, max, min, next, range, repr, reversed, round, set, sorted, str, sum, tuple,
-    type, zip, dataclasses.asdict, dataclasses.replace, json.dumps, operator.itemgetter,
+    abs, all, any, bool, dict, dict.fromkeys, divmod, enumerate, filter, float, frozenset, getattr,
+    hasattr, int, isinstance, iter, len, list, map, max, min, next, range, repr, reversed, round,
+    set, sorted, str, sum, tuple, type, zip, dataclasses.asdict, dataclasses.replace, json.dumps,
+    operator.itemgetter, token,
 )  # fmt: skip
 """These change none of their arguments, except that they may advance an iterator."""
 
@@ -76,7 +78,7 @@ def may_call(function: Data, arguments: tuple[Data, ...]) -> bool:
     owner = getattr(function, "__self__", None)
     if type(owner) in _OWNERS or is_record(type(owner)):
         return not function.__name__.startswith("__")
-    if any(function is one for one in _PURE_FUNCTIONS) or type(function) is operator.itemgetter:
+    if function in _PURE_FUNCTIONS or type(function) is operator.itemgetter:
         return True
     if isinstance(function, type) and is_record(function):
         return True

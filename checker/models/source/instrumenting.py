@@ -74,8 +74,8 @@ class Instrumenter(ast.NodeTransformer):
             return [node, refusal] if is_first else [refusal, node]
         if isinstance(node, ast.expr) and not isinstance(node, EXPRESSIONS):
             return ast.BoolOp(ast.Or(), [_refusal(node), self.generic_visit(node)])  # type: ignore[list-item]
-        visited: ast.AST | list[ast.AST] = super().visit(node)
-        return visited
+        visited: ast.AST = super().visit(node)
+        return ast.copy_location(visited, node)  # the line of a decorator identifies its function
 
     def visit_Name(self, node: ast.Name) -> ast.expr:
         return hook("listed", node) if isinstance(node.ctx, ast.Load) else node
