@@ -10,7 +10,7 @@ from itertools import pairwise
 from typing import Any, Final, Protocol, runtime_checkable
 
 from gong.checker.answers import is_unused
-from gong.checker.budget import Budget, Meter
+from gong.checker.budget import Budget, Meter, with_memory_limit
 from gong.checker.check import check
 from gong.checker.errors import CheckerError
 from gong.checker.guarantee import GuaranteeModel
@@ -31,8 +31,8 @@ OPERATIONS_MAX: Final = 50_000
 """The number of operations to examine. A recorder's mistakes appear early, and lint must be fast.
 """
 
-_HINT_CHECK_S_MAX: Final = 1.0
-"""The time limit for the extra check that a hint about `--initial` needs."""
+_HINT_WORK: Final = 1_000_000
+"""The most work for the extra check that a hint about `--initial` needs."""
 
 _EXAMPLES_MAX: Final = 2
 """The number of examples shown for one mistake. The others are only counted."""
@@ -124,7 +124,7 @@ def _advice(operations: list[Operation], model: Model) -> list[str]:
 
     if (own := class_model(model)) is not None:
         # The check has used up its time, and a method may be slow.
-        with suppress(LimitReached), limited(Meter(Budget(time_limit_s=_HINT_CHECK_S_MAX))):
+        with suppress(LimitReached), limited(Meter(Budget()).allowing(_HINT_WORK)):
             return list(class_advice(operations, own))
     return []
 
@@ -396,7 +396,7 @@ def _initial_value_hint(
     if not traits_of(model).is_register or model.initial != type(model).initial or len(values) != 1:
         return ""
     (value,) = values.values()
-    budget = Budget(time_limit_s=_HINT_CHECK_S_MAX)
+    budget = Meter(with_memory_limit(None)).allowing(_HINT_WORK).as_budget()
     try:
         verdict = check(operations, model, initial=value, budget=budget, shrink=False)
     except CheckerError:  # the caller's own `check` will report this error
