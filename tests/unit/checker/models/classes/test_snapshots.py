@@ -48,7 +48,8 @@ DISTINCT = [
     {"a": 1, "b": 2}, {"b": 2, "a": 1}, OrderedDict(a=1, b=2), OrderedDict(b=2, a=1),
     defaultdict(int), defaultdict(list), Counter("a"), Point(1, 2), (1, 2), Frozen(1), Frozen(1.0),
     {Frozen(1), Frozen("a")}, {(1, "a"), (2, "b")}, {frozenset({1})}, Colour.RED, Decimal("1.0"),
-    Decimal("1.00"), date(2020, 1, 1), range(3), MISSING, enum.IntEnum("A", "X").X, enum.IntEnum("B", "X").X,
+    Decimal("1.00"), date(2020, 1, 1), range(3), MISSING,
+    enum.IntEnum("A", "X").X, enum.IntEnum("B", "X").X,
     {Frozen(2): [deque([{3}])]},
 ]  # fmt: skip
 
