@@ -317,3 +317,40 @@ def test_no_success_is_expected_while_the_only_node_is_down(suite, nodes):
     done = suite.runpytest_subprocess(*PLUGIN, timeout=TIMEOUT_S)
     done.assert_outcomes(passed=1)
     assert ("succeeded while it lasted" in done.stdout.str()) == (nodes > 1)
+
+
+def test_a_known_failure_passes_and_a_crash_at_the_stop_does_not(suite):
+    server = suite.path / "server.py"
+    crash = (
+        "signal.signal(15, lambda *_: os.kill(os.getpid(), 11 if os.path.exists('crash') else 9))"
+    )
+    server.write_text(f"import os, signal\n{crash}\n{server.read_text()}")
+    suite.makepyfile(
+        test_it="""
+        from adapter import System
+
+        def test_known(system):
+            store = system(System, known_failure="lost write after kill")
+            store.client().put("x", 1)
+            store.kill()
+            (store.node().data / "store.db").unlink()
+            store.start()
+            store.client().get("x")
+
+        def test_crash(system):
+            store = system(System)
+            store.client().put("x", 1)
+            store.client().get("x")
+            (store.node().data / "crash").touch()
+
+        def test_own_assertion(recording):
+            recording({"x": None}, model="kv").get("x")
+            assert False
+        """
+    )
+    done = suite.runpytest_subprocess(*PLUGIN, "--tb=short", timeout=TIMEOUT_S)
+    done.assert_outcomes(passed=2, failed=1, errors=1)
+    done.stdout.fnmatch_lines(["*FAILED: crash: *SIGSEGV*", "*test_known: *"])
+    assert "known failure: Lost write" in done.stdout.str()
+    reports = [*suite.path.glob("gong-failures/*/report.html")]
+    assert [each.read_text().count('class="verdict bad"') for each in reports] == [1, 1]
