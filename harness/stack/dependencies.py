@@ -29,6 +29,12 @@ from gong.harness.stack.references import FromFile
 from gong.harness.stack.service import Service, require_variables
 
 _USER: Final = "gong"
+_PENDING_IN_POSTGRES: Final = """
+SELECT name FROM pg_file_settings file JOIN pg_settings running USING (name)
+WHERE file.sourcefile LIKE '%.auto.conf' AND (file.applied OR file.error IS NOT NULL)
+AND running.source IN ('default', 'configuration file')
+AND lower(file.setting) NOT IN (lower(running.setting), lower(current_setting(name)))
+"""
 _VOLATILE_IN_MARIADB: Final = """
 SELECT CONCAT('the setting ', LOWER(variable_name)) FROM information_schema.system_variables
 WHERE global_value_origin = 'SQL' AND variable_scope <> 'SESSION ONLY'
@@ -172,9 +178,8 @@ class Postgres(_Database):
         return super().provision(node)
 
     def lost_in_restart(self, handle: _PostgresHandle) -> Sequence[str]:
-        """Return the settings of ALTER SYSTEM, which may take effect only at the restart."""
-        statement = "SELECT name FROM pg_file_settings WHERE sourcefile LIKE '%.auto.conf'"
-        return [f"the setting {name}" for (name,) in handle.query(statement)]
+        """Return the settings that are in its files but not yet in force, as after ALTER SYSTEM."""
+        return [f"the setting {name}" for (name,) in handle.query(_PENDING_IN_POSTGRES)]
 
     def version(self) -> str:
         """Return the name and the version of the server."""

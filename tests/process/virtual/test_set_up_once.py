@@ -167,3 +167,15 @@ def test_migrations_whose_effect_is_only_in_memory_are_repeated(migrated):
     assert any(
         "a restart of db would change the effect of CONFIG SET" in n for n in result["notes"]
     )
+
+
+@pytest.mark.parametrize(
+    ("statement", "reused"),
+    [("CREATE TABLE t (x int)", "migrations"), ("ALTER SYSTEM SET work_mem = '9MB'", None)],
+)
+def test_postgres_is_asked_what_a_restart_would_change(migrated, statement, reused):
+    if problem := gong.Postgres().adapter({}).missing():
+        pytest.skip(problem)
+    migrate, read = ["psql", "{db.url}", "-c", statement], 'query("SHOW work_mem")'
+    result, setting = migrated(server="Postgres()", migrate=migrate, read=read)
+    assert (result["reused"], "9MB" in setting) == (reused, False)
