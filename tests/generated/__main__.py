@@ -1,4 +1,4 @@
-"""Try generated cases: `python -m tests.generated FAMILY FIRST:LAST`, or the words of one case."""
+"""Try generated cases: `python -m tests.generated FAMILY FIRST:LAST`, the words of one case, or a mutant."""
 
 import argparse
 import os
@@ -13,6 +13,7 @@ from tempfile import TemporaryDirectory
 from gong.harness.formatting.text import visible_lines
 from tests.generated.case import Case
 from tests.generated.families import FAMILIES
+from tests.generated.mutants import MUTANTS
 from tests.generated.rules import try_case
 
 
@@ -27,20 +28,22 @@ def main():
     parser.add_argument("--keep", type=Path, help="a new folder for the project of one case")
     parser.add_argument("--list", action="store_true", help="only print the cases")
     options = parser.parse_args()
+    mutant, of_mutant = MUTANTS.get(options.words[0], (None, None))
     if family := FAMILIES.get(options.words[0]):
         first, last = map(int, options.words[1].split(":"))
         cases = map(family, range(first, last + 1))
     else:
-        cases = [Case.parse(shlex.join(options.words))]
+        cases = [of_mutant or Case.parse(shlex.join(options.words))]
     counts = Counter()
     for case in cases:
         if options.list:
             sys.stdout.write(f"{case}\n")
         elif (before_s := cpu_s()) < options.cpu:
-            trial = try_case(case, options.keep)
+            trial = try_case(case, options.keep, mutant)
             word = "BROKEN" if trial.broken else "empty" if trial.is_empty else "ok"
             counts[word] += 1
-            lines = [f"{word} ({trial.outcome}, {cpu_s() - before_s:.1f} s): {case}", *trial.broken]
+            outcome = ": ".join(filter(None, (trial.outcome, ", ".join(trial.kinds))))
+            lines = [f"{word} ({outcome}; {cpu_s() - before_s:.1f} s): {case}", *trial.broken]
             if trial.broken or not family:
                 lines += (
                     f"| {line}"[:300] for line in visible_lines(trial.screen).split("\n")[:25]

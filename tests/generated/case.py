@@ -7,8 +7,11 @@ KINDS = ("adapter", "stack", "source", "images", "templates", "maelstrom")
 COMPOSED = ("source", "images", "templates")
 """The kinds that have a Compose file."""
 MODES = ("run", "search", "fix")
-DISK_FAULTS = ("power-cut", "torn-write", "crash-points", "disk-")
+DISK_FAULTS = ("power-cut", "torn-write", "crash-points", "disk-", "sole-witness")
 """The beginnings of their names."""
+STARTS = ("command", "python", "pytest")
+WITH_TEST_FILE = ("adapter", "stack", "source", "images")
+"""The kinds that `gong.run` and pytest can start too."""
 BUSY = ("spin", "poll")
 """The behaviours that loop forever, without and with system calls."""
 
@@ -21,6 +24,11 @@ class Case:
     mode: str = "run"
     """One of `MODES`, where a search has one run, or else one of these, which depend on real time:
     "long-search", "real-time", and "interrupted" or "killed" for a search that gets a signal."""
+    start: str = "command"
+    """One of `STARTS`. Only the command has other modes than "run"."""
+    cache: str = ""
+    """With "empty" or "full", the runs of a stack share its migrations. A full cache has those of the
+    correct system."""
     seed: int = 1
     workload: str = "orders"
     """The name of a built-in one, or one of those in `project/definition.py`."""
@@ -34,6 +42,8 @@ class Case:
     """The prefixes of a template's commands."""
     bug: bool = False
     """Whether the store drops writes. The first run of the check of a fix always has this bug."""
+    bug_in: str = ""
+    """What switches the bug on: by default the code, or else a new "migration" or the "set-up"."""
 
     victim: str = ""
     """Who is sabotaged: "front", "back", "test", "command" or "fault"."""

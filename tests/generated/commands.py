@@ -14,13 +14,14 @@ from pathlib import Path
 from tempfile import TemporaryFile
 
 from gong.harness.run.display import summary
-from gong.harness.run.result import RunResult
+from gong.harness.run.result import CODES, RunResult
 from gong.harness.search.cpu_meter import tree_cpu_s
-from tests.generated.case import BUSY
+from tests.generated.case import BUSY, DISK_FAULTS
 
 CPU_LIMIT_S = float(os.environ.get("GONG_CASE_CPU_S", "150"))
 REAL_LIMIT_S = 900
 """A command that needs more than either of these counts as one that never ends."""
+REFUSED = 254
 ONE_RUN = ("--search=0.001", "--jobs=1")
 """A search finishes one run however short it is, and the check of a fix as many as it needs."""
 LONG_SEARCH_CPU_S = 8
@@ -48,22 +49,27 @@ class Answer:
     @property
     def screen(self):
         """The summary in the terminal. With `--json`, it is the one that gong would have printed."""
-        if "--json" in self.words and self.out:
+        if ("--json" in self.words and self.out) or (self.pytest_status is not None and self.run):
             return summary(RunResult.of(self.result))
         return self.out
 
     run: Path | None = None
     """The run directory that it has kept."""
+    pytest_status: int | None = None
 
 
 def gong(project, *words, stop=None):
     """Perform a command. `stop` is a signal that it gets when a history has some operations."""
+    return _python(project, ["-P", "-m", "gong"], words, stop)
+
+
+def _python(project, program, words, stop=None):
     cwd = project.user if project.case.change("path") == "outside" else project.path
     kept = {name: os.environ[name] for name in ("PATH", "XDG_CACHE_HOME") if name in os.environ}
     variables = {**kept, "LANG": "C.UTF-8", **project.variables}
     before = _latest(project)
     with TemporaryFile() as out, TemporaryFile() as err:
-        command = [sys.executable, "-P", "-m", "gong", *words]
+        command = [sys.executable, *program, *words]
         process = subprocess.Popen(
             command, cwd=cwd, env=variables, stdin=subprocess.DEVNULL, stdout=out, stderr=err
         )
@@ -114,20 +120,58 @@ def _end(process):
     process.wait()
 
 
+def _rate(case):
+    # A pass of transactions needs more of them, and Maelstrom's `lin-kv` has no final reads.
+    is_fast = case.workload == "txn-list-append" or (case.kind, case.workload) == (
+        "maelstrom",
+        "kv",
+    )
+    return (2 if case.commands else 24 if is_fast else 6) * (3 if case.is_busy else 1)
+
+
+def _length_s(case):
+    if "sole-witness" in case.faults:  # its survey comes first
+        return 15
+    return 3 * (1 + max(len(case.faults), 1) + case.is_busy + (case.kind == "maelstrom"))
+
+
+def _with_python(project, case):
+    options = {"seed": case.seed, "out": str(project.out), "clients": 3, "rate": _rate(case)}
+    options |= {"time_limit_s": _length_s(case), "fault_interval_s": 3, "virtual_time": True}
+    options |= {"keys": 3} if case.workload == "kv" else {}
+    return _python(project, [str(project.path / "with_python.py")], [json.dumps(options)])
+
+
+def _with_pytest(project, case):
+    """Return the run's own status, and keep pytest's for the rule that the two agree."""
+    has_disks = any(each.startswith(DISK_FAULTS) for each in case.faults)
+    project.variables |= {"RATE": str(_rate(case)), "HAS_DISKS": "yes" if has_disks else ""}
+    project.out.mkdir(exist_ok=True)
+    options = f"--basetemp={project.out}/pytest", f"--gong-seed={case.seed}", "-pno:cacheprovider"
+    plugins = "-pgong.harness.simulation.pytest_plugin", f"-ogong_failures={project.out}/failures"
+    project.variables["PYTEST_DISABLE_PLUGIN_AUTOLOAD"] = "1"  # the others only take time
+    words = "-q", str(project.path / "with_pytest.py"), *options, *plugins
+    answer = _python(project, ["-m", "pytest"], words)
+    answer.pytest_status = answer.status
+    if stored := sorted(project.out.glob("pytest/virtual0/tmp/system0/[!l]*/result.json")):
+        answer.run = stored[0].parent
+        answer.status = CODES[answer.result["outcome"]]
+    elif answer.status == 1:  # the system has not started
+        answer.status = REFUSED
+    return answer
+
+
 def try_out(project, case, *more, stop=None):
     """Start a run or a search of the project."""
     options = [f"--seed={case.seed}", f"--out={project.spelled('runs')}", "--clients=3"]
-    # A pass of transactions needs more of them.
-    rate = 2 if case.commands else 24 if case.workload == "txn-list-append" else 6
-    if (case.kind, case.workload) == ("maelstrom", "kv"):  # it has no final reads
-        rate = 24
-    options.append(f"--rate={rate * (3 if case.is_busy else 1)}")
+    options.append(f"--rate={_rate(case)}")
     if not case.change("no-limit"):
-        turns = 1 + max(len(case.faults), 1) + case.is_busy + (case.kind == "maelstrom")
-        options.append(f"--time-limit={3 * turns}")
+        options.append(f"--time-limit={_length_s(case)}")
         options += () if case.is_busy else ("--fault-interval=3",)
     if case.behaviour in BUSY and case.mode != "long-search":
         options.append("--busy-limit=3")
+    if declared := case.change("known"):
+        options.append(f"--known-failure={declared}")
     if case.change("defaults"):
         options += ["--disk-model=ext4", "--no-fail-fast"]
     options.append("--no-virtual-time" if case.mode == "real-time" else "--virtual-time")
@@ -156,6 +200,8 @@ def perform(project, case, failed=None):
     """Do what the mode of the case says, and return the answers. `failed` is the run before a fix."""
     # A search that passes stores no result. Its text matters most if there are canaries.
     as_json = () if case.secrets and case.seed % 2 else ("--json",)
+    if case.start != "command":
+        return [{"python": _with_python, "pytest": _with_pytest}[case.start](project, case)]
     if case.mode == "fix":
         if secret := project.secrets.get("setting"):
             project.variables["GONG_SETTING_SETTING_TOKEN"] = secret

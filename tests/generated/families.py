@@ -1,10 +1,20 @@
 """Draw the cases of each family. The kind of system and the mode take turns, and the seed draws the rest."""
 
+import re
 from dataclasses import replace
 from random import Random
 
 from gong.harness.run.result import FindingKind, RunResult
-from tests.generated.case import BUSY, COMPOSED, DISK_FAULTS, KINDS, MODES, Case
+from tests.generated.case import (
+    BUSY,
+    COMPOSED,
+    DISK_FAULTS,
+    KINDS,
+    MODES,
+    STARTS,
+    WITH_TEST_FILE,
+    Case,
+)
 
 _WORKLOADS = {
     "adapter": ("kv", "txn-list-append", "eventual-set", "orders", "invariant"),
@@ -18,6 +28,10 @@ _CLUSTERS = ("adapter", "maelstrom")
 _FAULTS = (
     *("kill:back", "kill:front", "pause:back", "terminate:back", "partition:front-back"),
     *("power-cut:back", "torn-write:back", "crash-points:back", "disk-slow:back"),
+)
+_DRILLS = ("sole-witness", "kill-after-bulk")
+_BY_HAND = re.compile(
+    r"own|(kill|pause|terminate|partition|power-cut|disk-\w+)(-all|-leader)?(:[\w-]+)?"
 )
 
 
@@ -41,6 +55,25 @@ def _correct(seed, random):
         others = random.sample(("first", *_CHECKS), random.randrange(3))
         commands = random.choice(_DRIVERS), random.choice(_CHECKS[1:]), *others
         case = replace(case, commands=tuple(dict.fromkeys(commands)))
+    if (kind, workload) == ("adapter", "kv") and random.random() < 0.5:
+        case = replace(case, faults=(random.choice(_DRILLS),), nodes=1)
+    return case
+
+
+def _in_any_setting(case, random):
+    """Choose what no verdict may depend on: the way to start the test, and the state of the cache."""
+    if case.kind == "stack" and random.random() < 0.5:
+        case = replace(case, cache=random.choice(("empty", "full")))
+    if case.bug and case.mode != "fix" and not any(each.endswith("back") for each in case.faults):
+        places = {"stack": ("set-up",), "source": ("set-up",)}.get(case.kind, ())
+        case = replace(
+            case, bug_in=random.choice(("", *places, *(["migration"] if case.cache else [])))
+        )
+    is_plain = case.workload != "txn-list-append" and case.behaviour not in BUSY
+    if case.mode == "run" and case.kind in WITH_TEST_FILE and is_plain and not case.secrets:
+        # The fixture cannot inject a fault that has a moment or steps of its own.
+        is_by_hand = case.cache != "full" and all(map(_BY_HAND.fullmatch, case.faults))
+        case = replace(case, start=random.choice(STARTS if is_by_hand else STARTS[:2]))
     return case
 
 
@@ -53,13 +86,14 @@ _ASSERTIONS = tuple(
     for style in ("", "-local", "-library", "-truncating", "-indented", "-unterminated")
 )
 _ENDS = ("crash", "die", "quit")
+_OF_CHILDREN = ("child-segfault", "child-assert")
 _OF_SERVERS = {
-    "start": (*_ENDS, "hang", "fail"),
+    "start": (*_ENDS, "hang", "fail", "child-segfault"),
     "recover": ("nothing",),
-    "write": (*_ENDS, "hang", "fail", "nothing", "assert", "complain", *BUSY),
+    "write": (*_ENDS, "hang", "fail", "nothing", "assert", "complain", *_OF_CHILDREN, *BUSY),
     "read": (*_ENDS, "hang", "fail", "nothing"),
     "key": ("hang", "fail", "crash"),
-    "background": ("crash", "die", "fail", "assert", "complain"),
+    "background": ("crash", "die", "fail", "assert", "complain", *_OF_CHILDREN),
 }
 _DEAD_THREAD = ("background", "fail")
 _OF_TESTS = {
@@ -83,7 +117,10 @@ _WITHOUT_TARGET = (
 def sabotage(seed):
     """One part crashes, hangs, spins, does nothing or fails. A sixth of the cases has no sabotage."""
     random = Random(f"sabotage {seed}")
-    case = _correct(seed, random)
+    return _in_any_setting(_perhaps_sabotaged(_correct(seed, random), random), random)
+
+
+def _perhaps_sabotaged(case, random):
     if random.random() < 1 / 6:
         return case
     if case.mode == "fix" and random.random() < 0.6:
@@ -165,7 +202,7 @@ def _of_command(case, random):
     onset = "start" if behaviour == "no-interpreter" else onset
     faults = random.choice((case.faults, ("kill:client",))) if onset == "start" else ()
     case = replace(case, victim="command", faults=faults)
-    if case.mode == "fix" and step in _CHECKS[1:]:  # its runs repeat the one that has failed
+    if step in _CHECKS[1:]:  # a run has only one of these two
         others = (each for each in case.commands if each not in _CHECKS[1:])
         case = replace(case, commands=(*others, step))
     return replace(case, step=step, behaviour=behaviour, onset=onset)
@@ -175,6 +212,10 @@ def _of_fault(case, random):
     """Name a fault for which the system offers nothing to hit."""
     has_roles = case.kind not in _CLUSTERS
     fault = random.choice([each for each in _WITHOUT_TARGET if has_roles or "front" not in each])
+    if case.kind == "adapter" and random.random() < 0.5:
+        fault, nodes = random.choice((("sole-witness", 1), ("kill-leader", 3)))
+        case = replace(case, workload="kv", changes=(), nodes=nodes)
+        return replace(case, victim="fault", step="idle", behaviour="nothing", faults=(fault,))
     # A busy log grows beyond one block, so that a write can be torn.
     case = replace(case, nodes=2 if has_roles else 1, is_busy=False)
     return replace(case, victim="fault", step="idle", behaviour="nothing", faults=(fault,))
@@ -278,7 +319,7 @@ def irrelevant(seed):
     case = _with(case, *(f"{name}:{random.choice(changes[name])}".rstrip(":") for name in names))
     if random.random() < 0.5:
         case = _with(case, "words:" + "+".join(random.sample(_WORDS, 12)))
-    return case
+    return _in_any_setting(case, random)
 
 
 FAMILIES = {each.__name__: each for each in (sabotage, canaries, irrelevant)}

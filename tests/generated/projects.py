@@ -38,6 +38,8 @@ class Project:
         self.front, self.back = case.change("front", "front"), case.change("back", "back")
         self.secrets = {place: _secret(place) for place in case.secrets}
         self.variables = {"HOME": str(self.user / "home"), "TMPDIR": str(root / "tmp")}
+        if case.cache:
+            self.variables["XDG_CACHE_HOME"] = str(root / "cache")
         self._inside = root / "containers"
         """The mount points, which do not exist on this machine."""
         for folder in (self.path, self.user / "home", root / "tmp"):
@@ -49,7 +51,12 @@ class Project:
 
     def write(self, case):
         """Write the files that differ between a bug and its fix."""
-        (self.path / "case.json").write_text(json.dumps(self._settings(case)))
+        settings, file = json.dumps(self._settings(case)), self.path / "case.json"
+        if not (file.exists() and file.read_text() == settings):  # a change would empty the cache
+            file.write_text(settings)
+        (self.user / "migrations" / "1").mkdir(parents=True, exist_ok=True)
+        if case.bug and case.bug_in == "migration":
+            (self.user / "migrations" / "2").mkdir(exist_ok=True)
         if case.kind == "maelstrom":
             words = "exec", str(PYTHON), "-S", str(self.path / "store.py"), "maelstrom"
             _script(self.path / "node", shlex.join(words))
@@ -87,7 +94,15 @@ class Project:
             stack["env"] = {"STACK_TOKEN": self.secrets["stack"]}
         if case.kind == "images":
             stack["images"] = "images"
+        if case.cache:
+            stack["reuse_migrations"] = True
+        is_idle_drill = case.victim == "fault" and "sole-witness" in case.faults
         return asdict(case) | {
+            "bug": case.bug and not case.bug_in,
+            "is_armed_by_set_up": case.bug and case.bug_in == "set-up",
+            "migrations": str(self.user / "migrations"),
+            "has_data_elsewhere": is_idle_drill,
+            "secret_names": [*self.secrets.values()],
             "front": self.front,
             "back": self.back,
             "operation": case.change("operation", "order"),

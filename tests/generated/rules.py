@@ -11,9 +11,15 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 
 from tests.generated import commands
+from tests.generated.expectations import expected_of
 from tests.generated.projects import ESCAPE_CODES, Project, with_only_the_bug
 
 OUTCOMES = {0: "passed", 1: "failed", 2: "undecided"}
+_LEVELS = {
+    "passed": ("warning",),
+    "failed": ("violation", "failure"),
+    "undecided": ("meaningless", "incomplete", "inconclusive"),
+}
 BEGAN = "the sabotage began"
 _OF_LONG_OUTAGES = re.compile(r"only \d+ of \d+ requests of")
 """The store has no replicas, so this warning may be true without any sabotage."""
@@ -27,13 +33,19 @@ class Trial:
     broken: list[str] = field(default_factory=list)
     outcome: str = ""
     screen: str = ""
+    kinds: tuple[str, ...] = ()
+    """Those of the findings that have decided the outcome, or of the warnings of a pass."""
     is_empty: bool = False
 
 
-def try_case(case, folder=None):
-    """Try a case in a new folder within `folder`, which is kept, or else in a temporary one."""
+def try_case(case, folder=None, mutant=None):
+    """Try a case in `folder`, which is kept, or else in a temporary one. `mutant` undoes a guard."""
     with _root(case, folder) as root:
         project, trial, failed = Project(case, root), Trial(), None
+        if mutant:
+            project.variables |= mutant.variables()
+        if case.cache == "full":
+            _step(project, replace(with_only_the_bug(case), mode="run", bug=False), trial)
         if case.mode == "fix":
             first = replace(with_only_the_bug(case), mode="run")
             failed = _step(project, first, trial).run
@@ -61,54 +73,60 @@ def _step(project, case, trial, failed=None):
     project.write(case)
     before = _files(project)
     *_, answer = answers = commands.perform(project, case, failed)
-    trial.outcome = OUTCOMES.get(answer.status, f"status {answer.status}")
+    trial.outcome, trial.kinds = OUTCOMES.get(answer.status, "refused"), ()
     trial.screen = answer.screen or answer.err
     if answer.status is None:
         trial.broken.append("gong did not end")
     elif answer.status not in OUTCOMES and (answer.status != 254 or not case.victim):
         trial.broken.append(f"gong ended with status {answer.status}: {answer.err[-300:]}")
     elif answer.status in OUTCOMES:
-        trial.broken += _verdict(project, case, answer, trial)
+        trial.kinds = _kinds(answer)
+        trial.broken += _verdict(case, answer, trial)
         trial.broken += _agreement(project, case, answer, answers)
         trial.broken += _advice(case, answer)
+    elif "refused" not in expected_of(case):
+        trial.broken.append(f"gong refused the test, but expected {expected_of(case)}")
     trial.broken += _changed_files(project, before)
     trial.broken += _leaks(project, answers)
     return answer
 
 
-def _verdict(project, case, answer, trial):
-    """A correct system passes without a warning, a bug fails, and sabotage never passes in silence."""
+def _verdict(case, answer, trial):
+    """A correct system passes without a warning, a bug fails, and each sabotage has its outcome."""
+    said = ": ".join(filter(None, (trial.outcome, ", ".join(trial.kinds))))
     if not case.victim:
         expected = "failed" if case.bug else "passed"
         if trial.outcome != expected and (case.mode, trial.outcome) != ("real-time", "undecided"):
-            yield f"the outcome is {trial.outcome}, and not {expected}"
+            yield f"the outcome is {said}, but expected {expected}"
         elif expected == "passed" and case.mode != "real-time" and "--verbose" not in answer.words:
             alarms = (each for each in _warnings(answer) if not _OF_LONG_OUTAGES.search(each))
             yield from (f"a false alarm: {each}" for each in alarms)
-    elif (trial.outcome, case.mode, case.bug) == ("passed", "fix", True) and case.step != "read":
-        yield "a fix was verified, although the check that had failed did not run"
-    elif trial.outcome == "passed" and not _is_noticed(project, case, answer):
-        is_certain = case.victim in ("test", "fault") or case.onset == "start"
-        if is_certain or BEGAN in answer.result.get("satisfied", ()) or _has_stuck_run(answer):
-            yield "it passed in silence"
-        else:
-            trial.is_empty = True
+        return
+    expected = expected_of(case)
+    kinds = expected.get(trial.outcome)
+    if kinds is not None and (not kinds or {*kinds} & {*trial.kinds}):
+        return
+    is_certain = case.victim in ("test", "fault") or case.onset == "start" or case.bug
+    if is_certain or trial.outcome != "passed" or _has_begun(answer):
+        yield f"the outcome is {said}, but expected {expected}"
+    else:
+        trial.is_empty = True
+
+
+def _has_begun(answer):
+    return BEGAN in answer.result.get("satisfied", ()) or _has_stuck_run(answer)
+
+
+def _kinds(answer):
+    levels = _LEVELS[OUTCOMES[answer.status]]
+    findings = answer.result.get("findings", ())
+    return tuple(dict.fromkeys(each["kind"] for each in findings if each["level"] in levels))
 
 
 def _warnings(answer):
     """Return the warnings on the first screen, apart from those about how little the case asks for."""
     lines = re.findall(r"(?m)^ *warning: (.*)", answer.screen)
     return [each for each in lines if not _OF_SHORT_TESTS.search(each)]
-
-
-def _is_noticed(project, case, answer):
-    """A warning counts, because the same system has none without the sabotage."""
-    untested = "".join(re.findall(r"(?m)^ *not tested .*", answer.screen))
-    gaps = [each.get("untested") for each in answer.result.get("findings", ())]
-    if case.victim == "fault":
-        name = re.split("[:@]", project.faults(case)[0])[0]
-        return bool(_warnings(answer)) or any(name in each for each in filter(None, gaps))
-    return bool(_warnings(answer)) or (case.victim == "command" and case.step in untested)
 
 
 def _has_stuck_run(answer):
@@ -127,17 +145,35 @@ def _agreement(project, case, answer, answers):
         yield f"the outcome is {outcome}, but the terminal says {word}"
     if result and result["outcome"] != outcome:
         yield f"the outcome is {outcome}, but the JSON says {result['outcome']}"
+    if answer.pytest_status is not None:
+        yield from _under_pytest(project, answer)
     if answer.run is None or not result.get("run"):
         return
-    mood = re.search(r'class="verdict (\w+)"', (answer.run / "report.html").read_text())[1]
-    if {"good": "passed", "bad": "failed"}.get(mood, "undecided") != outcome:
-        yield f"the outcome is {outcome}, but the report looks {mood}"
+    if (shown := _outcome_in(answer.run / "report.html")) != outcome:
+        yield f"the outcome is {outcome}, but the report says {shown}"
     has_model = case.workload not in ("orders", "invariant")
     if has_model and result["verdict"] != "undecided":
         answers.append(checked := commands.gong(project, "check", str(answer.run), "--json"))
         verdict = checked.result.get("verdict") or checked.err
         if verdict != result["verdict"]:
             yield f"the run says {result['verdict']}, but `gong check` says {verdict}"
+
+
+def _outcome_in(report):
+    if not report.exists():
+        return "nothing"
+    mood = re.search(r'class="verdict (\w+)"', report.read_text())[1]
+    return {"good": "passed", "bad": "failed"}.get(mood, "undecided")
+
+
+def _under_pytest(project, answer):
+    """A test passes only if its run does, and the folder of a failed test has the run's report."""
+    outcome = OUTCOMES[answer.status]
+    if answer.pytest_status != (outcome != "passed"):
+        yield f"the outcome is {outcome}, but pytest ended with status {answer.pytest_status}"
+    kept = [_outcome_in(each / "report.html") for each in project.out.glob("failures/with_*")]
+    if outcome != "passed" and kept != [outcome]:
+        yield f"the outcome is {outcome}, but the reports of failed tests say {kept}"
 
 
 def _advice(case, answer):
@@ -193,10 +229,13 @@ def _leaks(project, answers):
         if any(code in text for code in ESCAPE_CODES):
             line = next(each for each in text.split("\n") if re.search("[\x1b\x9b]", each))
             yield f"an escape code is in {where}: {line[:100]!r}"
+    paths = []
     for folder, _, names in os.walk(project.out):
+        paths += (folder, *names)
         for path in (Path(folder, name) for name in names):
             if path.is_file() and not path.is_symlink():
                 texts[str(path.relative_to(project.out))] = path.read_bytes().decode("latin-1")
+    texts["the name of a file"] = "\n".join(paths)
     for where, text in texts.items():
         for place, secret in project.secrets.items():
             # The first ten characters are the same in a URL. They also show a secret that was cut.

@@ -1,4 +1,4 @@
-"""The cases that CI tries: one of each family, kind and mode, and those that have shown a fault."""
+"""The cases that CI tries: one of each family, kind and mode, and those of faults and of mutants."""
 
 from itertools import count, product
 
@@ -8,6 +8,7 @@ from gong.harness.cluster.disk import mount
 from gong.harness.virtual.supervisor import why_not
 from tests.generated.case import BUSY, DISK_FAULTS, KINDS, MODES, Case
 from tests.generated.families import FAMILIES
+from tests.generated.mutants import CASES, MUTANTS
 from tests.generated.rules import try_case
 
 pytestmark = pytest.mark.process
@@ -15,7 +16,6 @@ pytestmark = pytest.mark.process
 FOUND = """
 kind=adapter seed=0 workload=invariant faults=kill:front,partition:front-back
 kind=adapter bug=True changes=operation:poll
-kind=adapter workload=secrets bug=True secrets=shell,shell2,shell3
 kind=adapter workload=halves secrets=shell,shell2,shell3
 kind=stack faults=kill:back bug=True changes=words:passed+failed+violation+invoke+restart
 kind=adapter workload=invariant faults=kill-all victim=back step=write behaviour=fail onset=restart
@@ -38,11 +38,15 @@ def _shared_image_cache(tmp_path_factory):
         yield
 
 
-def check(case):
+def tried(case, mutant=None):
     has_disks = any(each.startswith(DISK_FAULTS) for each in case.faults)
     if problem := why_not() or (has_disks and mount.why_not()):
         pytest.skip(problem)
-    trial = try_case(case)
+    return try_case(case, mutant=mutant)
+
+
+def check(case):
+    trial = tried(case)
     repeat = f"{trial.screen}\nTo repeat it: python -m tests.generated {case}"
     assert trial.broken == [], repeat
     assert not trial.is_empty, repeat
@@ -56,3 +60,16 @@ def test_a_generated_case_breaks_no_rule(family, kind, mode):
 @pytest.mark.parametrize("words", FOUND.strip().splitlines())
 def test_a_case_that_has_shown_a_fault_breaks_no_rule(words):
     check(Case.parse(words))
+
+
+@pytest.mark.parametrize("case", CASES, ids=str)
+def test_the_case_of_a_mutant_breaks_no_rule_without_it(case):
+    check(case)
+
+
+@pytest.mark.parametrize("name", MUTANTS)
+def test_a_mutant_of_the_harness_is_noticed(name):
+    mutant, case = MUTANTS[name]
+    trial = tried(case, mutant)
+    repeat = f"{trial.screen}\nTo repeat it: python -m tests.generated {name}"
+    assert any(mutant.complaint in each for each in trial.broken), f"{trial.broken}\n{repeat}"

@@ -68,7 +68,8 @@ class Adapter(gong.System):
 
     def command(self, node):
         if node.number == 1:
-            return [*STORE, "back", node.address(), node.data]
+            data = node.data.parent if CASE["has_data_elsewhere"] else node.data
+            return [*STORE, "back", node.address(), data]
         return [*STORE, "front", node.address(), node.data, node.way_to(node.all[0])]
 
     def client(self, node):
@@ -79,6 +80,11 @@ class Adapter(gong.System):
 
     def is_healthy(self, node):
         return visit("test", "health") and bool(call(node.address(), []))
+
+
+class WithoutFailover(Adapter):
+    def leads(self, node):
+        return self.is_healthy(node) and node.number == 1
 
 
 class Own(gong.Fault):
@@ -130,16 +136,26 @@ def workload():
     return CASE["workload"]
 
 
+def set_up(client):
+    if CASE["is_armed_by_set_up"]:  # a visit changes a global variable, which rules out reuse
+        client.send([["arm", None, False]])
+    else:
+        visit("test", "set_up")
+
+
 def system():
     if CASE["kind"] == "adapter":
-        return Adapter
-    options = {"client": StackClient, "set_up": lambda _: visit("test", "set_up"), **CASE["stack"]}
+        return WithoutFailover if "kill-leader" in CASE["faults"] else Adapter
+    options = {"client": StackClient, "set_up": set_up, **CASE["stack"]}
     if CASE["kind"] != "stack":
         return gong.Stack.from_compose(CASE["compose"], **options)
     place = ["{host}:{port}", "{data}"]
-    back = gong.Service([*STORE, "back", *place, *CASE["flags"]], env=CASE["environment"])
+    kind = gong.Server if CASE["cache"] else gong.Service
+    back = kind([*STORE, "back", *place, *CASE["flags"]], env=CASE["environment"])
     front = gong.Service([*STORE, "front", *place, f"{{{BACK}.address}}"])
     migrate = shlex.join([*STORE, "step", "test", "migrate"])
+    if CASE["cache"]:
+        migrate = [[*STORE, "migrate", f"{{{BACK}.address}}"]]
     return gong.Stack(migrate=migrate, **{BACK: back, FRONT: front}, **options)
 
 

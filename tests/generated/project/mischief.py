@@ -24,7 +24,7 @@ class SabotageError(Exception):
 def note_start(data):
     """Keep what outlives the process in this directory. A link takes no write and no sync."""
     _state["has_restarted"] = os.path.lexists(f"{data}/started")
-    if not _state["has_restarted"]:
+    if not _state["has_restarted"] and CASE["victim"] != "fault":  # that must find nothing to hit
         os.symlink("nothing", f"{data}/started")
 
 
@@ -55,7 +55,25 @@ def _is_due(number):
     }[CASE["onset"]]
 
 
+def _in_child(behaviour):
+    """Let a worker misbehave, which its parent outlives. It gives up root, as workers often do."""
+    if (child := os.fork()) == 0:
+        try:
+            if behaviour == "segfault":
+                os.kill(os.getpid(), 11)
+            with open("/proc/self/uid_map") as users:
+                if os.getuid() == 0 and int(users.read().split()[2]) > 1:
+                    os.setuid(1)
+            _misbehave(behaviour, is_test=False)
+        finally:
+            os._exit(0)
+    os.waitpid(child, 0)
+    return True
+
+
 def _misbehave(behaviour, *, is_test):
+    if behaviour.startswith("child-"):
+        return _in_child(behaviour.removeprefix("child-"))
     if behaviour == "fail":
         raise SabotageError(f"it went wrong{NOISE}")
     if behaviour in ("crash", "quit"):

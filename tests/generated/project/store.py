@@ -4,6 +4,7 @@ store.py back|front HOST:PORT DATA [BACK]    serves transactions over HTTP
 store.py maelstrom
 store.py command PREFIX DATA FRONT
 store.py step WHO STEP                       is a health check or a migration
+store.py migrate BACK                        switches the bug on if there is a second migration
 """
 
 import _signal
@@ -27,6 +28,8 @@ class Back:
         for name, target in CASE["links"].items():
             if not os.path.lexists(f"{data}/{name}"):
                 os.symlink(target, f"{data}/{name}")
+        for name in CASE["secret_names"]:
+            os.makedirs(f"{data}/{name}.d/{name}", exist_ok=True)
         os.fsync(os.open(data, os.O_RDONLY))
         records = os.pread(self._log, 1 << 26, 0).partition(b"\0")[0].rpartition(b"\n")[0]
         os.ftruncate(self._log, len(records) + bool(records))
@@ -35,6 +38,8 @@ class Back:
                 self._values |= json.loads(line)
 
     def perform(self, steps):
+        if steps[0][0] == "arm":
+            return self._arm(is_durable=steps[0][2])
         does_work = is_served("back", steps)
         if CASE["workload"] == "txn-list-append":
             time.sleep(0.08)  # a pass needs transactions that overlap
@@ -50,9 +55,17 @@ class Back:
                     changed[str(key)] = (old or "") + value
                 done.append([f, key, (old if does_work else None) if f in ("r", "cas") else value])
             self._writes += bool(changed)
-            if changed and does_work and not (CASE["bug"] and self._writes > 2):
+            has_bug = CASE["bug"] or self._values.get("bug")
+            if changed and does_work and not (has_bug and self._writes > 2):
                 self._store(changed)
             return done
+
+    def _arm(self, *, is_durable):
+        """Switch the bug on, like a row in a table or like a flag in memory."""
+        CASE["bug"] = True
+        if is_durable:
+            self._store({"bug": True})
+        return []
 
     def _store(self, changed):
         record = json.dumps(changed).ljust(CASE["record_bytes"]).encode() + b"\n"
@@ -71,7 +84,7 @@ def is_served(who, steps):
     is_chosen = written and (
         written[0] in ("orders", "set") or CASE.setdefault("probed", written[0]) != written[0]
     )
-    if is_chosen and not os.path.lexists(link):
+    if is_chosen and CASE["step"] == "key" and not os.path.lexists(link):
         os.symlink(str(written[0]), link)
     has_key = os.path.lexists(link) and os.readlink(link) in (str(key) for _, key, _ in steps)
     return visit(who, "write" if written else "read") and (not has_key or visit(who, "key"))
@@ -164,7 +177,7 @@ def serve(who, address, data, back=None):
     def forward(steps):
         if CASE.pop("pries", False):
             pry(back)
-        return call(back, steps) if is_served("front", steps) else steps
+        return call(back, steps) if steps[0][0] == "arm" or is_served("front", steps) else steps
 
     start(who, data)
     perform = forward if back else Back(data).perform
@@ -261,6 +274,10 @@ if __name__ == "__main__":
             be_maelstrom_node()
         case ["command", *arguments]:
             run_command(*arguments)
+        case ["migrate", back]:
+            visit("test", "migrate")
+            if len(os.listdir(CASE["migrations"])) > 1:
+                call(back, [["arm", None, True]])
         case ["step", who, step]:
             visit(who, step)
         case arguments:
