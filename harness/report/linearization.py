@@ -72,11 +72,21 @@ def source_of_run(run: Path, history: History, judged: Mapping[str, Any]) -> Sou
 
 
 def store(
-    run: Path, history: History, model: Model, judged: Mapping[str, Any], verdict: Verdict
+    run: Path,
+    history: History,
+    model: Model,
+    judged: Mapping[str, Any],
+    verdict: Verdict,
+    *,
+    has_secrets: bool = False,
 ) -> None:
-    """Write the orders of a run, unless `source_of_run` can find them again."""
+    """Write the orders of a run, unless `source_of_run` can find them again.
+
+    Appends may join the parts of a secret in a state, which is masked only if it is stored.
+    """
     is_slow = judged.get("checking_s", 0) > _SLOW_S and len(history.operations) <= _STORED_MAX
-    if history.header.get("model") in BUILT_IN_NAMES and not is_slow:
+    may_join = has_secrets and judged.get("outcome") == "failed" and "append" in model.operations
+    if history.header.get("model") in BUILT_IN_NAMES and not (is_slow or may_join):
         return
     end = max(_suspects(judged, history), default=len(history.operations)) + _STORED_MAX // 10
     wanted = set(range(len(history.operations))[:end][-_STORED_MAX:])

@@ -107,7 +107,10 @@ def judge(
     if result.outcome == "failed":
         result = _with_cause(result, ended)
     if (model := model_used(run.test.own_workload, history)) is not None:
-        linearization.store(directory.path, history, model, result.as_json(), verdict)
+        judged, has_secrets = result.as_json(), bool(run.secrets.spellings)
+        linearization.store(
+            directory.path, history, model, judged, verdict, has_secrets=has_secrets
+        )
     return run.system.complete(ended, result)
 
 
