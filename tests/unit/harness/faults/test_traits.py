@@ -49,7 +49,7 @@ MAY_NAME_FAULTS = (
 )
 OBEY_DECLARATIONS = {"Declared", "declared_by", "is_crash", "is_pause"}
 """The rest of report/declared.py goes by names alone, so no check may import it."""
-DRAW_ANY_HISTORY = ("report/faults.py", "report/page.py")
+DRAW_ANY_HISTORY = ("report/stats_plots.py", "report/faults.py", "report/page.py")
 ACTIONS = {"kill", "pause", "partition", "break", "corrupt", "duplicate", "lose", "reorder", "slow"}
 """These are also words in annotations, names of families, and an adapter's hooks."""
 MAY_NAME_ACTIONS = (
