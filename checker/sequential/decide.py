@@ -17,7 +17,7 @@ order is already a witness, which is always the case when processes wait for the
 """
 
 from collections.abc import Callable
-from contextlib import suppress
+from contextlib import nullcontext, suppress
 from dataclasses import replace
 from typing import Final
 
@@ -56,6 +56,7 @@ from gong.checker.sequential.problem import (
 from gong.checker.sequential.search import DeadEnd, SequentialSearch
 from gong.checker.sequential.tails import without_unseen_tails
 from gong.checker.sequential.witness import validate_order
+from gong.checker.support.progress import showing_suspicions
 from gong.checker.verdict import (
     Linearizable,
     NotLinearizable,
@@ -106,8 +107,7 @@ def check(
         at_once = _without_tails(operations, model, meter, engine)
         if at_once is not None:
             return at_once
-    share = meter.allowing(_LINEARIZE_WORK) if meter.left_s() is None else meter.part(2)
-    in_time = linearize(share.as_budget())
+    in_time = _in_real_time(linearize, order, meter)
     match in_time:
         case Linearizable(witness):
             if validate_order(operations, model, witness.order, order) is None:
@@ -130,6 +130,17 @@ def check(
             return NotLinearizable(counterexample, statistics, also)
         case OutOfBudget(reason):
             return Undecided(reason, replace(statistics, engines={}))
+
+
+def _in_real_time(
+    linearize: Callable[[Budget], Verdict], order: Consistency, meter: Meter
+) -> Verdict:
+    """Check linearizability with a part of the budget."""
+    is_limited = meter.left_s() is not None
+    share = meter.part(2) if is_limited else meter.allowing(_LINEARIZE_WORK, is_excerpt=False)
+    # A violation of linearizability is no reason to doubt sequential consistency.
+    with nullcontext() if order is Consistency.MDL else showing_suspicions(lambda _: None):
+        return linearize(share.as_budget())
 
 
 def _without_tails(
