@@ -76,7 +76,9 @@ def find_mistake(
     ):
         rules.append(_of_model(model, history, void))
         if is_violated:
-            rules += [_misspelled(model, history, client), _numbers_as_text(model, history, client)]
+            rules.append(_misspelled(model, history, client))
+        # The checker refuses this mistake instead of reporting a violation, but cannot name the client.
+        rules.append(_numbers_as_text(model, history, client))
     return next(chain(*rules, _of_invariants(invariants, history, void)), None)
 
 
