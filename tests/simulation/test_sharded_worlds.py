@@ -59,7 +59,7 @@ FOUND_BY: dict[str, int] = {
     "decide-across-holes": 2,
     "believe-old-leaders": 13,
     "answer-when-recovered": 2,
-    "fail-at-once": 23,
+    "fail-at-once": 21,
     "go-on-after-failure": 32,
     "vouch-for-first": 2,
     "vouch-right-behind": 78,
