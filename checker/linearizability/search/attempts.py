@@ -1,7 +1,7 @@
 """The searches for a model that a user wrote. They take turns, because each is hopeless for some models.
 
 Guesses and the greedy search can only find an order. A violation comes from an exhaustive search, of the whole
-history, of a window or of a part of the state, that uses nothing but the model's declarations and what has been proved
+history or of a part of the state, that uses nothing but the model's declarations and what has been proved
 about it. `turns` has their interface.
 """
 
@@ -28,7 +28,6 @@ from gong.checker.linearizability.search.turns import (
     Slices,
     take_turns,
 )
-from gong.checker.linearizability.search.windows import search_windows
 from gong.checker.linearizability.search.wing_gong import SearchStopped
 from gong.checker.models.source.rewriting import is_users
 from gong.checker.support.progress import suspect
@@ -99,7 +98,6 @@ class _Searches:
             Entry(_Steps(self._proving), 2),
             Entry(self._additive, 2, debt=TURN),
             Entry(_Steps(self._greedily, self._greedy_reached), 4, debt=2 * TURN),
-            Entry(_Steps(self._in_windows)),
         ]
         # A stage such as shrinking checks an excerpt. No traced proof is verified there, and no suspect matters.
         if not current_meter().is_excerpt:
@@ -166,20 +164,6 @@ class _Searches:
         if self._is_suspect(greedy.event):
             suspicion = suspicion_of(greedy, self._guesser, self._guessed, self._obstacle)
             self._suspected = greedy.event, suspicion
-
-    def _in_windows(self) -> Slices:
-        """Look for a violation near the furthest response, whenever that stays the same for a turn."""
-        searched = before = 0
-        while True:
-            event = self._reached()
-            if searched < event == before < self._problem.live_count:
-                searched, apart = event, self._exhaustive.apart
-                for found in search_windows(self._native, self._problem, apart, event):
-                    yield found
-                    if self._reached() != event:
-                        break
-            before = event
-            yield None
 
     def _in_parts(self) -> Slices:
         while self._stuck is None:

@@ -132,7 +132,7 @@ def test_an_undecided_check_names_the_suspect_and_declarations_that_decide_it(
     assert "looping.py, line 11" in verdict.explanation
     assert json.loads(json.dumps(as_json(verdict)))["suspected"]["operation"] == 119
     monkeypatch.undo()
-    assert textwrap.indent(verdict.explanation, "  ").endswith(suspicion.declarations)
+    assert f"\n{suspicion.declarations}\n" in textwrap.indent(verdict.explanation, "  ") + "\n"
     (tmp_path / "pasted.py").write_text(LOOPING + suspicion.declarations)
     declared = check(history, module_from_file(tmp_path / "pasted.py").Versions(), shrink=False)
     assert declared.counterexample.operation == 119
