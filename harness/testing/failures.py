@@ -137,6 +137,12 @@ class Failures:
         self.keep_logs(path, run / "logs")
         self._forget_old(path.parent)
 
+    def take_over(self, test: str, evidence: Path) -> None:
+        """Copy the folder that another process has filled for a test."""
+        self._make(folder := self.of(test))
+        shutil.copytree(evidence, folder, dirs_exist_ok=True, copy_function=shutil.copyfile)
+        self._forget_old(folder)
+
     def keep_logs(self, history: Path, logs: Path) -> None:
         """Copy the end of each log of a system that has this history."""
         for log in (each for each in logs.glob("*.log") if each.stat().st_size):

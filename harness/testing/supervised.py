@@ -5,6 +5,7 @@ In the first pytest, a `SupervisedTest` takes its place and repeats its outcome.
 """
 
 import os
+import shutil
 import sys
 from collections.abc import Iterator
 from contextlib import suppress
@@ -17,6 +18,7 @@ from typing import Any, Final
 import msgspec
 import pytest
 
+from gong.harness.testing.failures import Failures
 from gong.harness.virtual import steady_trio, supervisor
 from gong.harness.virtual.supervisor import MOUNT_POINT
 
@@ -25,6 +27,8 @@ import {steady_trio.__name__} as steady; steady.import_trio()
 import {__name__} as supervised; supervised.main()
 """
 _REQUEST, _PHASES, _REPORT, _OUTPUT = "request.json", "phases.json", "report.json", "output.txt"
+_EVIDENCE: Final = "evidence"
+"""A copy of the failed test's folder. With a Compose file, only the run sees what it has written."""
 _OUTPUT_LINES: Final = 20
 _STOP_TIMEOUT_S: Final = 10.0
 
@@ -82,6 +86,8 @@ class SupervisedTest(pytest.Item):
             pytest.fail(f"{reason}\nrerun with {again}", pytrace=False)
         stored = (directory / _PHASES).read_text().replace(str(MOUNT_POINT), str(directory))
         phases = msgspec.json.decode(stored, type=list[_Phase])
+        if (directory / _EVIDENCE).exists():
+            _failures_of(self.config).take_over(self.nodeid, directory / _EVIDENCE)
         self.relayed_sections = list(dict.fromkeys(s for each in phases for s in each.sections))
         self.user_properties += [("gong_seed", seed), ("gong_digest", report.digest)]
         self.user_properties.append(("gong_date", str(day)))
@@ -116,6 +122,10 @@ def stand_in_for(test: pytest.Item) -> pytest.Item:
         return test
     assert test.parent is not None
     return SupervisedTest.from_parent(test.parent, name=test.name, original=test)
+
+
+def _failures_of(config: pytest.Config) -> Failures:
+    return Failures(Path(config.rootpath, config.getini("gong_failures")))
 
 
 def _supervise(directory: Path, seed: int, day: date, start: Path) -> None:
@@ -155,6 +165,7 @@ class _Relay:
 
     @pytest.hookimpl(tryfirst=True)
     def pytest_configure(self, config: pytest.Config) -> None:
+        self._failures = _failures_of(config)
         config.args = [self._test]
         config.option.xmlpath = None  # the first pytest writes that file
         config.option.usepdb = config.option.trace = False
@@ -166,6 +177,8 @@ class _Relay:
         elif isinstance(report.longrepr, tuple):
             text = report.longrepr[2].removeprefix("Skipped: ")
         self._phases.append(_Phase(outcome=outcome, text=text, sections=report.sections))
+        if report.failed and (folder := self._failures.of(report.nodeid)).exists():
+            shutil.copytree(folder, MOUNT_POINT / _EVIDENCE, dirs_exist_ok=True)
         if report.when == "teardown":
             (MOUNT_POINT / _PHASES).write_bytes(msgspec.json.encode(self._phases))
 

@@ -38,7 +38,8 @@ def _of_server(case):
         return {"failed": ("stuck", "server exited")} if case.onset == "restart" else _NO_START
     if case.behaviour in ("crash", "die", "quit"):
         # After a fault, gong restarts a service that exits, so only its requests keep failing.
-        exits = {"failed": ("server exited", "stuck", *(["no recovery"] if case.faults else []))}
+        lasting = "broken invariant" if case.commands else "no recovery"
+        exits = {"failed": ("server exited", "stuck", *([lasting] if case.faults else []))}
         is_early = case.onset == "start"  # gong sends its first requests before the load
         return exits | _MISTAKE if is_early else exits
     if case.behaviour == "nothing":

@@ -26,9 +26,11 @@ kind=images writers=front.write changes=volume
 
 
 def first_case(family, kind, mode):
-    """A loop costs as much CPU time as gong allows it, so the drawn cases have none."""
-    cases = map(FAMILIES[family], count())
-    return next(c for c in cases if (c.kind, c.mode) == (kind, mode) and c.behaviour not in BUSY)
+    """A loop and a bulk of writes cost much CPU time, so the drawn cases have neither."""
+    cases = (
+        each for each in map(FAMILIES[family], count()) if (each.kind, each.mode) == (kind, mode)
+    )
+    return next(c for c in cases if c.behaviour not in BUSY and "kill-after-bulk" not in c.faults)
 
 
 @pytest.fixture(scope="module", autouse=True)
