@@ -47,7 +47,7 @@ class FaultRecord:
         return all(fault is self._state for fault in self._run.active)
 
     def leaves_out(self, kind: str) -> bool:
-        """Return whether `--faults` leaves this kind out by name."""
+        """Return whether `--faults` leaves this kind out by name. gong skips such steps of a strategy."""
         return kind in self._run.left_out
 
     def name_of(self, node: int) -> str:

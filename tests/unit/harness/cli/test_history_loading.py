@@ -100,7 +100,7 @@ def test_load_names_the_files_that_a_directory_lacks(tmp_path):
 
 def test_the_report_does_not_overwrite_its_history(gong, tmp_path):
     file = saved(tmp_path / "h.html", {"model": "register"}, STALE_READ)
-    assert "would overwrite" in gong("report", file).err
+    assert gong("report", file).out.endswith("h.gong.html\n")
     assert len(load(file).operations) == 2
 
 

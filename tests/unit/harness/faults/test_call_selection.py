@@ -29,7 +29,9 @@ STACK, ADAPTER = {"test": f"{__file__}:stack"}, {"system": f"{__file__}:Adapter"
 
 @pytest.mark.parametrize("vary", [False, True])
 def test_most_default_faults_of_a_stack_are_at_calls(vary):
-    kinds = [fault.kind for fault in prepare({**STACK, "vary": vary, "seed": 1}).plan]
+    runs = (prepare({**STACK, "vary": vary, "seed": seed}) for seed in range(20))
+    run = next(each for each in runs if "all" in each.options.nemesis)  # not another kind of run
+    kinds = [fault.kind for fault in run.plan]
     assert kinds.count("calls") > len(kinds) / 2
 
 

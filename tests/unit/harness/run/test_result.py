@@ -80,12 +80,12 @@ def test_a_late_election_belongs_to_the_fault_before_it(run):
 
 
 @pytest.mark.parametrize("is_reelected", [False, True])
-def test_a_killed_leader_leads_again_only_once_a_write_succeeds(run, is_reelected):
+def test_a_killed_leader_leads_again_only_once_it_is_elected_again(run, is_reelected):
     run.mark("kill", starts=1, node="n1")
     run.mark("restart", ends=1, node="n1")
     run.get(0)
     if is_reelected:
-        run.put(1)
+        run.mark("leader", node="n1")
     run.mark("pause", starts=2, node="n1")
     run.mark("resume", ends=2)
     run.mark("leader", node="n2")
