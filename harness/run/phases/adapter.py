@@ -434,10 +434,11 @@ class AdapterRun(Loading):
         """Send the load's requests with new clients, whose operations the history does not show."""
         if not self._needs_probes or self._node_down() or any(c.defects for c in self._clients):
             return
-        scratch = Recorder(None, time.monotonic_ns, keep_events=True)
+        # The clients of a group have one process number, which an unknown outcome retires.
+        scratch = partial(Recorder, None, time.monotonic_ns, keep_events=True)
         groups = [
             [
-                self._client(number, place).with_recorder(scratch)
+                self._client(number, place).with_recorder(scratch())
                 for place in self._places_for(number)
             ]
             for number in range(len(self._regulars))
