@@ -4,6 +4,7 @@ import pytest
 
 import gong
 from gong.harness.errors import InputError
+from gong.harness.planning.memory import recipe_of
 from gong.harness.run.preparation import prepare
 
 
@@ -30,7 +31,9 @@ STACK, ADAPTER = {"test": f"{__file__}:stack"}, {"system": f"{__file__}:Adapter"
 @pytest.mark.parametrize("vary", [False, True])
 def test_most_default_faults_of_a_stack_are_at_calls(vary):
     runs = (prepare({**STACK, "vary": vary, "seed": seed}) for seed in range(20))
-    run = next(each for each in runs if "all" in each.options.nemesis)  # not another kind of run
+    run = next(
+        each for each in runs if recipe_of(dict(each.options.choices)) in (None, "all faults")
+    )
     kinds = [fault.kind for fault in run.plan]
     assert kinds.count("calls") > len(kinds) / 2
 
