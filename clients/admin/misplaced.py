@@ -80,7 +80,10 @@ class Shards:
             return True
         first, rest = value[:_PIECE_CHARACTERS], value[_PIECE_CHARACTERS:]
         if not await store.cas(each.key, None, first):
-            if await store.get(each.key) == value or keep == "owner":
+            held = await store.get(each.key)
+            if held and len(held) % _PIECE_CHARACTERS == 0 and value.startswith(held):
+                rest = value[len(held) :]  # an interrupted move wrote these pieces
+            elif held == value or keep == "owner":
                 rest = ""
             elif keep == "misplaced":
                 await store.put(each.key, first)

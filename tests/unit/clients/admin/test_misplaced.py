@@ -2,7 +2,7 @@
 
 import pytest
 
-from gong.clients import KvClient, open_client
+from gong.clients import KvClient, Rejected, open_client
 from gong.clients.admin.discovery import Contact
 from gong.clients.admin.misplaced import Misplaced, open_shards
 from gong.clients.commands.relocate import check_placement
@@ -55,6 +55,22 @@ async def test_misplaced_keys_are_found_and_moved(autojump_clock, protocol, keep
         assert values == ["first", 2 * PIECE, "first", kept]
         after = await check_placement(found, 10)
         assert (after.first, after.problem) == ([] if keep else [Misplaced(OTHER, 0, 1)], "")
+
+
+@pytest.mark.parametrize("keep", [None, "owner"])
+async def test_an_interrupted_move_of_a_long_value_is_completed(autojump_clock, monkeypatch, keep):
+    async def fail(*_):
+        raise Rejected("the shard is down")
+
+    async with memory_cluster("multipaxos") as cluster, open_client("client:1") as client:
+        await write_as_older_versions_allowed(cluster)
+        async with open_shards(await CONTACT.find(), 5) as shards:
+            with monkeypatch.context() as patch:
+                patch.setattr(KvClient, "append", fail)
+                with pytest.raises(Rejected, match="is down"):
+                    await shards.move(Misplaced(ALONE, 0, 1), keep)
+            assert await shards.move(Misplaced(ALONE, 0, 1), keep)
+        assert await KvClient(client).get(ALONE) == 2 * PIECE
 
 
 async def test_a_shard_that_is_down_makes_the_search_undecided(autojump_clock):
