@@ -18,7 +18,7 @@ from gong.clients.routing import BACK_OFF_S, Router
 from gong.clients.session import ShardClient
 from gong.clients.shards import shard_of
 from gong.clients.trust import Trust
-from gong.node.protocols import PROTOCOLS, find_protocol
+from gong.node.protocols import PROTOCOLS, UnknownProtocol, find_protocol
 from gong.node.types import Address
 from gong.node.wire.messages import Located
 
@@ -246,6 +246,10 @@ async def open_client(
         raise ValueError("pass either replicas or shards, not both")
     if not timeout_s > 0:
         raise ValueError(f"timeout_s must be greater than 0, not {timeout_s}")
+    try:
+        find_protocol(protocol or "multipaxos")
+    except UnknownProtocol as unknown:
+        raise ValueError(f"protocol: {unknown}") from None
     given = [_parsed("replicas", replicas)] if replicas else [_parsed("shards", s) for s in shards]
     if not all(given):
         raise ValueError(f"shards: shard {given.index([])} has no address")

@@ -79,6 +79,7 @@ async def test_the_error_names_every_endpoint(autojump_clock):
         ({"replicas": "a:1", "shards": [["a:1"]]}, "either replicas or shards"),
         ({"shards": [["a:1"], []]}, "shard 1 has no address"),
         ({"replicas": "a:1", "timeout_s": 0}, "timeout_s must be greater than 0"),
+        ({"replicas": "a:1", "protocol": "raft"}, "protocol: there is no protocol 'raft'"),
     ],
 )
 async def test_a_bad_argument_is_refused(autojump_clock, arguments, message):
