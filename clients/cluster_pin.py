@@ -21,7 +21,8 @@ class ClusterPin:
         """Return the first bytes to send. A replica of another cluster reads nothing after them."""
         messages = (hello,) if self._first is None else (hello, self._first)
         frames = (frame(CLIENT_CODEC.encode(message), FRAME_BYTES_MAX) for message in messages)
-        return preface(Speaker.CLIENT, reads_affiliations=True) + b"".join(frames)
+        first = preface(Speaker.CLIENT, reads_affiliations=True, reads_evictions=True)
+        return first + b"".join(frames)
 
     def remember(self, affiliation: Affiliation) -> None:
         """Remember the cluster id that a replica reported, unless one is already pinned."""

@@ -13,7 +13,9 @@ from gong.node.wire.messages import (
 )
 
 Refusal = NotExecuted | Overloaded | TooLarge | Expired | Interrupted
-"""All but `Interrupted` mean that this attempt had no effect. An earlier attempt may have had one."""
+"""This attempt had no effect, unless the refusal is `Interrupted`, or is `Expired` from an older
+replica of a protocol without a leader. An earlier attempt may have had an effect.
+"""
 
 
 def is_final(refusal: Refusal) -> bool:

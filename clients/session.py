@@ -41,6 +41,7 @@ from gong.node.wire import messages
 from gong.node.wire.messages import (
     COMMAND_BYTES_MAX,
     Answer,
+    Evicted,
     Executed,
     Expired,
     Failed,
@@ -238,9 +239,9 @@ class ShardClient:
                 overloads = overloads + 1 if isinstance(answer, messages.Overloaded) else 0
                 overload = last_overload(overload, answer)
                 last_problem = problem_of(overload or answer, request.body)
-                may_be_executed = may_be_executed or isinstance(answer, Interrupted)
+                may_be_executed = may_be_executed or type(answer) in (Interrupted, Expired)
                 if is_final(answer):
-                    if isinstance(answer, Expired) and not may_be_executed:
+                    if isinstance(answer, Evicted) and not may_be_executed:
                         raise _SessionEnded(last_problem)
                     break
             await self._router.back_off(overloads, deadline)

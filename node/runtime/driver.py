@@ -310,7 +310,7 @@ class Driver:
     def _restore(self, saved: SnapshotSaved) -> None:
         self._machine.restore(saved.state)
         # The snapshot may contain a waiting request, and may have evicted its session since. An
-        # `Expired` would then make the client believe that the request had no effect.
+        # `Evicted` would then make the client believe that the request had no effect.
         self._replies.interrupt_all(self._leader(None))
         if self.comparison is not None:
             self.comparison.on_replaced()

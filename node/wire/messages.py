@@ -250,6 +250,14 @@ class Expired:
 
 
 @dataclass(frozen=True, slots=True)
+class Evicted(Expired):
+    """Like `Expired`, but this attempt certainly had no effect. A client's preface asks for it.
+
+    An older replica may send `Expired` for an attempt that it executed by installing a snapshot.
+    """
+
+
+@dataclass(frozen=True, slots=True)
 class NotExecuted:
     """This attempt was not executed and never will be. Retry at `leader`, if it is known."""
 
@@ -656,6 +664,7 @@ CLIENT_CODEC: Final[Codec[Any]] = Codec(
         110: ForwardHello,
         112: Affiliation,
         113: AllowMisplaced,
+        114: Evicted,
         116: ConditionRequest,
         117: ConditionReply,
     }

@@ -24,6 +24,7 @@ _PREFACE: Final = struct.Struct(">4sHBB")
 PREFACE_BYTES: Final = _PREFACE.size
 _READS_AFFILIATIONS: Final = 1
 _IS_OPERATOR: Final = 2
+_READS_EVICTIONS: Final = 4
 
 
 class Speaker(enum.IntEnum):
@@ -38,21 +39,32 @@ class Speaker(enum.IntEnum):
 
 
 def preface(
-    speaker: Speaker, *, reads_affiliations: bool = False, is_operator: bool = False
+    speaker: Speaker,
+    *,
+    reads_affiliations: bool = False,
+    is_operator: bool = False,
+    reads_evictions: bool = False,
 ) -> bytes:
     """What `speaker` sends first. Older versions ignore the flags.
 
     `reads_affiliations` asks for cluster ids. `is_operator` asks for one of the connections that are
-    reserved for inspecting and administering a cluster.
+    reserved for inspecting and administering a cluster. `reads_evictions` asks for `Evicted` instead
+    of `Expired`.
     """
     flags = _READS_AFFILIATIONS if reads_affiliations else 0
     flags |= _IS_OPERATOR if is_operator else 0
+    flags |= _READS_EVICTIONS if reads_evictions else 0
     return _PREFACE.pack(_MAGIC, PROTOCOL_VERSION, speaker, flags)
 
 
 def asks_for_affiliations(data: bytes) -> bool:
     """Whether the sender of this preface can read an `Affiliation`."""
     return bool(data[PREFACE_BYTES - 1] & _READS_AFFILIATIONS)
+
+
+def asks_for_evictions(data: bytes) -> bool:
+    """Whether the sender of this preface understands `Evicted`."""
+    return bool(data[PREFACE_BYTES - 1] & _READS_EVICTIONS)
 
 
 def is_from_operator(data: bytes) -> bool:

@@ -20,7 +20,7 @@ from gong.node.sockets import Take
 from gong.node.wire.codec import Codec
 from gong.node.wire.framing import FrameDecoder, frame
 from gong.node.wire.messages import FRAME_BYTES_MAX, HELLO_BYTES_MAX, Goodbye
-from gong.node.wire.preface import asks_for_affiliations, is_from_operator
+from gong.node.wire.preface import asks_for_affiliations, asks_for_evictions, is_from_operator
 
 CHUNK_BYTES: Final = 64 * 1024
 
@@ -63,6 +63,8 @@ class Connection:
         """Whether the other side has sent a valid hello."""
         self.reads_affiliations = False
         """The other side has asked for cluster ids in its preface."""
+        self.reads_evictions = False
+        """The other side has asked for `Evicted` in its preface."""
         self.is_operator = False
         """The other side has said in its preface that it is an administrative command."""
         self.frames = 0
@@ -269,6 +271,7 @@ class Connection:
             data += more
         self._decoder.receive_data(data[length:])
         self.reads_affiliations = asks_for_affiliations(data)
+        self.reads_evictions = asks_for_evictions(data)
         self.is_operator = is_from_operator(data)
         if not self.is_operator:
             self._connections.check_is_within_limit(self)

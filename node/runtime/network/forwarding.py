@@ -51,7 +51,8 @@ async def forward(
     with bare_errors(WireError, trio.BrokenResourceError, trio.ClosedResourceError):
         async with stream, trio.open_nursery() as both_ways:
             expects = b"" if ours is None or ours.cluster_id is None else _framed(ours)
-            await stream.send_all(preface(Speaker.CLIENT) + _framed(ClientHello(cluster)) + expects)
+            first = preface(Speaker.CLIENT, reads_evictions=connection.reads_evictions)
+            await stream.send_all(first + _framed(ClientHello(cluster)) + expects)
             both_ways.start_soon(_answer, stream, connection, both_ways.cancel_scope)
             async for message in connection:
                 await stream.send_all(_framed(message))

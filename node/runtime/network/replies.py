@@ -27,6 +27,8 @@ from gong.node.wire.messages import (
     CLIENT_CODEC,
     REQUESTS_AHEAD_MAX,
     Answer,
+    Evicted,
+    Expired,
     Interrupted,
     NotExecuted,
     Overloaded,
@@ -111,6 +113,8 @@ class ClientConnection(Connection):
 
     def answer(self, request: RequestId, answer: Answer) -> None:
         """Queue a response for the next `flush`, or send it now if it is the last one awaited."""
+        if type(answer) is Expired and self.reads_evictions:
+            answer = Evicted(answer.client, answer.number)
         self._waiting_bytes -= self.waiting.pop(request, 0)
         sent_before = self.sent_bytes
         if self.waiting:

@@ -17,6 +17,7 @@ from gong.node.wire.messages import (
     NO_SPACE,
     Answer,
     ClientHello,
+    Evicted,
     Executed,
     Expired,
     Interrupted,
@@ -65,6 +66,10 @@ def interrupt(request: Request | Query) -> Answer:
 
 
 def expire(request: Request | Query) -> Answer:
+    return Evicted(request.client, request.number)
+
+
+def expire_as_older_versions(request: Request | Query) -> Answer:
     return Expired(request.client, request.number)
 
 

@@ -20,10 +20,13 @@ from gong.clients import (
     Rejected,
     open_client,
 )
+from gong.clients.cluster_pin import ClusterPin
+from gong.clients.connection import connect
 from gong.node.protocols import PROTOCOLS
 from gong.node.runtime.network.replies import Replies
 from gong.node.settings import Limits
 from gong.node.state_machine.kv import VALUE_CHARACTERS_MAX
+from gong.node.types import Address
 from gong.node.wire import messages
 from gong.node.wire.kv import Append, Delete, Done, Get, Mismatch, Operation, Put
 from tests.support.node.memory_cluster import MemoryCluster, key_in, memory_cluster, memory_network
@@ -213,6 +216,25 @@ async def test_an_idle_client_goes_on_after_its_session_was_evicted(autojump_clo
         operations: list[Operation] = [Append(key, "2") for key in (A, B, B, A)]
         assert await outcomes(perform, operations) == [Done(None)] * 4
         assert [await read(cluster, key) for key in (A, B)] == ["122", "122"]
+
+
+@pytest.mark.parametrize("is_forwarded", [False, True])
+@pytest.mark.parametrize("is_older", [False, True])
+async def test_only_a_client_that_asks_for_it_receives_an_eviction(
+    autojump_clock, is_forwarded, is_older
+):
+    async with memory_cluster("multipaxos", replicas=3), open_client("client:1") as user:
+        await KvClient(user).delete(A)
+        await trio.sleep(1)
+        leader = user.responder(A).port
+        address = Address("client", leader % 3 + 1 if is_forwarded else leader)
+        pin = None if is_older else ClusterPin()
+        connection = await connect(address, "", timeout_s=1, is_forwarded=is_forwarded, pin=pin)
+        async with trio.open_nursery() as reading:
+            reading.start_soon(connection.run)
+            answer = await connection.ask(messages.Request(7, 1, 0, b""))
+            connection.retire()
+    assert type(answer) is (messages.Expired if is_older else messages.Evicted)
 
 
 @pytest.mark.slow

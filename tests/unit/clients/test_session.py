@@ -21,6 +21,7 @@ from tests.unit.clients.scripted import (
     client_of,
     execute,
     expire,
+    expire_as_older_versions,
     hang_up,
     interrupt,
     no_space,
@@ -218,6 +219,18 @@ async def test_a_request_that_was_only_refused_is_repeated_in_a_new_session(
     async with client_of(network, a=replica) as client:
         await client.execute(b"x")
     assert replica.numbers == [0, 1, 1, 0, 1]
+
+
+async def test_a_request_is_not_repeated_if_an_older_replica_has_forgotten_its_session(
+    network: FakeNetwork, autojump_clock: MockClock
+) -> None:
+    """That replica may have installed a snapshot that holds both the write and the eviction."""
+    replica = ScriptedReplica(*opening(expire_as_older_versions, execute))
+    async with client_of(network, a=replica) as client:
+        with pytest.raises(Indeterminate, match="forgotten"):
+            await client.execute(b"x")
+        await client.execute(b"y")
+    assert [request.body for request in replica.requested] == [b"", b"x", b"", b"y"]
 
 
 @pytest.mark.parametrize("reaction", [hang_up, interrupt])

@@ -18,6 +18,8 @@ from gong.node.core.interface import (
     Received,
     Refusal,
     Refused,
+    Snapshot,
+    SnapshotSaved,
     Status,
     Tick,
 )
@@ -289,6 +291,17 @@ async def test_a_due_tick_is_stepped_after_the_events_that_have_arrived() -> Non
     stage.driver.turn()
     assert stage.core.stepped == [Received(TWO, Fetch(3)), Tick(5)]
     assert stage.core.asked == 1
+
+
+async def test_waiting_requests_are_interrupted_by_a_snapshot_that_may_have_executed_them() -> None:
+    machine = SessionedStateMachine(KeyValueStore())
+    machine.execute_slot(1, ())
+    image = b"".join(machine.encode(machine.capture()))
+    *_, state = machine.decode(image)
+    restored = SnapshotSaved(Snapshot(1, image), state)
+    stage = Stage(ready(restored=restored, chosen=(Chosen(2, (command(1),)),)))
+    await stage.run(Tick())
+    assert stage.diary == ["interrupt, leader None", "answer Expired"]
 
 
 async def test_a_ready_is_carried_out_field_by_field() -> None:
