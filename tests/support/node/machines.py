@@ -2,11 +2,11 @@
 
 import shutil
 from collections.abc import AsyncIterator, Iterable
-from contextlib import AsyncExitStack, asynccontextmanager
+from contextlib import AbstractAsyncContextManager, AsyncExitStack, asynccontextmanager
 from pathlib import Path
 from random import Random
 
-from gong.clients import KvClient, open_client
+from gong.clients import Client, KvClient, open_client
 from gong.clients.errors import ClientError
 from gong.harness.cluster.network.ports import free_ports
 from gong.node.types import Address
@@ -82,21 +82,24 @@ class Machines:
 
     async def put(self, key: str, value: str, *numbers: int, timeout_s: float = TIMEOUT_S) -> None:
         """Write, and have it acknowledged."""
-        async with open_client(
-            replicas=[self.client_address(number) for number in numbers], timeout_s=timeout_s
-        ) as client:
+        async with self._client(numbers, timeout_s) as client:
             await KvClient(client).put(key, value)
 
     async def read(self, key: str, number: int, *, timeout_s: float = TIMEOUT_S) -> str | None:
         """What one replica answers; "refused" if it does not in time."""
         try:
-            async with open_client(
-                replicas=[self.client_address(number)], timeout_s=timeout_s
-            ) as client:
+            async with self._client([number], timeout_s) as client:
                 value = await KvClient(client).get(key)
                 return None if value is None else str(value)
         except ClientError:
             return "refused"
+
+    def _client(
+        self, numbers: Iterable[int], timeout_s: float
+    ) -> AbstractAsyncContextManager[Client]:
+        """Skip discovery, so that the client contacts other replicas only if it is redirected."""
+        addresses = [self.client_address(number) for number in numbers]
+        return open_client(shards=[addresses], protocol="multipaxos", timeout_s=timeout_s)
 
 
 @asynccontextmanager
