@@ -20,7 +20,7 @@ from gong.clients.shards import shard_of
 from gong.clients.trust import Trust
 from gong.node.protocols import PROTOCOLS, UnknownProtocol, find_protocol
 from gong.node.types import Address
-from gong.node.wire.messages import Located
+from gong.node.wire.messages import Affiliation, Located
 
 
 class Client:
@@ -53,6 +53,8 @@ class Client:
         self._addresses = tuple(map(tuple, shards))
         """The replica addresses of each shard. Until `_shards` is set, they are only endpoints."""
         self._shards: list[ShardClient] = []
+        self._affiliation: Affiliation | None = None
+        """The cluster id of the endpoint that described the cluster."""
         if not discovers:
             self._use_given_addresses()
 
@@ -117,6 +119,8 @@ class Client:
             window=window,
             tls=self._tls,
         ) as session:
+            if self._affiliation is not None:
+                session.pin(self._affiliation)
             yield session
 
     async def _shard(self, key: str | None, deadline: float) -> ShardClient:
@@ -154,6 +158,8 @@ class Client:
         self._shards = [self._group(shard, given) for shard, given in enumerate(self._addresses)]
 
     def _use(self, found: Found) -> None:
+        # From here, a reported address may lead to another cluster, as it does outside a tunnel.
+        self._cluster, self._affiliation = self._cluster or found.cluster, found.affiliation
         self._protocol = found.protocol
         # This name comes from the network, so look it up but never import it.
         if found.protocol in PROTOCOLS:
@@ -176,6 +182,8 @@ class Client:
             shard=shard,
             tls=self._tls,
         )
+        if self._affiliation is not None and self._affiliation.shard == shard:
+            router.pin.remember(self._affiliation)
         if located is not None:
             router.learn(located)
         return ShardClient(router, self._random, is_dispatched=self._orders_sessions)

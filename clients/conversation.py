@@ -16,7 +16,7 @@ from gong.node.tls.mistakes import NEEDS_TLS
 from gong.node.types import Address
 from gong.node.wire.codec import Codec
 from gong.node.wire.framing import FrameDecoder, frame
-from gong.node.wire.messages import CLIENT_CODEC, FRAME_BYTES_MAX, ClientHello, Goodbye
+from gong.node.wire.messages import CLIENT_CODEC, FRAME_BYTES_MAX, Affiliation, ClientHello, Goodbye
 from gong.node.wire.preface import Speaker, preface
 
 AnswerT = TypeVar("AnswerT")
@@ -37,6 +37,8 @@ class Conversation:
         self._codec = codec
         self._timeout_s = timeout_s
         self._decoder = FrameDecoder(FRAME_BYTES_MAX)
+        self.affiliation: Affiliation | None = None
+        """The cluster id that a replica has reported to a client that is not an operator."""
 
     async def ask(self, question: object, answer: type[AnswerT]) -> AnswerT:
         """Send a request and return the next message, which must be of type `answer`.
@@ -46,7 +48,8 @@ class Conversation:
         try:
             with trio.fail_after(self._timeout_s):
                 await self._stream.send_all(frame(self._codec.encode(question), FRAME_BYTES_MAX))
-                heard = await self._receive()
+                while isinstance(heard := await self._receive(), Affiliation):
+                    self.affiliation = heard
         except trio.TooSlowError as error:
             raise CannotConnect(
                 f"no answer from {self._address} in {self._timeout_s:g} s"
@@ -89,8 +92,9 @@ async def converse(
     stream = await open_stream(address, timeout_s, cluster=cluster, tls=tls)
     try:
         hello = frame(codec.encode(ClientHello(cluster)), FRAME_BYTES_MAX)
+        first = preface(Speaker.CLIENT, reads_affiliations=not is_operator, is_operator=is_operator)
         try:
-            await stream.send_all(preface(Speaker.CLIENT, is_operator=is_operator) + hello)
+            await stream.send_all(first + hello)
         except trio.BrokenResourceError as error:
             raise CannotConnect(f"{address} closed the connection at once") from error
         yield Conversation(stream, address, codec, timeout_s)

@@ -46,7 +46,7 @@ class FailoverConnection:
     ) -> None:
         self._cluster = cluster
         self._tls = tls
-        self._pin = ClusterPin()
+        self.pin = ClusterPin()
         self._selector = ReplicaSelector(replicas, random)
         self._random = random
         self._stream: trio.abc.Stream | None = None
@@ -72,7 +72,7 @@ class FailoverConnection:
         self._send_now = sender(stream)
         self._decoder = FrameDecoder(FRAME_BYTES_MAX)
         self._unsent = [
-            greeting(self._cluster, is_forwarded=self._selector.is_forwarding, pin=self._pin)
+            greeting(self._cluster, is_forwarded=self._selector.is_forwarding, pin=self.pin)
         ]
         return stream
 

@@ -11,7 +11,13 @@ from gong.clients.connection import CannotConnect, Distrust, locate
 from gong.clients.conversation import Refused, converse
 from gong.clients.trust import Trust
 from gong.node.types import Address
-from gong.node.wire.messages import OTHER_CLUSTER, ClusterReply, ClusterRequest, Located
+from gong.node.wire.messages import (
+    OTHER_CLUSTER,
+    Affiliation,
+    ClusterReply,
+    ClusterRequest,
+    Located,
+)
 
 ANSWER_TIMEOUT_S: Final = 3.0
 """A replica that does not respond for this long counts as down, also for `gong admin rescue`.
@@ -40,6 +46,8 @@ class Found:
     """The name of the cluster. Replicas report it, and the master does not."""
     endpoint: tuple[int, Address] | None = None
     """The shard of the replica that responded, and the address at which it was reached."""
+    affiliation: Affiliation | None = None
+    """The cluster id of that replica's shard, if it reported one."""
 
 
 async def discover(
@@ -57,7 +65,9 @@ async def discover(
             kind = CannotDescribe if str(error).startswith(_UNKNOWN_REQUEST) else CannotConnect
             raise kind(f"{address} does not describe its cluster: {error}") from error
         shards = own_cluster(address, reply)
-        return Found(reply.protocol, shards, reply.cluster, (reply.shard, address))
+        return Found(
+            reply.protocol, shards, reply.cluster, (reply.shard, address), replica.affiliation
+        )
 
     async def ask_master(address: Address) -> Found:
         found = await locate(address, cluster, timeout_s=ANSWER_TIMEOUT_S, tls=tls)

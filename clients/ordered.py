@@ -33,7 +33,7 @@ from gong.clients.trust import Trust
 from gong.node.dispatch import NO_PREDECESSOR
 from gong.node.readers import Readers
 from gong.node.types import Address, ClientId, RequestNumber
-from gong.node.wire.messages import COMMAND_BYTES_MAX, Executed, Failed
+from gong.node.wire.messages import COMMAND_BYTES_MAX, Affiliation, Executed, Failed
 
 WINDOW: Final = 64
 """The default limit on a session's operations in flight."""
@@ -116,6 +116,10 @@ class OrderedSession:
     def retries(self) -> int:
         """The number of times that an operation was sent again."""
         return sum(connection.retries for connection in self._connections)
+
+    def pin(self, affiliation: Affiliation) -> None:
+        """Accept only this cluster id for its shard. Call this before the first operation."""
+        self._connections[affiliation.shard].pin.remember(affiliation)
 
     def issue(
         self,

@@ -208,7 +208,7 @@ class Pipeline(FailoverConnection):
                 self._give_up()
                 raise Indeterminate(f"a request exceeds the limit of {message.bytes_max} bytes")
             case Affiliation():
-                self._pin.remember(message)
+                self.pin.remember(message)
             case Goodbye(reason) if reason.startswith(OTHER_CLUSTER):
                 self._pending_error = ReplicaUnavailable(reason)
             case Goodbye(reason):

@@ -41,7 +41,7 @@ class Router:
         self._cluster = cluster
         self._tls = tls
         self._shard = shard
-        self._pin = ClusterPin()
+        self.pin = ClusterPin()
         self._selector = ReplicaSelector(replicas, random)
         self._master = master
         self._random = random
@@ -76,7 +76,7 @@ class Router:
                     timeout_s=CONNECT_TIMEOUT_S,
                     is_forwarded=self._selector.is_forwarding,
                     tls=self._tls,
-                    pin=self._pin,
+                    pin=self.pin,
                     allows_misplaced=self.allows_misplaced,
                 )
             except CannotConnect:

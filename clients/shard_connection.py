@@ -303,7 +303,7 @@ class ShardConnection(FailoverConnection):
                     self._name = name
                     self._resend()
             case Affiliation():
-                self._pin.remember(message)
+                self.pin.remember(message)
             case Goodbye(reason) if reason.startswith(OTHER_CLUSTER):
                 self._pending_error = ReplicaUnavailable(reason)
             case Goodbye(reason):

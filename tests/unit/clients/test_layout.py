@@ -1,11 +1,14 @@
 """A client learns the protocol, the shards and the replicas from any one endpoint."""
 
+from dataclasses import replace
+
 import pytest
 
-from gong.clients import KvClient, Rejected, open_client
+from gong.clients import ClientError, KvClient, Rejected, open_client
 from gong.node.protocols import PROTOCOLS
 from gong.node.types import Address
-from gong.node.wire.messages import ClusterRequest, Goodbye
+from gong.node.wire.kv import Put
+from gong.node.wire.messages import ClusterId, ClusterRequest, Goodbye
 from tests.support.node.memory_cluster import key_in, memory_cluster, memory_network
 from tests.unit.clients.scripted import A, execute
 
@@ -62,6 +65,36 @@ async def test_a_replica_that_is_too_old_to_describe_its_cluster_is_used_as_give
     async with network.serve(A, old_replica), open_client([A]) as client:
         await KvClient(client).put("k", "v")
         assert client.responder("k") == A
+
+
+@pytest.mark.parametrize("protocol", ["multipaxos", "mdl"])
+@pytest.mark.parametrize("name", ["test", "remote"])
+async def test_a_reported_address_does_not_lead_into_another_cluster(
+    autojump_clock, network, protocol, name
+):
+    """The endpoint is a tunnel to a cluster with the same addresses as a local cluster."""
+    key = key_in(0 if name == "test" else 1)  # only the endpoint's shard has a known id
+
+    async def tunnel(talker):
+        await talker.hear()
+        await talker.say(theirs)
+        if await talker.hear() == ClusterRequest():
+            await talker.say(replace(description, cluster=name))
+
+    async with memory_cluster(protocol) as local, open_client("client:1") as user:
+        await KvClient(user).put(key, "local")
+        description = local.running[1].client_port.inquiries.cluster()
+        ours = local.running[1].guard.affiliation()
+        other_id = ClusterId("f" * 16, 0, is_migrated=False, tokens=(ours.token + 1,))
+        theirs = replace(ours, cluster=name, cluster_id=other_id, token=ours.token + 1)
+        async with network.serve(A, tunnel), open_client([A]) as client:
+            with pytest.raises(ClientError):
+                await KvClient(client).put(key, "remote")
+            if protocol == "mdl":
+                async with KvClient(client).session() as session:
+                    with pytest.raises(ClientError):
+                        await session.issue(Put(key, "remote"))
+        assert await KvClient(user).get(key) == "local"
 
 
 async def test_the_error_names_every_endpoint(autojump_clock):
