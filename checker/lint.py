@@ -10,7 +10,7 @@ from itertools import pairwise
 from typing import Any, Final, Protocol, runtime_checkable
 
 from gong.checker.answers import is_unused
-from gong.checker.budget import Budget, Meter, with_memory_limit
+from gong.checker.budget import Meter, with_memory_limit, with_memory_limit
 from gong.checker.check import check
 from gong.checker.errors import CheckerError
 from gong.checker.guarantee import GuaranteeModel
@@ -124,7 +124,8 @@ def _advice(operations: list[Operation], model: Model) -> list[str]:
 
     if (own := class_model(model)) is not None:
         # The check has used up its time, and a method may be slow.
-        with suppress(LimitReached), limited(Meter(Budget()).allowing(_HINT_WORK)):
+        meter = Meter(with_memory_limit(None))
+        with suppress(LimitReached), limited(meter.allowing(_HINT_WORK)):
             return list(class_advice(operations, own))
     return []
 

@@ -22,7 +22,7 @@ from msgspec import Struct, structs
 
 from gong.checker.assumptions import NO_ASSUMPTIONS, Assumptions, carried_deadline_s
 from gong.checker.budget import Budget, Meter, is_resident_below
-from gong.checker.errors import ModelError, OperationError, VariantError
+from gong.checker.errors import OperationError, VariantError
 from gong.checker.explain.explanation import Anomaly
 from gong.checker.explain.hard_keys import HardKey, Suspicion
 from gong.checker.guarantee import GuaranteeModel
@@ -42,7 +42,7 @@ from gong.checker.linearizability.engine import (
     Result,
     Task,
 )
-from gong.checker.linearizability.witness import interleave, validate_order
+from gong.checker.linearizability.witness import interleave, replay
 from gong.checker.model import CAUSAL, Model, defines
 from gong.checker.models.built_in import is_built_in, load, traits_of
 from gong.checker.support.progress import preferring
@@ -121,7 +121,8 @@ def run(
     if isinstance(decision, Unshrunk | NotLinearizable | Invalid):
         # These mistakes in the input can only cause a false violation, so other verdicts skip the work.
         names.reject_violation()
-        _guard(names.history, model, decision.found if isinstance(decision, Unshrunk) else decision)
+        found = decision.found if isinstance(decision, Unshrunk) else decision
+        _guard(names.history, model, found, budget)
     verdict = shrink(decision, options)
     # The verifier knows only the order of real time. A violation of `mdl` has steps if it breaks that.
     is_of_other_order = (
@@ -160,7 +161,7 @@ def _check_guarantee(
     except IncomparableError as why:
         raise OperationError(f"{place_of_incomparable(_listed(valid))}: {why}") from why
     if isinstance(verdict, Invalid):
-        _guard(valid, model, verdict)
+        _guard(valid, model, verdict, budget)
     return with_counts(verdict, valid)
 
 
@@ -524,14 +525,7 @@ def _concluded(
 def _replayed(task: Task, found: HistoryAccepted) -> Sequence[int]:
     """Replay the order of the last keys, and merge it with the order of those decided earlier."""
     assert found.unreplayed is not None
-    wrong = validate_order(found.unreplayed, task.model, found.order)
-    if wrong is not None and not is_built_in(task.model):
-        raise ModelError(
-            f"the model {task.model.name} allowed an order during the search, but not when it was "
-            f"replayed: {wrong}. `step` must depend only on the state and the action, and equal "
-            "states must behave identically"
-        )
-    assert wrong is None, f"an engine returned an order that is not a linearization: {wrong}"
+    replay(found.unreplayed, task.model, found.order)
     if not task.progress.order:
         return found.order
     calls, _, _ = task.columns.points
@@ -546,10 +540,11 @@ def _guard(
     history: History | list[Operation],
     model: Model,
     found: HistoryRefuted | NotLinearizable | Invalid,
+    budget: Budget,
 ) -> None:
     from gong.checker.input.guards import reject_false_violation  # noqa: PLC0415 - see above
 
-    reject_false_violation(history, model, found.counterexample)
+    reject_false_violation(history, model, found.counterexample, budget)
 
 
 def _may_rest_on_ambiguity(

@@ -53,15 +53,16 @@ class _Spy:
 
 
 def reject_false_rejection(
-    operations: Sequence[Operation], model: Model, found: Counterexample
+    operations: Sequence[Operation], model: Model, found: Counterexample, budget: Budget
 ) -> None:
     """Examine the model on the operations that lead to a violation.
 
     Raises:
         ModelError: the model has one of the mistakes.
     """
-    # The check's own limit may be up, and one step of a model may be slow.
-    with suppress(LimitReached, RecursionError), limited(Meter(Budget()).allowing(_WORK_MAX)):
+    # The check's time may be up, so only its memory limit applies.
+    meter = Meter(Budget(memory_limit_mb=budget.memory_limit_mb))
+    with suppress(LimitReached, RecursionError), limited(meter.allowing(_WORK_MAX)):
         _examine(operations, model, found)
 
 

@@ -14,6 +14,7 @@ from itertools import chain
 from typing import Final
 
 from gong.checker.answers import Answer, problem, reports_failure
+from gong.checker.budget import Budget
 from gong.checker.errors import OperationError
 from gong.checker.guarantee import GuaranteeModel
 from gong.checker.input.batches import is_batch, reject_batches
@@ -60,7 +61,9 @@ _ADVICE: Final = "A timeout has an unknown outcome: record it as info, not as fa
 _Recorded = History | list[Operation]
 
 
-def reject_false_violation(history: _Recorded, model: Model, found: Counterexample) -> None:
+def reject_false_violation(
+    history: _Recorded, model: Model, found: Counterexample, budget: Budget
+) -> None:
     """Raise `OperationError` if a mistake in the recording explains the counterexample.
 
     Raise `ModelError` if a mistake in a user's model does.
@@ -68,7 +71,7 @@ def reject_false_violation(history: _Recorded, model: Model, found: Counterexamp
     reject_sentinel_values(history, model)
     if not is_built_in(model) and not isinstance(model, GuaranteeModel):
         operations = _operations(interpreted(history, model))
-        load("input.false_rejections:reject_false_rejection")(operations, model, found)
+        load("input.false_rejections:reject_false_rejection")(operations, model, found, budget)
     flow = flow_of(model)
     if traits_of(model).is_collection or (flow and "enqueue" in model.operations):
         reject_batches(interpreted(history, model), model)

@@ -11,8 +11,10 @@ from collections.abc import Hashable, Iterable, Sequence
 from itertools import accumulate
 from operator import attrgetter, itemgetter
 
+from gong.checker.errors import ModelError
 from gong.checker.limits import watched
 from gong.checker.model import Model, Running
+from gong.checker.models.built_in import is_built_in
 from gong.history import Operation, Outcome
 
 
@@ -48,6 +50,22 @@ def validate_order(
                 f"operation {index} cannot return its recorded result at its position in the order"
             )
     return None
+
+
+def replay(operations: Iterable[Operation], model: Model, order: Sequence[int]) -> None:
+    """Validate an order that a search has found.
+
+    Raises:
+        ModelError: the order is invalid, and the model is a user's.
+    """
+    wrong = validate_order(operations, model, order)
+    if wrong is not None and not is_built_in(model):
+        raise ModelError(
+            f"the model {model.name} allowed an order during the search, but not when it was "
+            f"replayed: {wrong}. `step` must depend only on the state and the action, and equal "
+            "states must behave identically"
+        )
+    assert wrong is None, f"an engine returned an order that is not a linearization: {wrong}"
 
 
 def merge(orders: Iterable[Sequence[Operation]]) -> list[int]:

@@ -6,12 +6,12 @@ from typing import Final, TypeVar
 
 from gong.checker.assumptions import Assumptions
 from gong.checker.budget import Meter
-from gong.checker.errors import ModelError, OperationError, StepError
+from gong.checker.errors import OperationError, StepError
 from gong.checker.explain.hard_keys import Suspicion
 from gong.checker.limits import LimitReached, watched
 from gong.checker.linearizability.facts.objects import FactCheck
 from gong.checker.linearizability.search.prepare import validate_against_model
-from gong.checker.linearizability.witness import validate_order
+from gong.checker.linearizability.witness import replay
 from gong.checker.model import Model
 from gong.checker.models.built_in import is_built_in
 from gong.checker.verdict import Linearizable, NotLinearizable, Undecided, Verdict, Witness
@@ -93,14 +93,7 @@ def under_facts(
 
 def _replayed(check: FactCheck, operations: Sequence[Operation], model: Model) -> tuple[int, ...]:
     order = check.order()
-    wrong = validate_order(operations, model, order)
-    if wrong is not None and not is_built_in(model):
-        raise ModelError(
-            f"the model {model.name} allowed an order during the search, but not when it was "
-            f"replayed: {wrong}. `step` must depend only on the state and the action, and equal "
-            "states must behave identically"
-        )
-    assert wrong is None, f"the search returned an order that is not a linearization: {wrong}"
+    replay(operations, model, order)
     return order
 
 

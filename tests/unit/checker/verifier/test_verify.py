@@ -12,6 +12,7 @@ from gong.checker.verifier import (
     additions,
     brute_force as trying,
     conditions,
+    facts,
     items,
     verify as verify_module,
 )
@@ -214,14 +215,17 @@ def test_the_verifier_shares_nothing_with_what_it_verifies() -> None:
         # The verifier trusts these for the rule PART alone, and tests their result against `step`.
         "gong.checker.models.source.projection",
         "gong.checker.models.source.tracing",
+        # This is that test. It can only reject a proof, so nothing more is trusted.
+        "gong.checker.models.source.agreement",
         "gong.checker.verdict",
         "gong.checker.verifier.known_models",
         "gong.checker.verifier.facts",
         "gong.checker.assumptions",
+        "gong.checker.stamps",  # says which shards have batches
         "gong.history",
         "gong.history.ranks",
     }
-    for module in (verify_module, conditions, additions, items, trying):
+    for module in (verify_module, conditions, additions, items, trying, facts):
         assert module.__file__ is not None
         tree = ast.parse(Path(module.__file__).read_text())
         imported = {node.module for node in ast.walk(tree) if isinstance(node, ast.ImportFrom)}

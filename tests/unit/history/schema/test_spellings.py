@@ -28,13 +28,13 @@ EVENTS: list[Record] = [
     {"type": "info", "process": "nemesis", "f": "kill", "time": 15},
     {"type": "ok", "process": 0, "f": "cas", "key": "x", "value": [1, 2], "time": 20},
     {"type": "invoke", "process": 1, "f": "get", "key": "x", "time": 30},
-    {"type": "ok", "process": 1, "f": "get", "key": "x", "output": 2, "time": 40},
+    {"type": "ok", "process": 1, "f": "get", "key": "x", "output": 2, "time": 40, "stamp": [0, 1]},
     {"type": "invoke", "process": 1, "f": "put", "key": "x", "value": 3, "time": 50},
     {"type": "info", "process": 1, "f": "put", "error": "lost", "time": 60},
 ]
 FINISHED: list[Record] = [
     {"process": 0, "f": "put", "key": "x", "value": 5, "call": 0, "return": 20},
-    {"process": 1, "f": "get", "key": "x", "output": 5, "call": 0, "return": 40},
+    {"process": 1, "f": "get", "key": "x", "output": 5, "call": 0, "return": 40, "stamp": [0, 1]},
     {"process": 2, "f": "put", "key": "x", "value": 6, "call": 35, "return": None, "error": "lost"},
 ]
 
@@ -72,7 +72,7 @@ def spellings_of_the_reader() -> Iterator[tuple[str, str]]:
     tables = {
         "process": fields.PROCESS, "f": fields.NAME, "key": fields.KEY, "type": fields.TYPE,
         "value": fields.VALUE + fields.ARGUMENT, "output": fields.ANSWER, "error": fields.ERROR,
-        "time": fields.TIME, "call": fields.CALL, "return": fields.RETURN,
+        "time": fields.TIME, "call": fields.CALL, "return": fields.RETURN, "stamp": ["stamp"],
     }  # fmt: skip
     return ((ours, name) for ours, names in tables.items() for name in names)
 
