@@ -89,6 +89,18 @@ def test_a_history_keeps_its_verdict_and_its_certificate(sample, capsys):
         assert gong("verify", history, certificate).code == 0, history.name
 
 
+@with_samples("late.certificate")
+def test_stamps_and_declared_facts_are_read_from_every_format(sample, capsys):
+    gong = caller(capsys)
+    assert json.loads(Path("late.certificate").read_text())["evidence"]["type"] == "facts"
+    assert "within 2 s" in gong("verify", "late.jsonl", "late.certificate").out
+    for name in ("late.jsonl", "late.operations.jsonl", "late.edn", "late.cbor"):
+        assert [o.stamp for o in load(name).operations] == [("a", 4), None, ("a", 4), ("a", 5)]
+        found = json.loads(gong("check", name, "--model", "kv", "--json").out)
+        assert found["valid"] is False, name
+        assert found["assumptions"] == {"trust_stamps": True, "effect_within_s": 2}, name
+
+
 @with_samples("phantom.cbor")
 def test_a_cbor_file_has_the_operations_of_its_source(sample):
     converted, source = (

@@ -38,6 +38,14 @@ TRANSACTIONS = {
     "valid-predicates": ([["insert", 1, 1]], [["rp", ["range", 0, 9], [[1, 1]]]]),
     "phantom": [[["rp", ["range", 0, 9], []], ["insert", key, key]] for key in (1, 2)],
 }
+STAMPED = (
+    {"history": 1, "effect_within_s": 2, "declared_facts": ["stamps", "deadline"]},
+    {"process": 0, "f": "put", "value": 1, "call_s": 0, "return_s": 1, "stamp": ["a", 4]},
+    {"process": 1, "f": "put", "value": 2, "call_s": 2, "return_s": None},
+    {"process": 0, "f": "get", "output": 1, "call_s": 6, "return_s": 7, "stamp": ["a", 4]},
+    {"process": 0, "f": "get", "output": 2, "call_s": 8, "return_s": 9, "stamp": ["a", 5]},
+)
+"""Only the deadline makes the last read a violation."""
 ASSERTION = {"assert_type": "always", "message": "sums", "condition": False, "hit": True}
 REMEMBER = """
 from pathlib import Path
@@ -112,6 +120,17 @@ def transactions(release):
     release.gong("convert phantom.jsonl phantom.cbor")
 
 
+def facts(release):
+    for name, records, status in (("valid-facts", STAMPED[:-1], 0), ("late", STAMPED, 1)):
+        lines = (json.dumps(one if "history" in one else one | {"key": "x"}) for one in records)
+        (release.folder / "source.jsonl").write_text("".join(f"{line}\n" for line in lines))
+        release.gong(f"convert source.jsonl {name}.jsonl")
+        release.gong(f"check {name}.jsonl --model=kv --certificate={name}.certificate", status)
+    (release.folder / "source.jsonl").unlink()
+    for suffix in ("operations.jsonl", "edn", "cbor"):
+        release.gong(f"convert late.jsonl late.{suffix}")
+
+
 def suite(release):
     shutil.copy(PROJECT / "own_model.py", release.folder)
     release.gong("suite own_model.py --seed=1 --jobs=1")
@@ -162,7 +181,7 @@ SAMPLES = {
     },
     "cluster_backup": partial(cluster, protocol="multipaxos", has_snapshots=False, has_backup=True),
     **{each.__name__: each for each in (run, transactions, suite, search, shrunk, containers)},
-    **{each.__name__: each for each in (client_protocol, remembered_model)},
+    **{each.__name__: each for each in (client_protocol, remembered_model, facts)},
 }
 
 
