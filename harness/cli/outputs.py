@@ -89,7 +89,7 @@ def _write_html(
     again += ["--initial", specified.initial] if specified.initial is not None else []
     if result["consistency"] != "linearizable":
         again += ["--consistency", result["consistency"]]
-    again += Assumptions(**result.get("assumptions") or {}).flags
+    again += Assumptions(**result.get("assumptions") or {}).flags_for(history.header)
     if history.key_fields:
         again += ["--key-fields", ",".join(history.key_fields)]
     if keyed is not None:

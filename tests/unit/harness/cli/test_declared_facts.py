@@ -1,6 +1,9 @@
 """Stamps and deadlines on the command line, in every format, and in recordings and runs."""
 
+import html
 import json
+import re
+import shlex
 
 import pytest
 import trio
@@ -43,6 +46,29 @@ def test_the_json_and_the_certificate_name_the_assumption(tmp_path, capsys):
         assert json.loads(capsys.readouterr().out)["assumptions"] == expected
         assert main(["verify", file, certificate]) == 0
         assert f"takes effect within {seconds} s" in capsys.readouterr().out
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("declared", "flags", "code"),
+    [
+        ([], "--trust-stamps --effect-within 2", 1),
+        (["stamps", "deadline"], "", 1),
+        (["stamps", "deadline"], "--no-trust-stamps --effect-within inf", 0),
+    ],
+)
+def test_the_report_names_the_assumption_and_a_command_with_the_same_verdict(
+    tmp_path, declared, flags, code
+):
+    header = {"history": 1, "effect_within_s": 2, "declared_facts": declared}
+    file, report = written(tmp_path / "h.jsonl", header), tmp_path / "r.html"
+    check = ["check", file, "--model", "cas-register"]
+    assert main([*check, *flags.split(), "--html", str(report)]) == code
+    above, command = re.search(r'(?s)<body(.*)id="command">(.*?)<', report.read_text()).groups()
+    assert ("This verdict assumes that the stamps give the order" in above) == (code == 1)
+    again = shlex.split(html.unescape(command))[1:]
+    assert again == [*check, *(flags or "--trust-stamps --effect-within 2").split()]
+    assert main(again) == code
 
 
 @pytest.mark.parametrize("name", ["o.jsonl", "o.operations.jsonl", "o.edn", "o.cbor"])
