@@ -34,8 +34,15 @@ from gong.history.ranks import with_distinct_ranks
 _WORK_MAX: Final = 6_000_000
 """The work for everything. The first order may take a third."""
 
-_SEARCH_WORK: Final = 400_000
-"""The work for checking one hypothesis. A right one rarely needs a tenth of that."""
+_SEARCH_WORK: Final = 50_000
+"""The work of each of the two searches for a hypothesis. A right one rarely needs more, but a wrong one uses it all.
+
+All hypotheses together must stay well below `_WORK_MAX`, or no work is left to compare them.
+"""
+
+_LIKELIEST: Final = 3
+_LIKELIEST_WORK: Final = 150_000
+"""The first hypotheses get more work. This also bounds the memory, because a search keeps its states."""
 
 _BEFORE: Final = 30
 """The search may reorder this many operations before the changed write."""
@@ -147,7 +154,8 @@ class _Experiments:
                 if is_explained and len(outcomes) >= _COMPARED:
                     break
                 if not (is_explained and hypothesis.rollback):
-                    outcomes.append(_Outcome(hypothesis, self._reach(hypothesis)))
+                    work = _LIKELIEST_WORK if len(outcomes) < _LIKELIEST else _SEARCH_WORK
+                    outcomes.append(_Outcome(hypothesis, self._reach(hypothesis, work)))
         outcomes = [one for one in outcomes if one.reach > self._end]
         # If the later results are valid as they are, only the culprit's may be wrong.
         is_alone = any(one.reach < inf for one in outcomes) and self._reach(None) == inf
@@ -329,7 +337,7 @@ class _Experiments:
 
     # Searches
 
-    def _reach(self, hypothesis: _Hypothesis | None) -> float:
+    def _reach(self, hypothesis: _Hypothesis | None, work: int = _LIKELIEST_WORK) -> float:
         """Check the history with a hypothesis, or else without the culprit's result."""
         writes = (self._culprit,) if hypothesis is None else hypothesis.writes
         earliest = min(one.call for one in writes)
@@ -351,19 +359,21 @@ class _Experiments:
             )
         else:
             window = [one for one in window if one.index not in changed]
-        stuck = _first_unexplained(window, Restarted(self._model, state), self._meter)
+        stuck = _first_unexplained(window, Restarted(self._model, state), self._meter, work)
         return inf if stuck is None else self._by_index[stuck].return_ or 0
 
 
-def _first_unexplained(window: list[Operation], model: Model, meter: Meter) -> int | None:
+def _first_unexplained(
+    window: list[Operation], model: Model, meter: Meter, work: int
+) -> int | None:
     """Return the index of the first operation that no search gets past, or None if there is a valid order."""
     problem, native = prepare(window, model), native_search()
     if native is not None:  # this saves the work of explaining a failure
-        share = meter.allowing(_SEARCH_WORK)
+        share = meter.allowing(work)
         plain = run(native, problem.table, lower(problem), share, look_ahead=False)
         if isinstance(plain, NativeResult):
             return None if plain.status == "found" else problem.operations[plain.event].index
-    found = _search(window, model, meter, _SEARCH_WORK)
+    found = _search(window, model, meter, work)
     if isinstance(found, Refuted):
         return found.counterexample.operation
     if isinstance(found, Accepted):
