@@ -90,6 +90,13 @@ def several(states: Iterable[Hashable]) -> State:
     return Several(found) if len(found) > 1 else next(iter(found))
 
 
+def each_of(state: State) -> Sequence[State]:
+    """Undo `several`. The order is the same in every process."""
+    if isinstance(state, Several):
+        return sorted(state.states, key=repr)
+    return () if state is ILLEGAL else (state,)
+
+
 class Action(Struct, frozen=True):
     """The input of `step`: an operation's name, argument and result, without its times and process."""
 

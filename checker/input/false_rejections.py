@@ -18,7 +18,7 @@ from gong.checker.input.beginning import place_of
 from gong.checker.input.class_mistakes import reject_class_mistakes
 from gong.checker.input.trials import Trial, attempt, in_likely_order, sample, spread
 from gong.checker.limits import LimitReached, limited, watched
-from gong.checker.model import ILLEGAL, UNKNOWN, Action, Model, State, as_written
+from gong.checker.model import ILLEGAL, UNKNOWN, Action, Model, State, as_written, each_of
 from gong.checker.models.classes.model import acknowledges, class_model, place_of_model
 from gong.checker.models.classes.results import Raised, UnrecordableError, as_recorded, fields_in
 from gong.checker.models.source.comparisons import Comparisons, FailedComparison
@@ -140,10 +140,15 @@ class _Examination:
         unknown = [at for at, one in enumerate(trials[:count]) if one.action.output is UNKNOWN]
         for f in dict.fromkeys(trials[at].action.f for at in unknown):
             for one in spread([one for one in trials if one.action.f == f], _TRIED_MAX):
-                self._reject_lost_effect(one.state, one.action)
+                self._reject_lost_in_any(one.state, one.action)
         for at in unknown[-_TRIED_MAX:]:
             for later in spread(trials[at:], _TRIED_MAX):
-                self._reject_lost_effect(later.state, trials[at].action)
+                self._reject_lost_in_any(later.state, trials[at].action)
+
+    def _reject_lost_in_any(self, possible: State, action: Action) -> None:
+        # A result may rule out some of several states. That is knowledge, and not an effect.
+        for state in each_of(possible)[:_TRIED_MAX]:
+            self._reject_lost_effect(state, action)
 
     def _reject_lost_effect(self, state: State, action: Action) -> None:
         try:

@@ -17,7 +17,7 @@ from typing import NamedTuple
 
 from gong.checker.assumptions import Assumptions
 from gong.checker.limits import check_limits, watched
-from gong.checker.model import ILLEGAL, Model, Several, State
+from gong.checker.model import Model, State, each_of
 from gong.checker.stamps import Shard, batching_shards
 from gong.history import Operation, Outcome
 
@@ -116,7 +116,7 @@ class _Rules:
 
     def starts(self) -> list[_Configuration]:
         positions = ((-inf, False),) * len(self.shards)
-        return [_Configuration(state, positions) for state in _each_of(self._model.initial)]
+        return [_Configuration(state, positions) for state in each_of(self._model.initial)]
 
     def deadline(self, operation: Operation) -> float:
         return operation.call_time + self._within_ns
@@ -130,7 +130,7 @@ class _Rules:
         stamp, known = self.stamps.get(operation.index), (before.state, operation.index)
         if known not in self._results:
             after = self._model.after(before.state, self.actions[operation.index])
-            self._results[known] = _each_of(after)
+            self._results[known] = each_of(after)
         for state in self._results[known]:
             changes, positions = state != before.state, before.positions
             if stamp is not None:
@@ -144,12 +144,6 @@ class _Rules:
             elif operation.return_ is None and changes and self.needs_gaps:
                 positions = ((positions[0][0] + 1, True),)
             yield _Configuration(state, positions, before.early, before.gone)
-
-
-def _each_of(state: State) -> Iterable[State]:
-    if isinstance(state, Several):
-        return sorted(state.states, key=repr)
-    return () if state is ILLEGAL else (state,)
 
 
 class _Sweep:

@@ -5,7 +5,7 @@ from typing import Final
 
 from gong.checker.errors import ModelError
 from gong.checker.limits import watched
-from gong.checker.model import ILLEGAL, Model, Several, State
+from gong.checker.model import ILLEGAL, Model, Several, State, each_of
 from gong.history import Operation
 
 
@@ -57,7 +57,7 @@ class Transitions:
         if state is ILLEGAL:
             return ()
         if isinstance(state, Several):
-            return tuple(self._intern(one)[0] for one in sorted(state.states, key=repr))
+            return tuple(self._intern(one)[0] for one in each_of(state))
         try:
             number = self._numbers.setdefault(state, len(self.states))
         except TypeError as why:

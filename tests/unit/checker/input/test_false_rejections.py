@@ -9,6 +9,7 @@ import pytest
 
 import gong
 from gong.checker import ModelError
+from gong.checker.model import several
 from tests.support.strategies import operation
 
 
@@ -80,6 +81,20 @@ def test_a_step_that_forgets_unknown_outcomes_is_named(name, style):
         with pytest.raises(ModelError, match=r"forgets gong\.UNKNOWN: update"):
             gong.check(in_turn(*rows), forgetful)
         assert not gong.check(in_turn(*rows, ("read", None, "wrong")), careful)
+
+
+def test_an_update_whose_effect_is_among_several_states_already_is_not_forgotten():
+    class Doubtful(gong.Model):
+        name, initial, nondeterministic = "doubtful", 0, True
+
+        def step(self, state, action):
+            is_unknown = action.output is gong.UNKNOWN
+            if action.f == "set":
+                return several([state, action.value]) if is_unknown else action.value
+            return state if is_unknown or action.output == state else gong.ILLEGAL
+
+    rows = [("set", 1, gong.UNKNOWN), ("set", 1, gong.UNKNOWN), ("read", None, 2)]
+    assert isinstance(gong.check(in_turn(*rows), Doubtful()), gong.NotLinearizable)
 
 
 def test_a_step_that_stores_the_marker_is_named():
