@@ -10,7 +10,7 @@ from itertools import pairwise
 from typing import Any, Final, Protocol, runtime_checkable
 
 from gong.checker.answers import is_unused
-from gong.checker.budget import Meter, with_memory_limit, with_memory_limit
+from gong.checker.budget import Meter, with_memory_limit
 from gong.checker.check import check
 from gong.checker.errors import CheckerError
 from gong.checker.guarantee import GuaranteeModel
