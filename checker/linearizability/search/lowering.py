@@ -41,6 +41,9 @@ NO_STATE: Final = -3
 Step = Callable[[int, int], int]
 """The callback for a transition that the search does not know, given a state and a class."""
 
+MayBecome = Callable[[int, int], bool]
+"""The callback that says whether a state can grow into a state that an operation needs."""
+
 NativeSearch = Callable[..., "GeneralSearch"]
 """The type of `gong.checker._native.search`. `Lowered`, `NativeRun` and `NativeResult` explain its numbers."""
 
