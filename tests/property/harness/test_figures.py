@@ -3,7 +3,7 @@
 import re
 from collections import Counter
 from dataclasses import replace
-from itertools import pairwise
+from itertools import groupby, pairwise
 from math import ceil, inf
 
 import pytest
@@ -52,8 +52,29 @@ class Naive:
             waiting = [row for row in rows if (row.end or inf) > left and row.call < right]
             start = max(left, min((row.call for row in waiting), default=inf))
             if min(right, last) - start > THRESHOLD:
+                start = max(start, self.first_affected(waiting, right, rows))
+            if min(right, last) - start > THRESHOLD:
                 found.append((start, min(right, last), right != inf))
         return found
+
+    def first_affected(self, waiting, end, rows):
+        """Return the first call of a failed or slow request that is not just the trouble of its node."""
+        troubled = [r for r in waiting if r.outcome != "ok" or r.end - r.call > THRESHOLD]
+        ending = [row.node for row in waiting if row.outcome == "ok" and row.end == end]
+        calls = (
+            row.call
+            for row in troubled
+            if not self.is_alone(row, rows) or (len(troubled) > 1 and row.node in ending)
+        )
+        return min(calls, default=inf)
+
+    def is_alone(self, row, rows):
+        """Whether another request began and succeeded during this one, or its node's run of failures."""
+        own = sorted((one for one in rows if one.node == row.node), key=lambda one: one.call)
+        runs = ([*run] for _, run in groupby(own, key=lambda one: one.outcome == "ok"))
+        run = [row] if row.outcome == "ok" else next(run for run in runs if row in run)
+        start, end = run[0].call, max(one.end or inf for one in run)
+        return any(one.outcome == "ok" and start < one.call and one.end < end for one in rows)
 
     def outages(self, rows):
         parts = [(max(a, self.counted_from), min(b, self.end)) for a, b, _ in self.waits(rows)]
@@ -81,7 +102,9 @@ class Naive:
             ]
             ongoing = [wait for wait in waits if wait[0] < start < wait[1]]
             _, end, has_ended = [*begun, *ongoing, (start, start, True)][0]
-            found.append((end - start) / 1e9 if has_ended else None)
+            until = max(fault[1], start + THRESHOLD)
+            has_met = any(row.call <= until and (row.end or row.call) >= start for row in rows)
+            found.append((end - start) / 1e9 if has_ended and (has_met or end > start) else None)
         return found
 
     def availability(self, rows):
