@@ -511,6 +511,8 @@ def headline(result: RunResult) -> str:
         return f"NOT {guarantee.upper()}"
     if result.verdict == "undecided":
         return f"FAILED: {result.reason}\n  the check of the history itself is undecided"
+    if result.verdict in ("not-linearizable", "invalid") and result.known_failures:
+        return f"FAILED: {result.reason}\n  the history also has a violation that the test accepts"
     kept = (
         f'keeps the guarantee "{guarantee}"' if guarantee.endswith(" once") else f"is {guarantee}"
     )

@@ -127,7 +127,7 @@ class Retry:
         if self._has_enough_runs:
             return (
                 f"the run that failed had variables that this shell lacks: "
-                f"{first_names(self.missing_variables)}. Set them, or pass --own-environment if "
+                f"{', '.join(self.missing_variables)}. Set them, or pass --own-environment if "
                 "the bug does not depend on them"
             )
         if self._skipped and self._checked < REACHED_MIN:

@@ -35,6 +35,8 @@ _UNDONE: Final = {
     ":resumed": "pause",
 }
 """The keywords in the results of Jepsen's own nemeses."""
+_NOT_DONE: Final = (":no-", ":not-", ":timeout", ":failed", ":error", ":skipped")
+"""The beginnings of results which say that the action may have done nothing."""
 _KINDS: Final = {"crash": "kill", "pause": "pause", "partition": "partition"}
 UNNAMED: Final = "fault"
 """The subject of a plain `start` and a plain `stop`."""
@@ -84,6 +86,9 @@ def meanings_of(name: str, result: object) -> Iterator[Opening | Closing]:
     named = subject or (UNNAMED if verb in ("start", "stop", "end") else "")
     if begun and undone:
         return  # the action has restarted what it killed
+    if isinstance(result, str) and result.startswith(_NOT_DONE):
+        yield from [Closing()] if verb in _CLOSING and verb != "start" else []
+        return
     if begun:
         kind = (subject or _KINDS[begun]) if verb == "start" else name
         yield Opening(kind, begun, named if verb == "start" else name)

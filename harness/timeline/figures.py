@@ -65,7 +65,7 @@ class Availability:
     fault met no request."""
     met_requests: list[bool]
     after_ends: list[Aftermath | None]
-    """For each fault, what followed its end. It is None without an end, or without later requests."""
+    """For each fault, what followed its end. It is None without an end or without requests."""
 
 
 class Figures:
@@ -350,12 +350,16 @@ class Figures:
                 faults, waits, timings.ok_returns, threshold_s=self.threshold_s
             )
             met = requests_met(faults, timings, threshold_s=self.threshold_s)
+            after = aftermaths_of(faults, waits, timings, threshold_s=self.threshold_s)
             pairs = list(zip(recoveries, met, strict=True))
             found[kind] = Availability(
                 outages=self._outages(waits),
                 recoveries_s=[s if has_met or s != 0 else None for s, has_met in pairs],
                 met_requests=[has_met or s != 0 for s, has_met in pairs],
-                after_ends=aftermaths_of(faults, waits, timings, threshold_s=self.threshold_s),
+                after_ends=[
+                    a if has_met or (a and a.seconds) else None
+                    for a, has_met in zip(after, met, strict=True)
+                ],
             )
         return found
 

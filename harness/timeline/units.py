@@ -15,6 +15,8 @@ UNITS: Final = {"ns": 1, "us": 1_000, "ms": NS_PER_MS, "s": NS_PER_S}
 """The length of each unit in nanoseconds."""
 _DECLARED: Final = "time_unit"
 _SAMPLE: Final = 1_000
+_FASTEST_NS: Final = 20_000
+"""A round trip to another process takes longer, even on one machine."""
 _SINCE_1970_S: Final = 1e9, 4e9
 """The years 2001 to 2096."""
 
@@ -48,7 +50,7 @@ def doubt_about_unit(history: History, timings: Timings) -> str | None:
     dates = (unit for unit, ns in UNITS.items() if low < timings.calls[0] * ns / NS_PER_S < high)
     likely = next(dates, None)
     # A monotonic clock may have any value, so a date in microseconds is only a weak sign.
-    is_too_fast = usual < (100 * UNITS["us"] if likely == "us" else UNITS["us"])
+    is_too_fast = usual < _FASTEST_NS * (5 if likely == "us" else 1)
     if history.unitless_time and likely != "ns":
         problem = f"the field {history.unitless_time} names no unit, so gong assumes nanoseconds"
     elif is_too_fast and likely != "ns":

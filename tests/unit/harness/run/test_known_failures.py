@@ -59,6 +59,11 @@ def judged(out, steps, *known, model="kv", **seen):
     return RunResult.of(result)
 
 
+def test_another_failure_does_not_call_a_history_with_a_known_violation_linearizable(tmp_path):
+    result = judged(tmp_path, LOST, "lost write after disk-error", stuck="n1 is down")
+    assert "the history also has a violation that the test accepts" in summary(result)
+
+
 @pytest.mark.parametrize(
     ("steps", "declaration", "outcome"),
     [

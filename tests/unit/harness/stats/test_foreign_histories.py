@@ -135,6 +135,16 @@ def test_times_without_a_unit_are_doubted(gong, names, unit, per_ms, suffix):
     assert (round(found["seconds"], 2), found["warnings"]) == (1.99, [])
 
 
+def test_a_request_of_five_microseconds_is_doubted(gong):
+    saved(*(operation(n / 10, "write", n, took=0.005) for n in range(10)))
+    assert gong("stats", "history.edn", "--max-unavailable=1").code == 2
+
+
+def test_a_fault_between_two_requests_has_no_recovery_after_its_end(gong):
+    (fault,) = stats(gong, saved(*writes(3), *KILL, operation(11_000, "write", 1)))["faults"]
+    assert fault["after_end"] == {"reads": None, "writes": None}
+
+
 def test_a_store_stands_for_its_runs(gong):
     for test, down in (("fast", (1, 2)), ("slow", (1, 4))):
         saved(*writes(5, down=down), path=f"store/{test}/1/history.edn")

@@ -94,6 +94,12 @@ def test_an_event_without_a_partner_is_kept_and_the_user_can_pair_it():
     assert spans(paired) == [("evict", 2, 3), ("roll", 4, 4)]
 
 
+def test_an_action_that_reports_no_effect_is_no_fault():
+    timeline = timeline_of(nemesis(1, "kill", ":no-target"), nemesis(2, "stop", ":not-started"))
+    marks = [(mark.f, mark.is_healing) for mark in timeline.unpaired]
+    assert (timeline.faults, marks) == ([], [("kill", False), ("stop", True)])
+
+
 def test_a_killed_node_leads_only_if_it_is_elected_again(tmp_path):
     with ScriptedRun(tmp_path) as run:
         run.mark("leader", node="n1")
