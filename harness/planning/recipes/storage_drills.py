@@ -42,7 +42,7 @@ def _faults(name: str, situation: Situation) -> list[str] | None:
     """Require that the test allows one of the drill's faults, or names one or the drill."""
     drill = situation.registry[name]
     assert isinstance(drill, type) and issubclass(drill, SoleWitness)  # noqa: PT018
-    if drill not in situation.named and situation.length_max_s < 2 * _TRIAL_S:
+    if drill not in situation.named and situation.length_max_s < _TRIAL_S:
         return None  # the run would end during the survey, which is no fault
     if drill in situation.named or (drill in situation.allowed and drill.faults()):
         return [name]

@@ -66,6 +66,11 @@ def test_the_summary_the_json_and_the_page_name_what_an_option_has_ruled_out(pre
     assert "<b>--rate:</b> contention, racing writes" in Path(search["page"]).read_text()
 
 
+def test_a_time_limit_that_ends_a_survey_rules_out_the_storage_drills(prepared, gong):
+    done = gong(*SEARCH, "--time=0.1", "--time-limit=5", "--virtual-time", "--json")
+    assert json.loads(done.out)["search"]["ruled_out"]["sole witness"] == "--time-limit"
+
+
 def test_a_pass_names_its_most_important_gaps_first(prepared, gong):
     text = " ".join(gong(*SEARCH, "--time=2.5", "--virtual-time").out.split())
     assert "ruled out" not in text
