@@ -223,18 +223,23 @@ def _in_turn(
     *,
     is_stricter_likely: bool,
 ) -> Accepted | Refuted | OutOfBudget:
-    """Run the cheaper searches that may decide the history, then search all objects together."""
+    """Run the cheaper searches that may decide the history, then search all objects together.
+
+    A cheaper search may use up its share even while it is prepared. Only the last search reports a limit.
+    """
     if is_stricter_likely:
         if not search.is_native:  # the native search already tries real-time orders first
-            found = search(parts, Consistency.MDL, _part_of(meter))
-            if isinstance(found, Accepted):
-                return found
+            with suppress(LimitReached):
+                found = search(parts, Consistency.MDL, _part_of(meter))
+                if isinstance(found, Accepted):
+                    return found
     elif 1 < len(parts) <= _ALONE_MAX / sum(map(len, parts)):
         for position, part in enumerate(parts):
             meter.share(len(parts) + 1 - position)
-            found = search([part], order, meter)
-            if isinstance(found, Refuted):
-                return found
+            with suppress(LimitReached):
+                found = search([part], order, meter)
+                if isinstance(found, Refuted):
+                    return found
     meter.share(1)
     return search(parts, order, meter)
 
