@@ -283,7 +283,11 @@ def test_a_container_sees_neither_the_logs_nor_the_files_of_another(project):
     programs = ["sh", "cat", "ls", "sleep"]
     write_image(project.path / "images", "app:latest", programs=programs, Cmd=["sleep", "999"])
     scripts = [
-        ("store", "ls -A /dev/shm /.gong/output", "/.gong/output:\n\n/dev/shm:"),
+        (
+            "store",
+            "ls -AI store.sdk-output-1 /dev/shm /.gong/output",
+            "/.gong/output:\n\n/dev/shm:",
+        ),
         ("store", "echo > /data/own; echo > /a/b-c/own; ls /a-b/c", ""),
         ("one", "echo > /data/own; ls /named", ""),
         ("worker", "ls /data", ""),

@@ -301,7 +301,7 @@ def read_x(context):
 
 def test_a_workload_can_be_passed_to_the_process_that_performs_the_run():
     test = gong.Test(Redis, gong.Workload(read_x, model="kv"), virtual_time=True)
-    assert b"Workload" in pickled_test(prepare({"test": UNNAMED}, test=test))
+    assert b"Workload" in pickled_test(prepare({"test": UNNAMED}, test=test).test)
 
 
 class Unmanaged(gong.System):
