@@ -49,15 +49,6 @@ class Assumptions(Struct, frozen=True, kw_only=True, forbid_unknown_fields=True)
             flags += ["--effect-within", f"{self.effect_within_s:.9g}"]
         return flags
 
-    def flags_for(self, header: Mapping[str, Any]) -> list[str]:
-        """Return `flags`, and the arguments that withdraw the other facts that a header declares."""
-        flags, names = self.flags, header.get(DECLARED, [])
-        if _STAMPS in names and not self.trust_stamps:
-            flags += ["--no-trust-stamps"]
-        if _DEADLINE in names and self.effect_within_s is None:
-            flags += ["--effect-within", "inf"]
-        return flags
-
     @property
     def header(self) -> dict[str, Any]:
         """The fields with which a history's header declares these facts."""
@@ -97,6 +88,16 @@ class Assumptions(Struct, frozen=True, kw_only=True, forbid_unknown_fields=True)
 
 
 NO_ASSUMPTIONS: Final = Assumptions()
+
+
+def flags_for(facts: Assumptions, header: Mapping[str, Any]) -> list[str]:
+    """Return the flags that declare these facts, and that withdraw the header's other facts."""
+    flags, names = facts.flags, header.get(DECLARED, [])
+    if _STAMPS in names and not facts.trust_stamps:
+        flags += ["--no-trust-stamps"]
+    if _DEADLINE in names and facts.effect_within_s is None:
+        flags += ["--effect-within", "inf"]
+    return flags
 
 
 def carried_deadline_s(header: Mapping[str, Any]) -> float | None:

@@ -21,8 +21,8 @@ from typing import TYPE_CHECKING, Final, Protocol
 from msgspec import Struct, structs
 
 from gong.checker.assumptions import NO_ASSUMPTIONS, Assumptions, carried_deadline_s
-from gong.checker.budget import Budget, Meter, is_resident_below
-from gong.checker.errors import OperationError, VariantError
+from gong.checker.budget import WORK_PER_S, Budget, Meter, is_resident_below
+from gong.checker.errors import ModelError, OperationError, VariantError
 from gong.checker.explain.explanation import Anomaly
 from gong.checker.explain.hard_keys import HardKey, Suspicion
 from gong.checker.guarantee import GuaranteeModel
@@ -137,6 +137,8 @@ def run(
         verdict = _with_refused_write(verdict, names.history, model, meter)
     if isinstance(verdict, NotLinearizable) and isinstance(history, History):
         verdict = _with_caveat(verdict, history, model, meter, options)
+    if isinstance(verdict, NotLinearizable) and options.distrusts_model and not is_built_in(model):
+        verdict = _with_exception(verdict, names.history, model, budget)
     if isinstance(verdict, Undecided) and verdict.hard_keys:
         verdict = _with_helpful_facts(verdict, names.history, options)
     return with_counts(verdict, names.history)
@@ -653,6 +655,20 @@ def _with_caveat(
         in_real_time=options.consistency == "linearizable",
     )
     return replace(verdict, caveat=found)
+
+
+def _with_exception(
+    verdict: NotLinearizable, history: History | list[Operation], model: Model, budget: Budget
+) -> NotLinearizable:
+    """Say so if the violation rests on an exception of a user's class. The time may be up by now."""
+    from gong.checker.input.class_mistakes import unrecorded_exception  # noqa: PLC0415 - see above
+
+    meter = Meter(Budget(memory_limit_mb=budget.memory_limit_mb)).allowing(WORK_PER_S)
+    with suppress(LimitReached, ModelError, VariantError), limited(meter):
+        culprit = verdict.counterexample.operation
+        if found := unrecorded_exception(_listed(history), model, culprit):
+            return replace(verdict, caveat=" ".join(filter(None, (verdict.caveat, found))))
+    return verdict
 
 
 def with_counts(verdict: Verdict, history: History | list[Operation]) -> Verdict:

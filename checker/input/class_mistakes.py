@@ -16,7 +16,7 @@ from gong.checker.limits import watched
 from gong.checker.model import ILLEGAL, UNKNOWN, Action, Model
 from gong.checker.models.classes.model import ClassModel, class_model
 from gong.checker.models.classes.orders import Ascending, Descending
-from gong.checker.models.classes.results import readable
+from gong.checker.models.classes.results import Raised, readable
 from gong.checker.models.classes.snapshots import Snapshot, restored
 from gong.checker.values import Value, show, token
 from gong.history import Operation
@@ -83,6 +83,31 @@ def class_advice(operations: Sequence[Operation], model: ClassModel) -> Iterator
                 "gains keys is another state. If that order does not matter, create all keys in "
                 "__init__, or sort the dictionary after each insertion"
             )
+
+
+def unrecorded_exception(operations: Sequence[Operation], model: Model, culprit: int) -> str | None:
+    """Return a caveat if the method of a violation's culprit raises an exception that no operation records.
+
+    That may be how the class refuses an impossible call, so the violation stands.
+    """
+    if (own := class_model(model)) is None:
+        return None
+    stuck = next(one for one in watched(operations) if one.index == culprit)
+    name, state = model.partition(stuck), own.initial
+    for one in watched(in_likely_order(operations, model)):
+        if one.index == culprit:
+            break
+        if model.partition(one) == name:
+            after = attempt(own, state, replace(own.action(one), output=UNKNOWN))
+            state = state if after is ILLEGAL else after
+    result = own.call(restored(state), action := own.action(stuck))
+    if type(result) is not Raised or any(one.output == result.name for one in watched(operations)):
+        return None
+    return (
+        f"Check the model: {own.name}.{action.f} raises {result.name} in the state "
+        f"{own.describe_state(state):.80} ({own.place(action.f)}), and no operation records that "
+        "exception. If it is a mistake in the model, this violation may be false."
+    )
 
 
 def _refuse(model: ClassModel, action: Action, what: str, *, is_copy: bool = False) -> NoReturn:

@@ -53,9 +53,16 @@ class _Spy:
 
 
 def reject_false_rejection(
-    operations: Sequence[Operation], model: Model, found: Counterexample, budget: Budget
+    operations: Sequence[Operation],
+    model: Model,
+    found: Counterexample,
+    budget: Budget,
+    *,
+    is_unwrapped: bool,
 ) -> None:
     """Examine the model on the operations that lead to a violation.
+
+    `is_unwrapped` says that the reader has converted Porcupine's structs for the built-in models.
 
     Raises:
         ModelError: the model has one of the mistakes.
@@ -63,10 +70,12 @@ def reject_false_rejection(
     # The check's time may be up, so only its memory limit applies.
     meter = Meter(Budget(memory_limit_mb=budget.memory_limit_mb))
     with suppress(LimitReached, RecursionError), limited(meter.allowing(_WORK_MAX)):
-        _examine(operations, model, found)
+        _examine(operations, model, found, is_unwrapped=is_unwrapped)
 
 
-def _examine(operations: Sequence[Operation], model: Model, found: Counterexample) -> None:
+def _examine(
+    operations: Sequence[Operation], model: Model, found: Counterexample, *, is_unwrapped: bool
+) -> None:
     culprit = next(one for one in watched(operations) if one.index == found.operation)
     name, end = model.partition(culprit), culprit.return_ or culprit.call
     ordered = in_likely_order(operations, model)
@@ -83,6 +92,8 @@ def _examine(operations: Sequence[Operation], model: Model, found: Counterexampl
         *(one.state for one in trials[: len(before)][-_TRIED_MAX:]),
     ]
     rejected += [Trial(culprit, action, s) for s in states if attempt(model, s, action) is ILLEGAL]
+    if is_unwrapped:
+        examination.reject_wrapped_results(rejected)
     examination.reject_other_forms(rejected, [one.state for one in spread(trials, _TRIED_MAX)])
     examination.reject_lost_effects(trials, len(before))
 
@@ -199,6 +210,23 @@ class _Examination:
             self._reject_other_emptiness(trial, rejected, states)
         for trial in {one.action.f: one for one in rejected}.values():
             self._reject_missing_result(trial, states)
+
+    def reject_wrapped_results(self, rejected: list[Trial]) -> None:
+        """Refuse a model that expects the `Output` of the file, which the reader has converted."""
+        for operation, action, state in rejected:
+            # A model that tests only the truth of a result allows any struct.
+            if action.output is UNKNOWN or self._allows(state, action, output={"?": "?"}):
+                continue
+            bare = "" if action.output is None else action.output
+            wrapped = [{name: one} for name in ("Value", "value") for one in (bare, action.output)]
+            for form in (bare, *wrapped):
+                if self._allows(state, action, output=form):
+                    self._refuse(
+                        action,
+                        f"expects {show(form)} where gong has read {show(action.output)} "
+                        f"({place_of(operation)}). If an Output has only the field Value, gong "
+                        'takes that value, and null for "". Return the bare value, and None for ""',
+                    )
 
     def _reject_wrapped_state(self, trial: Trial) -> None:
         state, initial = trial.state, as_written(self._model).initial

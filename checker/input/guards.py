@@ -41,6 +41,7 @@ from gong.checker.models.versioned_store import VersionedStore
 from gong.checker.values import Value, show, token
 from gong.checker.verdict import Counterexample
 from gong.history import History, Operation, Outcome
+from gong.history.formats import porcupine
 
 _ACKNOWLEDGED: Final = frozenset({"add", "broadcast", "enqueue", "transfer"})
 """The updates of the weaker guarantees, whose results the models do not read."""
@@ -69,9 +70,16 @@ def reject_false_violation(
     Raise `ModelError` if a mistake in a user's model does.
     """
     reject_sentinel_values(history, model)
+    is_unwrapped = isinstance(history, History) and history.format == porcupine.NAME
     if not is_built_in(model) and not isinstance(model, GuaranteeModel):
         operations = _operations(interpreted(history, model))
-        load("input.false_rejections:reject_false_rejection")(operations, model, found, budget)
+        examine = load("input.false_rejections:reject_false_rejection")
+        examine(operations, model, found, budget, is_unwrapped=is_unwrapped)
+    elif is_unwrapped and model.initial == "":
+        raise OperationError(
+            f'gong reads "" in these operations of Porcupine as null, so the model {model.name} '
+            'cannot start with "". Leave out the initial value'
+        )
     flow = flow_of(model)
     if traits_of(model).is_collection or (flow and "enqueue" in model.operations):
         reject_batches(interpreted(history, model), model)

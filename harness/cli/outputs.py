@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 
 from msgspec import UNSET
 
-from gong.checker.assumptions import Assumptions
+from gong.checker.assumptions import Assumptions, flags_for
 from gong.checker.input.interpretation import interpreted
 from gong.harness.cli import InputError
 from gong.harness.cli.file_check import Checked
@@ -89,7 +89,7 @@ def _write_html(
     again += ["--initial", specified.initial] if specified.initial is not None else []
     if result["consistency"] != "linearizable":
         again += ["--consistency", result["consistency"]]
-    again += Assumptions(**result.get("assumptions") or {}).flags_for(history.header)
+    again += flags_for(Assumptions(**result.get("assumptions") or {}), history.header)
     if history.key_fields:
         again += ["--key-fields", ",".join(history.key_fields)]
     if keyed is not None:

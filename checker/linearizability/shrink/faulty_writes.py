@@ -328,6 +328,8 @@ class _Experiments:
     def _in_flight(self) -> Iterator[_Hypothesis]:
         """Yield the repetitions of the updates that the order need not have, such as the culprit."""
         placed, state = {one.index for one in self._order}, self._states[-1]
+        if self._horizon == self._end:  # no later result could show that the culprit was repeated
+            placed.add(self._culprit.index)
         for one in self._part:
             if one.call < self._end <= (one.return_ or 0) and one.index not in placed:
                 with suppress(ModelError):

@@ -181,8 +181,10 @@ class ClassModel(Model):
             output = None
         if parameters.is_request(value):
             value = parameters.unpacked(value, action.key)
-            if isinstance(output, dict):
-                output = None if f in self._silent and is_zero(output) else Response(output)
+            if f in self._silent and output is not UNKNOWN and is_zero(output):
+                output = None
+            elif isinstance(output, dict):
+                output = Response(output)
         elif parameters.are_none and (value in ([], {}) or token(value) == token(operation.output)):
             value = None
         return Action(f, value, output, action.key)

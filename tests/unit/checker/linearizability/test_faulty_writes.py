@@ -68,3 +68,22 @@ def test_the_lost_update_may_be_the_last_to_return():
     ]
     found = gong.check(history, gong.model_of(Ids)).counterexample
     assert found.details.headline.endswith("step 2 does not show the effect of step 1.")
+
+
+def test_the_culprit_is_called_a_duplicate_only_if_a_later_result_could_show_that():
+    class Stack:
+        def __init__(self):
+            self.items = []
+
+        def push(self, item):
+            self.items.append(item)
+
+        def size(self):
+            return len(self.items)
+
+        def pop(self):
+            return self.items.pop()
+
+    rows = [("push", 4, None), ("push", 5, None), ("size", None, 2), ("pop", None, 4)]
+    assert explained(Stack, *rows)[0] != Anomaly.DUPLICATE_WRITE
+    assert explained(Stack, *rows, ("size", None, 0))[0] == Anomaly.DUPLICATE_WRITE
