@@ -32,7 +32,15 @@ from gong.node.wire.messages import (
     TransferRequest,
 )
 
-__all__ = ["ANSWER_TIMEOUT_S", "Contact", "Found", "client_of", "request_change", "status_of"]
+__all__ = [
+    "ANSWER_TIMEOUT_S",
+    "Contact",
+    "Found",
+    "client_of",
+    "request_change",
+    "shard_at",
+    "status_of",
+]
 
 
 @dataclass(frozen=True, slots=True)
@@ -142,6 +150,15 @@ async def status_of(address: Address) -> StatusReply:
     """Request the status of one replica; raises CannotConnect."""
     async with converse(address, timeout_s=ANSWER_TIMEOUT_S) as replica:
         return await replica.ask(StatusRequest(), StatusReply)
+
+
+async def shard_at(address: Address) -> int | None:
+    """Return the shard of one replica, or None if it does not report it, as while it loads."""
+    try:
+        async with converse(address, timeout_s=ANSWER_TIMEOUT_S) as replica:
+            return (await replica.ask(ClusterRequest(), ClusterReply)).shard
+    except CannotConnect:
+        return None
 
 
 def client_of(found: Found) -> dict[str, Any]:

@@ -21,6 +21,7 @@ from gong.clients.admin.discovery import (
     Contact,
     Found,
     request_change,
+    shard_at,
     status_of,
 )
 from gong.clients.commands.backup import backup, describe, rescue, restore
@@ -232,6 +233,11 @@ def add(replica_id: int, address: str) -> ExitCode:
             ) from error
         if found.replica != number:
             raise InputError(f"{new_address} is replica {found.replica}, not replica {number}")
+        if (shard := await shard_at(new_address)) not in (None, admin.shard):
+            raise InputError(
+                f"replica {number} is configured for shard {shard}, not shard {admin.shard}; "
+                f"pass --shard {shard}"
+            )
         info = ReplicaInfo(number, found.peer_address, found.client_address)
         return await _change(admin, AddRequest(info), number)
 

@@ -152,6 +152,14 @@ async def test_an_impossible_membership_change_gets_a_clear_error(tmp_path: Path
         assert [line.split()[0] for line in table.out.splitlines()] == ["id", "1", "2", "3"]
 
 
+async def test_a_replica_is_not_added_to_another_shard_than_its_own(tmp_path: Path) -> None:
+    async with running_cluster(tmp_path, replicas=1, shards=2) as running:
+        address = running.cluster.config.replica(ReplicaId(2)).client_address
+        refused = await admin(running, "add", 2, address)
+    message = "gong: replica 2 is configured for shard 1, not shard 0; pass --shard 1\n"
+    assert (refused.code, refused.err) == (254, message)
+
+
 async def admin(running: Running, *arguments: object) -> Any:  # noqa: ANN401 - Finished
     return await gong("admin", "--master", running.cluster.config.master, *arguments)
 
