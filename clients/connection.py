@@ -69,6 +69,10 @@ class Distrust(CannotConnect):
     """
 
 
+class _Dismissed(Exception):
+    """The replica said goodbye. The message is its reason."""
+
+
 class _PendingRequest:
     """A request that is waiting for its response."""
 
@@ -145,6 +149,8 @@ class ReplicaConnection:
                         self._on_progress()
             except (trio.BrokenResourceError, trio.ClosedResourceError):
                 reason = "the connection broke"
+            except _Dismissed as error:
+                reason = f"the replica closed the connection: {error}"
             except WireError as error:
                 reason = f"the other side does not speak our protocol: {error}"
             finally:
@@ -215,7 +221,7 @@ class ReplicaConnection:
             case Goodbye(reason):
                 if reason.startswith((NEEDS_TLS, OTHER_CLUSTER)):
                     self._distrust = reason
-                raise WireError(f"it closed the connection: {reason}")
+                raise _Dismissed(reason)
             case StatusReply() | TransferReply() | ChangeReply():
                 question = self._pending.pop(None, None)
             case Opened(client, _):

@@ -66,6 +66,11 @@ class _SessionEnded(Rejected):
     """The request was not executed because its session has ended. A new session may succeed."""
 
 
+def _names_leader(answer: Answer) -> bool:
+    """Whether `answer` is a redirect, which does not explain why the leader was of no use."""
+    return isinstance(answer, NotExecuted) and answer.leader_address is not None
+
+
 class Session:
     """A session's ID and request numbers, as the replicated state machine tracks them."""
 
@@ -220,6 +225,7 @@ class ShardClient:
         may_be_executed = False
         last_problem = "the deadline passed before the first attempt"
         overload: messages.Overloaded | None = None
+        unreached = ""  # why the last attempt without a response failed
         attempts = overloads = distrusts = 0
         while trio.current_time() < deadline:
             self.retries += attempts > 0
@@ -228,7 +234,7 @@ class ShardClient:
             try:
                 answer = await self._attempt(request, deadline, overloads)
             except (CannotConnect, ConnectionLost, trio.TooSlowError) as error:
-                last_problem = str(error)
+                last_problem = unreached = str(error)
                 may_be_executed = may_be_executed or not isinstance(error, CannotConnect)
                 distrusts = distrusts + 1 if isinstance(error, Distrust) else 0
                 if distrusts and distrusts >= self._router.known:
@@ -239,6 +245,8 @@ class ShardClient:
                 overloads = overloads + 1 if isinstance(answer, messages.Overloaded) else 0
                 overload = last_overload(overload, answer)
                 last_problem = problem_of(overload or answer, request.body)
+                if unreached and overload is None and _names_leader(answer):
+                    last_problem += f"; before that: {unreached}"
                 may_be_executed = may_be_executed or type(answer) in (Interrupted, Expired)
                 if is_final(answer):
                     if isinstance(answer, Evicted) and not may_be_executed:

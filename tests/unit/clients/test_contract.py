@@ -6,6 +6,7 @@ Each case runs for single calls with all protocols, and for an `mdl` session.
 from collections.abc import AsyncIterator, Awaitable, Callable
 from contextlib import asynccontextmanager
 from functools import partial
+from random import Random
 from typing import Any, Final
 
 import pytest
@@ -203,6 +204,18 @@ async def test_a_get_works_on_a_full_disk_and_is_never_indeterminate(
         assert await perform(Get(A)) == Done("1")
         await lose_responses(cluster, monkeypatch)
         assert await outcomes(perform, [Get(A)]) == [Rejected]
+
+
+async def test_a_redirect_does_not_hide_that_the_leader_has_too_many_connections(autojump_clock):
+    async with memory_cluster("multipaxos", replicas=3) as cluster, open_client("client:1") as user:
+        await KvClient(user).delete(A)
+        await trio.sleep(1)
+        cluster.running[user.responder(A).port].client_port.connections._connections_max = 1
+        for seed in range(6):  # the last attempt goes to the leader, or to a follower
+            arguments = {"shards": cluster.shards, "protocol": "multipaxos", "random": Random(seed)}
+            async with open_client(**arguments, timeout_s=0.5) as client:
+                with pytest.raises(Rejected, match="closed the connection: 1 connections are open"):
+                    await KvClient(client).put(A, "1")
 
 
 async def test_an_idle_client_goes_on_after_its_session_was_evicted(autojump_clock, way):
