@@ -11,6 +11,7 @@ from typing import Final
 from gong.checker.models.built_in import is_built_in
 from gong.harness.cluster.clients import NO_ANSWER
 from gong.harness.run.phases.recovery import Answer, Recovery
+from gong.harness.run.stored.changes import REMOVED
 from gong.harness.timeline.access import Accesses
 from gong.harness.workloads import Request, Worker, Workload
 from gong.harness.workloads.custom import model_of
@@ -43,6 +44,8 @@ class ReplicaRecovery(Recovery):
     def follow(self, answered: Answered) -> None:
         """Count a response of the load or of the probes."""
         request, response = answered.request, answered.response
+        if isinstance(response, Fail) and response.error == REMOVED:
+            return  # `gong shrink` has kept this request from the system
         answer = self._answer_of(request, response)
         if answer == "served" and request.f != "cas":
             self._has_other_writes |= not self._accesses.is_read(request.f, request.value)

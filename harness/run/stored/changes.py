@@ -35,7 +35,7 @@ REQUESTS: Final = Path("virtual-time/requests.json")
 """The requests that the load has sent, as a list of `Sent`."""
 _ROUNDING_S: Final = 1e-5
 """A request that takes as long as in the original must not wait, because that would be a change."""
-_REMOVED: Final = "removed by gong shrink"
+REMOVED: Final = "removed by gong shrink"
 
 _Outcome: TypeAlias = Literal["read", "wrote", "failed", "unknown"]
 
@@ -157,9 +157,9 @@ def filtering_requests(
         original = removed.get((client, number))
         await wait_until(inf if original is None else original.end_s)
         if original is None or original.outcome not in {"read", "wrote"}:
-            return Fail(process=client, f=request.f, error=_REMOVED)
+            return Fail(process=client, f=request.f, error=REMOVED)
         progress.count(is_ok=True, is_unknown=False, is_read=original.outcome == "read")
-        return ServedBefore(process=client, f=request.f, error=_REMOVED)
+        return ServedBefore(process=client, f=request.f, error=REMOVED)
 
     async def perform(client: int, request: Request) -> Response:
         number = requests_of_client[client]

@@ -108,7 +108,8 @@ def test_a_race_is_found_and_named_and_its_correct_twin_passes(kind, tmp_path):
     failed = gong.run(racy, out=tmp_path)
     assert failed.outcome == "failed"
     texts = [each["text"] for each in failed.result["findings"]]
-    assert "n1 exited unexpectedly with status 1: an update was lost" in texts
+    (ended,) = [text for text in texts if text.startswith("n1 exited unexpectedly with status 1")]
+    assert ended.endswith("an update was lost")  # both threads may have said so
     (note,) = [text for text in texts if "had last stalled" in text]
     place = r"counter\.py:(13|18)" if kind == "python" else r"counter\+0x\w+"
     assert re.search(rf"(load|store)_counter \({place}\), called from", note), note

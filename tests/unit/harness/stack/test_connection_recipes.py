@@ -5,8 +5,7 @@ import pytest
 import gong
 from gong.harness.errors import InputError
 from gong.harness.run.preparation import prepare
-from gong.harness.run.result import RunResult
-from gong.harness.search.tally import Tally
+from tests.support.harness.planned_searches import planned_search
 
 STACK = gong.Stack(db=gong.Service("db {port}"), api=gong.Service("api {port} {db.url}"))
 ALONE = gong.Stack(api=gong.Service("api {port}"))
@@ -14,13 +13,8 @@ ALONE = gong.Stack(api=gong.Service("api {port}"))
 
 def searched(stack, **given):
     """Return the kinds of fault in each of the first runs of a search."""
-    tally, runs = Tally(first_seed=0, limit_s=1), []
-    for seed in range(16):
-        options = {"vary": True, "virtual_time": True, "already_tried": tuple(tally.tried)}
-        run = prepare(options | given | {"seed": seed}, test=gong.Test(stack))
-        tally.add(RunResult(outcome="passed", choices=dict(run.options.choices)))
-        runs.append({fault.kind.partition(":")[0] for fault in run.plan})
-    return runs
+    runs = planned_search(stack, 16, **given).runs
+    return [{fault.kind.partition(":")[0] for fault in run.plan} for run in runs]
 
 
 @pytest.mark.slow
