@@ -28,7 +28,8 @@ def test_leader_kills_lose_bookings_in_redis_but_not_in_etcd(tmp_path, capsys, n
     test = run_path(str(EXAMPLE))[name]
     if missing := test.system().missing():
         is_missing(missing)
-    finished = gong.run(replace(test, time_limit_s=6, nemesis_interval_s=2), out=tmp_path)
+    # The run needs time for several kills, because one of them may meet no request.
+    finished = gong.run(replace(test, time_limit_s=12, nemesis_interval_s=2), out=tmp_path)
     assert finished.outcome == outcome, finished
     assert finished.result["faults"]["kill-leader"]
     assert finished.result["assumptions"]["trust_stamps"]
