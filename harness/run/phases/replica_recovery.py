@@ -1,7 +1,8 @@
 """Find out whether healed replicas serve each kind of operation again.
 
-The final reads do not show that for writes: a store may have become read-only for good. The requests
-come after the final reads, so that they cannot repair a loss, and the history does not have them.
+The final reads cannot detect a store that has become permanently read-only, so gong sends more
+requests. It sends them after the final reads, so that they cannot repair lost data, and does not
+record them in the history.
 """
 
 from collections.abc import Callable, Sequence
