@@ -348,7 +348,7 @@ def _without_engines(
 
         operations = _listed(history)
         validate_against_model(operations, model)
-        return Undecided(reason, Statistics.of(operations))
+        return Undecided(reason, Statistics.of(operations), lacks_operations=True)
     recheck = partial(_recheck, history, options)
     if (choose := plan.plan_of(model).variants) is not None:
         chosen: Model | Verdict = load(choose)(history, model, meter, recheck)

@@ -289,6 +289,11 @@ class Undecided:
     """The declared facts."""
     helpful_facts: tuple[str, ...] = field(default=(), compare=False)
     """A sentence for each further fact whose declaration would shorten the search."""
+    lacks_operations: bool = field(default=False, compare=False)
+    """Whether the only obstacle is that the history has too few operations of some kind.
+
+    Otherwise, such as at a limit, the history may have a violation that the check has not found.
+    """
 
     @property
     def advice(self) -> list[str]:

@@ -15,5 +15,9 @@ class UserCodeError(Exception):
     """A user's workload, model or fault has a bug. The message gives its file and line."""
 
 
+class TooFewEffects(UserCodeError):
+    """An invariant cannot pass, because too few requests of this run took effect."""
+
+
 class WorkLost(Exception):
     """A task on another machine has no result and will not get one, so the outcome is undecided."""

@@ -53,7 +53,7 @@ def check_causal(
         else:
             tally.cannot_pass(None, _why_ambiguous(sessions))
     elif not seen:
-        tally.cannot_pass(None, "no read returned a written value, so the history proves nothing")
+        tally.lacks(None, "no read returned a written value, so the history proves nothing")
     else:
         tally.summary.append(_SCOPE)
     return tally.verdict(CAUSAL, len(set(sessions.keys)))

@@ -50,12 +50,12 @@ class AtLeastOnceQueue(GuaranteeModel):
         for group in groups:
             _check_queue(group, tally)
         if not tally.count("acknowledged"):
-            tally.cannot_pass(None, "no enqueue was acknowledged, so no message can have been lost")
+            tally.lacks(None, "no enqueue was acknowledged, so no message can have been lost")
         tally.summarize(
             "Messages", "attempted", "acknowledged", "delivered", "lost", "unexpected",
             "duplicated", "recovered", "undelivered",
         )  # fmt: skip
-        if tally.count("undelivered") and tally.undecided is None:
+        if tally.count("undelivered") and tally.lacking is None:
             tally.summary.append(
                 "Dequeues with unknown outcome may have taken the undelivered ones."
             )
@@ -159,7 +159,7 @@ def _check_missing(
     tally.add_items("undelivered", key, [] if is_certain else missing)
     if missing and why:
         count = count_of(len(missing), "acknowledged message")
-        tally.cannot_pass(key, f"the history shows no delivery of {count}, but {why}")
+        tally.lacks(key, f"the history shows no delivery of {count}, but {why}")
     elif is_certain and tally.is_first(Anomaly.LOST_MESSAGE, len(missing)):
         message, shown = missing[0], show(missing[0])
         same = [o for o in watched(enqueues) if token(o.value) == message]

@@ -68,7 +68,7 @@ class Bank(GuaranteeModel):
             if transfers and len(reads) > (opening.total is None):
                 is_tested |= any(o.output and o.end > transfers[0].call for o in reads)
         if not is_tested:
-            tally.cannot_pass(
+            tally.lacks(
                 None,
                 "the history proves nothing: it needs a successful transfer, a later read of the "
                 "balances, and another read or the initial total to compare that read with",

@@ -37,7 +37,7 @@ class CounterBounds(GuaranteeModel):
         for group in groups:
             _check_counter(group, tally)
         if not tally.count("after_an_add"):
-            tally.cannot_pass(None, "no read succeeded after an add, so the history proves nothing")
+            tally.lacks(None, "no read succeeded after an add, so the history proves nothing")
         tally.add("out_of_bounds", tally.counts.get(OUT_OF_BOUNDS, 0))
         tally.summarize("Reads", "checked", "after_an_add", "out_of_bounds")
         return tally.verdict(guarantee, len(groups))

@@ -36,7 +36,7 @@ class Echo(GuaranteeModel):
                 "Each call of echo must return its argument.",
             )
         if not done:
-            tally.cannot_pass(None, "no echo succeeded, so the history proves nothing")
+            tally.lacks(None, "no echo succeeded, so the history proves nothing")
         tally.add("attempted", len(operations))
         tally.add("acknowledged", len(done))
         tally.add("wrong", len(wrong))

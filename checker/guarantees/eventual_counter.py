@@ -49,13 +49,13 @@ class EventualCounter(GuaranteeModel):
             adds = [o for o in group if o.f == "add" and o.outcome is not Outcome.FAILED]
             finals = final_reads(group, declared)
             if adds and not finals:
-                tally.cannot_pass(group[0].key, NO_FINAL_READ)
+                tally.lacks(group[0].key, NO_FINAL_READ)
             _check_final_reads(group[0], adds, finals, tally)
             skipped = {read.index for read in finals}
             reads = [o for o in group if o.f in READS and o.is_ok]
             _check_bounds(adds, [read for read in reads if read.index not in skipped], tally)
         if not tally.count("acknowledged"):
-            tally.cannot_pass(None, "no add was acknowledged, so the reads prove nothing")
+            tally.lacks(None, "no add was acknowledged, so the reads prove nothing")
         tally.summarize("Adds", "acknowledged", "unknown")
         if len(groups) == 1 and (totals := tally.figures["totals"][0])["final_reads"]:
             values = ", ".join(map(str, dict.fromkeys(totals["final_reads"])))

@@ -60,7 +60,7 @@ class EventualSet(GuaranteeModel):
             one.find_unexpected()
             latencies += one.classify(lost)
         if not tally.count("stable"):
-            tally.cannot_pass(None, "the last read contains no element, so it proves nothing")
+            tally.lacks(None, "the last read contains no element, so it proves nothing")
         tally.summarize(
             "Elements", "attempted", "stable", "lost", "stale", "never_read", "unexpected",
             "duplicated",
@@ -125,7 +125,7 @@ class _OneSet:
         if not finals and self._known:
             last = tokens_in(self._reads[-1]) if self._reads and not declared else ()
             if self._known.keys() - last:
-                self._tally.cannot_pass(self._key, NO_FINAL_READ)
+                self._tally.lacks(self._key, NO_FINAL_READ)
         return lost
 
     def _explain_loss(self, element: Hashable, final: Row, *, is_early: bool) -> None:

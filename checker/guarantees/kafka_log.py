@@ -62,7 +62,7 @@ class KafkaLog(GuaranteeModel):
                 guarantee, len(logs.by_key)
             )
         if not tally.count("polled"):
-            tally.cannot_pass(None, "no poll returned a message, so the history proves nothing")
+            tally.lacks(None, "no poll returned a message, so the history proves nothing")
         tally.summarize("Messages", "attempted", "acknowledged", "polled", "lost", "unobserved")
         if (logs.transactions or logs.mixed) and any(log.repeated for log in logs):
             tally.summary.append(

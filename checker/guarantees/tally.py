@@ -33,7 +33,9 @@ class Tally:
     examples: dict[str, Counterexample] = field(default_factory=dict)
     """The first example of each anomaly, by its name."""
     undecided: str | None = None
-    """Why the history is not a pass even if it has no anomaly."""
+    """Why the history may have an anomaly that was not found."""
+    lacking: str | None = None
+    """Which operations the history lacks for a pass."""
     _lists: dict[str, list[tuple[Value, Hashable]]] = field(default_factory=dict)
 
     def is_first(self, anomaly: str, count: int = 1) -> bool:
@@ -50,8 +52,11 @@ class Tally:
 
     def cannot_pass(self, key: Value, reason: str) -> None:
         """Make the verdict undecided, unless there is an anomaly. The first reason is kept."""
-        on_key = "" if key is None else f"on key {show(key)}, "
-        self.undecided = self.undecided or f"{on_key}{reason}"
+        self.undecided = self.undecided or _on_key(key, reason)
+
+    def lacks(self, key: Value, reason: str) -> None:
+        """Like `cannot_pass`, for a history that only has too few operations of some kind."""
+        self.lacking = self.lacking or _on_key(key, reason)
 
     def add(self, figure: str, count: int) -> None:
         """Increase the figure `FIGURE_count`."""
@@ -106,6 +111,8 @@ class Tally:
             return Invalid(guarantee, next(iter(self.examples.values())), self, statistics)
         if self.undecided is not None:
             return Undecided(self.undecided, statistics, self)
+        if self.lacking is not None:
+            return Undecided(self.lacking, statistics, self, lacks_operations=True)
         return Valid(guarantee, self, statistics)
 
     def as_json(self) -> dict[str, Any]:
@@ -161,3 +168,7 @@ def refusal(operation: Row, expected: str, found: Value) -> OperationError:
     """Return the error for an operation whose argument or result has the wrong form."""
     where = place(operation.operation)
     return OperationError(f"{where}: {operation.f} must {expected}, not {show(found)}")
+
+
+def _on_key(key: Value, reason: str) -> str:
+    return reason if key is None else f"on key {show(key)}, {reason}"

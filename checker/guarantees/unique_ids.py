@@ -53,7 +53,7 @@ class UniqueIds(GuaranteeModel):
                     "Each call of generate must return a different ID.",
                 )
         if most < 2:
-            tally.cannot_pass(None, "fewer than two IDs were generated, so none can be a duplicate")
+            tally.lacks(None, "fewer than two IDs were generated, so none can be a duplicate")
         tally.summarize("IDs", "attempted", "acknowledged", "duplicated")
         return tally.verdict(guarantee, len(groups))
 

@@ -28,4 +28,10 @@ def holds(verdict: Verdict) -> bool | None:
 
 def worst(verdicts: Mapping[str, Verdict]) -> str:
     """Return the first of the guarantees that have the worst verdict."""
-    return min(verdicts, key=lambda name: [*OUTCOMES].index(holds(verdicts[name])))
+    return min(verdicts, key=lambda name: rank(verdicts[name]))
+
+
+def rank(verdict: Verdict) -> tuple[int, bool]:
+    """Sort the worst verdict first. A check that may have missed a violation is worse than an empty one."""
+    lacks_operations = isinstance(verdict, Undecided) and verdict.lacks_operations
+    return [*OUTCOMES].index(holds(verdict)), lacks_operations

@@ -108,7 +108,7 @@ class MvccStore(GuaranteeModel):
     def _summarized(self, tally: Tally, coverage: Coverage) -> Tally:
         summarize(coverage, tally)
         if (reason := self.lacks(tally)) is not None:
-            tally.cannot_pass(None, reason)
+            tally.lacks(None, reason)
         return tally
 
     def lacks(self, tally: Tally) -> str | None:

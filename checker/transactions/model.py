@@ -60,7 +60,8 @@ class TransactionModel(GuaranteeModel):
             engines={"reference" if isinstance(analysis, ReferenceAnalysis) else "native": keys},
         )
         if not ok:
-            return Undecided("no transaction committed, so there is nothing to check", statistics)
+            reason = "no transaction committed, so there is nothing to check"
+            return Undecided(reason, statistics, lacks_operations=True)
         survey = Survey(analysis, claim.levels, has_real_time=history.has_invocations)
         if self.name == LIST_APPEND:
             analyse = partial(self.analyse, engine=engine)

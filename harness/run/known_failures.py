@@ -25,13 +25,7 @@ from gong.harness.faults.kinds import KINDS
 from gong.harness.formatting.verdict_json import findings_json
 from gong.harness.report.failure import end_of, locate_failure
 from gong.harness.run.checks.findings import EndedRun, Finding, Level
-from gong.harness.run.checks.history import (
-    LACKS_OPERATIONS,
-    budget_of,
-    check_model,
-    guarantees_of,
-    model_used,
-)
+from gong.harness.run.checks.history import budget_of, check_model, guarantees_of, model_used
 from gong.harness.run.result import MISSED_WRITE, FindingKind, KnownFailure
 from gong.harness.timeline.faults import Fault
 from gong.history import History, Operation, Outcome
@@ -227,7 +221,7 @@ def _names_in(verdict: Verdict) -> Iterator[str]:
     if isinstance(verdict, NotLinearizable | Invalid):
         yield str(verdict.counterexample.anomaly)
         yield from (each["name"] for each in findings_json(verdict).get("anomalies", ()))
-    elif isinstance(verdict, Undecided) and not LACKS_OPERATIONS.search(verdict.reason):
+    elif isinstance(verdict, Undecided) and not verdict.lacks_operations:
         yield _UNDECIDED
 
 

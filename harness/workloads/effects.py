@@ -20,7 +20,7 @@ from typing import Any, Final
 
 from gong.checker.counterexamples import Line
 from gong.checker.values import show
-from gong.harness.errors import UserCodeError
+from gong.harness.errors import TooFewEffects, UserCodeError
 from gong.harness.formatting.plurals import count_of, times
 from gong.harness.timeline.faults import faults_of
 from gong.harness.workloads.effect_counts import Counts, id_text, outcome_of
@@ -172,7 +172,7 @@ class Effects:
                 f"any {self.request}, such as {next(iter(attempts)):.60}"
             )
         if not new and self.guarantee == "at most once":
-            raise UserCodeError(f"too quiet: {self.effects} listed no effect at all")
+            raise TooFewEffects(f"too quiet: {self.effects} listed no effect at all")
         return Counts(
             read=read,
             attempts=attempts,
@@ -263,7 +263,7 @@ class Effects:
         times = _last_without_effect(counts)
         seconds = (times[0] - times[-1]) / NS_PER_S if times and history.has_times else 0
         if len(times) >= _SILENT_REQUESTS and seconds >= _SILENT_S:
-            raise UserCodeError(
+            raise TooFewEffects(
                 f"too quiet: none of the last {len(times):,} accepted requests of {self.request}"
                 f", sent over {seconds:.0f} s, took effect, so a worker may never have recovered"
             )

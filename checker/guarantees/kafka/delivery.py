@@ -62,7 +62,7 @@ def find_lost(logs: Logs, log: Log, committed: list[Send], tally: Tally) -> None
             advice = "the history does not record what the final polls returned"
         kind = "acknowledged" if all(send.operation.is_ok for send in missing) else "committed"
         count = count_of(len(unobserved), f"{kind} message")
-        tally.cannot_pass(log.key, f"no poll reached {count}; {advice}")
+        tally.lacks(log.key, f"no poll reached {count}; {advice}")
 
 
 def _report(logs: Logs, log: Log, send: Send, evidence: _Evidence, tally: Tally) -> None:

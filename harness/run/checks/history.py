@@ -1,6 +1,5 @@
 """Check the history of a run with the model and the invariants of its workload."""
 
-import re
 import warnings
 from collections.abc import Iterator, Mapping, Sequence
 from functools import partial
@@ -19,14 +18,14 @@ from gong.checker import (
     find_model,
 )
 from gong.checker.budget import default_memory_limit_mb
-from gong.checker.input.guarantee_lists import OUTCOMES, guarantees, holds, worst
+from gong.checker.input.guarantee_lists import OUTCOMES, guarantees, holds, rank, worst
 from gong.checker.input.suspect_answers import placeholders_as_values
 from gong.checker.models.built_in import is_built_in
 from gong.checker.models.by_name import BUILT_IN_NAMES
 from gong.checker.support.user_code import place_in_user_code
 from gong.checker.values import show
 from gong.checker.verdict import NotLinearizable
-from gong.harness.errors import UserCodeError
+from gong.harness.errors import TooFewEffects, UserCodeError
 from gong.harness.planning.options import RunOptions
 from gong.harness.run.checks.findings import EndedRun, Finding, Level, findings
 from gong.harness.run.checks.first_loss import first_loss
@@ -51,11 +50,6 @@ from gong.history import History, Outcome
 _TIME_LIMIT_S: Final = 300.0
 NOTHING_TO_CHECK: Final = "nothing to check"
 """The subject of an undecided check that has only lacked operations, or time for a backlog."""
-LACKS_OPERATIONS: Final = re.compile(
-    "proves? nothing|nothing to check|too quiet|the run is incomplete|no final read succeeded"
-    "|no poll reached|shows no delivery|was acknowledged, so no|fewer than two IDs|still working"
-)
-"""Any other reason makes a whole search undecided, so a missing phrase cannot hide a bug."""
 
 
 def budget_of(options: RunOptions) -> Budget:
@@ -89,11 +83,11 @@ def check_history(run: EndedRun) -> Iterator[Finding]:
         )
     is_broken = isinstance(run.verdict, Unconfirmed)
     kind = FindingKind.UNCONFIRMED if is_broken else FindingKind.NOT_CHECKED
-    if why:
+    if isinstance(run.verdict, Undecided):
         has_results = run.timeline.timings.has(Outcome.OK).count(1) > 0
-        is_empty = not is_broken and (not has_results or LACKS_OPERATIONS.search(why))
+        is_empty = not is_broken and (not has_results or run.verdict.lacks_operations)
         subject = NOTHING_TO_CHECK if is_empty else ""
-        yield Finding(Level.INCONCLUSIVE, why, kind=kind, subject=subject)
+        yield Finding(Level.INCONCLUSIVE, run.verdict.reason, kind=kind, subject=subject)
     if is_broken and run.observed.quiet and run.observed.quiet.ending == "no effect":
         # A search gives up if its first runs all have this kind of finding.
         yield Finding(Level.INCONCLUSIVE, "no request had an effect", kind=FindingKind.NEVER_WORKED)
@@ -125,8 +119,8 @@ def check_run(
         else:
             verdict = with_faults(by_model, history, model_used(workload, history))
             guarantee = history.header.get("consistency") or "linearizable"
-        if isinstance(found, Undecided) and not isinstance(verdict, NotLinearizable | Invalid):
-            verdict = found
+        if isinstance(found, Undecided):
+            verdict = min(found, verdict, key=rank)
     is_violated = isinstance(verdict, NotLinearizable | Invalid)
     if mistake := find_mistake(
         history, observed.client, model, invariants, is_violated=is_violated
@@ -206,9 +200,10 @@ def _check_invariants(
 ) -> Verdict:
     # An invariant may rely on the final reads, so it could accuse a run that was cut short.
     if observed.problem or observed.stuck or observed.defects or observed.streaming.alarm:
-        return Undecided("the invariants were not checked, because the run is incomplete")
+        reason = "the invariants were not checked, because the run is incomplete"
+        return Undecided(reason, lacks_operations=True)
     if not any(operation.outcome is Outcome.OK for operation in history.operations):
-        return Undecided("too quiet: no operation succeeded")
+        return Undecided("too quiet: no operation succeeded", lacks_operations=True)
     names = {operation.f for operation in history.operations}
     names.update(str(event.f) for event in history.annotations)
     sound, typos = [], []
@@ -237,6 +232,6 @@ def _check_invariants(
             if not isinstance(verdict, Invalid):
                 return Undecided(f"{typos[0]}, so the violation that it reports may be false")
     except UserCodeError as mistake:
-        return Undecided(str(mistake))
+        return Undecided(str(mistake), lacks_operations=isinstance(mistake, TooFewEffects))
     has_time = isinstance(verdict, Invalid) and verdict.counterexample.operations
     return with_faults(verdict, history, is_of_state=True) if has_time else verdict

@@ -16,7 +16,7 @@ from gong.checker.explain.explanation import Explanation
 from gong.checker.guarantees.tally import Tally
 from gong.checker.support.user_code import place_in_user_code
 from gong.checker.values import show
-from gong.harness.errors import UserCodeError
+from gong.harness.errors import TooFewEffects, UserCodeError
 from gong.harness.run.observations import Quiet
 from gong.harness.user_code import user_code
 from gong.harness.workloads.effects import DUPLICATE, SURPLUS, Effects, Summary, Violation
@@ -123,18 +123,25 @@ def check_invariants(
         if plain := [each for each in confirmed if isinstance(each, tuple)]:
             _explain(tally, name, plain, history, _waited(quiet))
     if mistakes and not (tally.examples or unconfirmed):
-        raise mistakes[0]
+        raise next((each for each in mistakes if not isinstance(each, TooFewEffects)), mistakes[0])
     tally.summary += (f"Not checked: {mistake}." for mistake in mistakes)
     tally.summary.append(f"Invariants checked: {', '.join(names)}.")
     if tally.examples:
         tally.summary += (f"Not confirmed by waiting: {each}." for each in unconfirmed)
     elif quiet is not None and unconfirmed:
         return Unconfirmed(_why_unconfirmed(unconfirmed, quiet, invariants), findings=tally)
-    if quiet is not None and quiet.ending not in {"quiet", "periodic"}:
-        tally.undecided = _why_early(quiet)
-    elif quiet is not None and not tally.examples:
-        tally.summary.append(_waited(quiet))
+    if quiet is not None:
+        _account_for_wait(quiet, tally)
     return tally.verdict(guarantee_of(invariants), keys=1)
+
+
+def _account_for_wait(quiet: Quiet, tally: Tally) -> None:
+    if quiet.ending == "cut short":
+        tally.cannot_pass(None, _why_early(quiet))
+    elif quiet.ending not in {"quiet", "periodic"}:
+        tally.lacks(None, _why_early(quiet))  # no read has followed the end of the backlog
+    elif not tally.examples:
+        tally.summary.append(_waited(quiet))
 
 
 def _name_of(invariant: Invariant) -> str:
