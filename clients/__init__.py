@@ -5,14 +5,16 @@ Start with `client` and `kv`. `session` retries requests safely, and `routing` p
 `commands` has `gong kv` and `gong admin`, and `admin` has the logic of the latter.
 """
 
-from gong.clients.client import Client, open_client
+from gong.clients.client import BlockingClient, Client, open_client
 from gong.clients.errors import ClientError, Indeterminate, NoRoom, NoSpace, Overloaded, Rejected
 from gong.clients.handle import Handle
-from gong.clients.kv import KvClient, KvSession
+from gong.clients.kv import BlockingKvClient, KvClient, KvSession
 from gong.clients.recording import RecordingClient, RecordingSession
 from gong.clients.shards import shard_of
 
 __all__ = [
+    "BlockingClient",
+    "BlockingKvClient",
     "Client",
     "ClientError",
     "Handle",

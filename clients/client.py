@@ -11,13 +11,14 @@ from random import Random
 import trio
 
 from gong.clients.connection import CannotConnect, Distrust
-from gong.clients.errors import Rejected
+from gong.clients.errors import Indeterminate, Rejected
 from gong.clients.layout import CannotDescribe, Found, discover
 from gong.clients.ordered import WINDOW, OrderedSession, open_session
 from gong.clients.routing import BACK_OFF_S, Router
 from gong.clients.session import ShardClient
 from gong.clients.shards import shard_of
 from gong.clients.trust import Trust
+from gong.node.bridge import Blocking, blocking_form, bridged, same_form
 from gong.node.protocols import PROTOCOLS, UnknownProtocol, find_protocol
 from gong.node.types import Address
 from gong.node.wire.messages import Affiliation, Located
@@ -189,6 +190,17 @@ class Client:
         return ShardClient(router, self._random, is_dispatched=self._orders_sessions)
 
 
+class BlockingClient(Blocking):
+    """A `Client` whose methods block, created by `with open_client(...)`."""
+
+    retries: int
+    responder = same_form(Client.responder)
+    execute = blocking_form(Client.execute)
+    query = blocking_form(Client.query)
+    shard_count = blocking_form(Client.shard_count)
+    query_shard = blocking_form(Client.query_shard)
+
+
 def _merged(given: Sequence[Sequence[Address]], found: Found) -> tuple[tuple[Address, ...], ...]:
     """Return the reported addresses of each shard, and those given ones whose shard is certain.
 
@@ -221,6 +233,7 @@ def _parsed(name: str, addresses: str | Address | Sequence[str | Address]) -> li
         raise ValueError(f"{name}: {error}") from None
 
 
+@bridged("client", BlockingClient, closed=Rejected, cut_short=Indeterminate)
 @asynccontextmanager
 async def open_client(
     replicas: str | Sequence[str | Address] = (),
@@ -234,6 +247,8 @@ async def open_client(
     tls: str | Path | None = None,
 ) -> AsyncIterator[Client]:
     """Open a client for the duration of a block. It connects when it is first used.
+
+    Use `async with` under Trio or asyncio, and a plain `with` in blocking code.
 
     `replicas` are the client addresses of any replicas, as a list or as one string such as
     `"10.0.0.1:7412,10.0.0.2:7412"`. The client learns the protocol, the shards and the other

@@ -6,6 +6,7 @@ from typing import Any, Generic, Protocol, TypeVar
 import trio
 
 from gong.clients.errors import ClientError, Rejected
+from gong.node.bridge import Owned
 from gong.node.dispatch import Stamp
 from gong.node.types import Address, RequestNumber
 
@@ -26,11 +27,11 @@ def nobody(_: "Handle[Any]") -> None:
     """Do nothing. This is the default completion callback."""
 
 
-class Handle(Awaitable[ResultT], Generic[ResultT]):
+class Handle(Owned, Awaitable[ResultT], Generic[ResultT]):
     """One operation of a session, which can be awaited for its result.
 
     Awaiting may raise Rejected or Indeterminate. Any number of tasks may await it, any number of
-    times. Cancelling the wait does not cancel the operation.
+    times. Cancelling the wait does not cancel the operation. In blocking code, `result` waits.
     """
 
     __slots__ = (

@@ -1,14 +1,15 @@
 """The key-value API of a client and of a session."""
 
-from collections.abc import AsyncIterator, Callable
-from contextlib import asynccontextmanager
-from typing import TypeVar
+from collections.abc import AsyncIterator, Callable, Iterator
+from contextlib import AbstractContextManager, asynccontextmanager
+from typing import TYPE_CHECKING, TypeVar
 
-from gong.clients.client import Client
+from gong.clients.client import BlockingClient, Client
 from gong.clients.errors import Rejected
 from gong.clients.handle import Handle, nobody
 from gong.clients.listing import Listing
 from gong.clients.ordered import WINDOW, OrderedSession
+from gong.node.bridge import Blocking, Owned, blocking_form
 from gong.node.errors import WireError
 from gong.node.wire.kv import (
     PAGE_KEYS_MAX,
@@ -35,6 +36,14 @@ class KvClient:
     Every method may raise Rejected (certainly not executed) or Indeterminate (outcome unknown). A
     get never raises Indeterminate, unless `reads_through_log` is set.
     """
+
+    if not TYPE_CHECKING:  # which cannot express a constructor that returns another class
+
+        def __new__(cls, client: object = None, *_: object, **options: bool) -> object:
+            """Return a `BlockingKvClient` for a client that was opened with a plain `with`."""
+            if isinstance(client, BlockingClient):
+                return BlockingKvClient(client, **options)
+            return super().__new__(cls)
 
     def __init__(self, client: Client, *, reads_through_log: bool = False) -> None:
         """With `reads_through_log`, a get takes a slot in the log, as writes do."""
@@ -104,7 +113,7 @@ Told = Callable[[Handle[ResultT]], None]
 """A callback that receives an operation's handle when its outcome is delivered."""
 
 
-class KvSession:
+class KvSession(Owned):
     """Issues key-value operations without waiting. They take effect in issue order.
 
     Each operation returns a handle to await. Issuing raises NoRoom if the window is full, and Rejected
@@ -185,6 +194,33 @@ class KvSession:
         except Rejected as error:
             self._session.reject(str(error))
         return self._session.issue(operation.key, body, decode, told)
+
+
+class BlockingKvClient(Blocking):
+    """A `KvClient` whose methods block. Any number of threads may share it."""
+
+    def __init__(self, client: BlockingClient, *, reads_through_log: bool = False) -> None:
+        if not isinstance(client, BlockingClient):
+            raise TypeError(f"expected the client of a plain `with open_client(…)`, not {client!r}")
+        store = KvClient(client._target, reads_through_log=reads_through_log)  # noqa: SLF001
+        super().__init__(store, client._thread)  # noqa: SLF001 - both are proxies
+
+    get = blocking_form(KvClient.get)
+    put = blocking_form(KvClient.put)
+    cas = blocking_form(KvClient.cas)
+    delete = blocking_form(KvClient.delete)
+    append = blocking_form(KvClient.append)
+    perform = blocking_form(KvClient.perform)
+    items: Callable[..., Iterator[tuple[str, str]]]
+    keys: Callable[..., Iterator[str]]
+    session: "Callable[..., AbstractContextManager[_BlockingKvSession]]"
+
+
+if TYPE_CHECKING:
+
+    class _BlockingKvSession(KvSession):
+        def wait_room(self) -> None: ...  # type: ignore[override]
+        def wait_all(self) -> None: ...  # type: ignore[override]
 
 
 def _encoded(operation: Operation) -> bytes:

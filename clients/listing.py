@@ -62,7 +62,8 @@ class Listing(Generic[ItemT]):
             self._cursors = [_ShardCursor(self._request.after) for _ in range(shards)]
             for shard, cursor in enumerate(self._cursors):
                 cursor.has_more = self._only in (None, shard)
-        await trio.lowlevel.checkpoint_if_cancelled()
+        if trio.lowlevel.in_trio_task():
+            await trio.lowlevel.checkpoint_if_cancelled()
         for shard, cursor in enumerate(self._cursors):
             while cursor.has_more and not cursor.buffered:
                 await self._read_page(shard, cursor)

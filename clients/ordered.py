@@ -30,6 +30,7 @@ from gong.clients.refusals import rejection_for, too_large
 from gong.clients.shard_connection import Settled, ShardConnection, Unknown
 from gong.clients.shards import shard_of
 from gong.clients.trust import Trust
+from gong.node.bridge import Owned
 from gong.node.dispatch import NO_PREDECESSOR
 from gong.node.readers import Readers
 from gong.node.types import Address, ClientId, RequestNumber
@@ -46,7 +47,7 @@ ENVELOPE_BYTES: Final = 64
 ResultT = TypeVar("ResultT")
 
 
-class OrderedSession:
+class OrderedSession(Owned):
     """A session created by `open_session`.
 
     Only one task may use it at a time, because the order of its calls is the issue order.

@@ -1,4 +1,4 @@
-"""A replicated log that several Trio programs share, without a separate server.
+"""A replicated log that several programs share, without a separate server.
 
     async with open_log({1: "a:7000", 2: "b:7000", 3: "c:7000"}, me=1, directory="log") as log:
         entry = await log.propose(b"value")   # chosen, and durable on a majority
@@ -14,7 +14,7 @@ An empty directory does not show whether the process is new or has lost its disk
 first asks all the others. The block already runs during that time, and calls on the log wait.
 """
 
-from collections.abc import AsyncIterator, Callable, Mapping
+from collections.abc import AsyncIterator, Callable, Iterator, Mapping
 from contextlib import asynccontextmanager
 from dataclasses import dataclass, field
 from itertools import count
@@ -25,6 +25,7 @@ from zlib import crc32
 
 import trio
 
+from gong.node.bridge import Blocking, Owned, Proxy, blocking_form, bridged
 from gong.node.config import REPLICA_ID_MAX, ClusterConfig, ReplicaConfig
 from gong.node.core.interface import Propose, Read
 from gong.node.core.spaxos.proposer import AHEAD
@@ -81,7 +82,7 @@ class LogClosed(NodeError):
 
 
 @dataclass(slots=True, eq=False)
-class Proposal:
+class Proposal(Owned):
     """A handle for a started proposal. `wait` may be called at any time, and more than once."""
 
     request: str
@@ -331,6 +332,24 @@ class ReplicatedLog:
             self._on_moved()
 
 
+class _BlockingProposal(Proxy):
+    request: str
+    wait = blocking_form(Proposal.wait)
+
+
+class BlockingLog(Blocking):
+    """A `ReplicatedLog` whose methods block, created by `with open_log(...)`."""
+
+    index: int
+    propose = blocking_form(ReplicatedLog.propose)
+    latest = blocking_form(ReplicatedLog.latest)
+    read = blocking_form(ReplicatedLog.read)
+    find = blocking_form(ReplicatedLog.find)
+    settle = blocking_form(ReplicatedLog.settle)
+    start: Callable[..., _BlockingProposal]
+    chosen: Callable[..., Iterator[LogEntry]]
+
+
 class _Reader(AsyncIterator[LogEntry]):
     """Yields entries in order. It buffers nothing, so it does not need to be closed."""
 
@@ -393,6 +412,7 @@ def _check(values: tuple[bytes, ...], request: str) -> None:
         )
 
 
+@bridged("log", BlockingLog, closed=LogClosed, cut_short=LogClosed)
 @asynccontextmanager
 async def open_log(
     members: Mapping[int, str],
@@ -402,7 +422,9 @@ async def open_log(
     name: str = "log",
     timing: Timing = Timing(),  # noqa: B008 - it is frozen
 ) -> AsyncIterator[ReplicatedLog]:
-    """Run one replica of a replicated log for the duration of the `async with` block.
+    """Run one replica of a replicated log for the duration of a block.
+
+    Use `async with` under Trio or asyncio, and a plain `with` in blocking code.
 
     `members` maps each replica's id to its address as HOST:PORT, and must be the same in all
     processes. `me` is the id of this replica. Its durable state is stored under `directory`, which

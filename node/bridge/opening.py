@@ -1,0 +1,84 @@
+"""A context manager for `async with` under Trio or asyncio, and for a plain `with`."""
+
+from collections.abc import Callable
+from contextlib import AbstractAsyncContextManager
+from dataclasses import dataclass, field
+from functools import wraps
+from types import TracebackType
+from typing import Generic, ParamSpec, TypeVar, cast
+
+import trio
+
+from gong.node.bridge.blocks import OutermostBlock
+from gong.node.bridge.callers import BlockingCaller, Caller, finish
+from gong.node.bridge.proxies import Blocking, Proxy
+from gong.node.bridge.thread import TrioThread
+
+P = ParamSpec("P")
+T = TypeVar("T")
+BlockingT = TypeVar("BlockingT", bound=Blocking)
+
+
+@dataclass(eq=False)
+class Opening(Generic[T, BlockingT]):
+    """Opens an object once: with `async with` under Trio or asyncio, or with a plain `with`."""
+
+    manager: AbstractAsyncContextManager[T]
+    name: str
+    """What messages call the object."""
+    blocking: type[BlockingT]
+    """The proxy for blocking code, which declares the types of its methods."""
+    closed: type[Exception]
+    """The error of a call after the end of the block."""
+    cut_short: type[Exception]
+    """The error of a call that the end of the block has cancelled."""
+    _block: OutermostBlock | None = field(default=None, init=False)
+
+    async def __aenter__(self) -> T:
+        if trio.lowlevel.in_trio_task():
+            return await self.manager.__aenter__()
+        # Importing asyncio would slow down the start of all other programs.
+        from gong.node.bridge.asyncio_caller import AsyncioCaller  # noqa: PLC0415
+
+        return cast("T", Proxy(*await self._enter(AsyncioCaller())))
+
+    async def __aexit__(
+        self,
+        kind: type[BaseException] | None,
+        error: BaseException | None,
+        traceback: TracebackType | None,
+    ) -> bool | None:
+        if self._block is None:
+            return await self.manager.__aexit__(kind, error, traceback)
+        return await self._block.exit(error)
+
+    def __enter__(self) -> BlockingT:
+        return self.blocking(*finish(self._enter(BlockingCaller())))
+
+    def __exit__(self, _kind: object, error: BaseException | None, _trace: object) -> None:
+        assert self._block is not None
+        finish(self._block.exit(error))
+
+    async def _enter(self, caller: Caller) -> tuple[T, TrioThread]:
+        if self._block is not None:
+            raise RuntimeError(f"this {self.name} has already been opened")
+        thread = TrioThread(self.name, caller, closed=self.closed, cut_short=self.cut_short)
+        self._block = OutermostBlock(self.manager, thread)
+        return await self._block.enter(), thread
+
+
+def bridged(
+    name: str, blocking: type[BlockingT], *, closed: type[Exception], cut_short: type[Exception]
+) -> Callable[[Callable[P, AbstractAsyncContextManager[T]]], Callable[P, Opening[T, BlockingT]]]:
+    """Make a function that returns a context manager for Trio return an `Opening` instead."""
+
+    def decorate(
+        function: Callable[P, AbstractAsyncContextManager[T]],
+    ) -> Callable[P, Opening[T, BlockingT]]:
+        @wraps(function)
+        def opening(*arguments: P.args, **named: P.kwargs) -> Opening[T, BlockingT]:
+            return Opening(function(*arguments, **named), name, blocking, closed, cut_short)
+
+        return opening
+
+    return decorate

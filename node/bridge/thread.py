@@ -1,0 +1,170 @@
+"""A thread that runs Trio for as long as its first job lasts, and other jobs during that time."""
+
+# ruff: noqa: ANN401, TID251 - any value may cross between the threads
+
+import os
+import threading
+from collections.abc import Awaitable, Callable
+from contextlib import suppress
+from types import TracebackType
+from typing import Any
+
+import outcome
+import trio
+
+from gong.node.bridge.callers import BlockingSignal, Caller, Signal
+
+
+class Job:
+    """One call in the Trio thread. Its outcome may be read once `done` is set."""
+
+    def __init__(self, function: Callable[[], Awaitable[Any]], done: Signal, *also: Signal) -> None:
+        self._function = function
+        self.done = done
+        self._also = also
+        self.scope = trio.CancelScope()
+        self.is_cancelled = False
+        self.value: Any = None
+        self.error: BaseException | None = None
+
+    async def run(self) -> None:
+        """Call the function, and keep its outcome."""
+        if self.is_cancelled:
+            self.scope.cancel()
+        try:
+            with self.scope:
+                self.value = await self._function()
+        except BaseException as error:
+            self.error = error
+
+    def announce(self) -> None:
+        """Set all signals of the job."""
+        self.done.set()
+        for signal in self._also:
+            signal.set()
+
+    def result(self) -> Any:
+        """Return the function's result, or raise its exception."""
+        if self.error is not None:
+            raise self.error
+        return self.value
+
+
+class TrioThread:
+    """The home of one object. Each job has a waiting caller, which bounds their number."""
+
+    def __init__(
+        self, name: str, caller: Caller, *, closed: type[Exception], cut_short: type[Exception]
+    ) -> None:
+        """A job fails with `closed` if it comes too late, or with `cut_short` if it had started."""
+        self.caller = caller
+        self._name = name
+        self._closed = closed
+        self._cut_short = cut_short
+        self._process = os.getpid()
+        self._thread: threading.Thread | None = None
+        self._token: trio.lowlevel.TrioToken | None = None
+        self._nursery: trio.Nursery | None = None
+        self._jobs: dict[Job, None] = {}
+        self._failure: BaseException | None = None
+        self._traceback: TracebackType | None = None
+
+    def start(self, first: Job) -> None:
+        """Start the thread. `first` is done when all jobs have ended and Trio has finished."""
+        # As a daemon, it does not hold up the exit of a program that never leaves the block.
+        self._thread = threading.Thread(
+            target=self._run, args=(first,), name=f"gong {self._name}", daemon=True
+        )
+        self._thread.start()
+
+    def join(self) -> None:
+        """Wait for the end of the thread, which is immediate once its first job is done."""
+        assert self._thread is not None
+        self._thread.join()
+
+    def submit(self, job: Job) -> None:
+        """Start another job."""
+        if not self.post(self._spawn, job):
+            self._spawn(job)
+
+    def cancel(self, job: Job) -> None:
+        """Cancel a job, without waiting for it."""
+        job.is_cancelled = True
+        self.post(job.scope.cancel)
+
+    async def call(self, job: Job) -> Any:
+        """Return the result of a new job, which is cancelled together with its caller."""
+        try:
+            self.submit(job)
+            await job.done.wait()
+        except BaseException:
+            self.cancel(job)
+            raise
+        return job.result()
+
+    def job(self, function: Callable[[], Awaitable[Any]]) -> Job:
+        """Return a job for the current caller."""
+        self.caller.check()
+        return Job(function, self.caller.signal())
+
+    def call_plain(self, function: Callable[[], Any]) -> Any:
+        """Call a function that is not async. Even an event loop blocks until it has returned."""
+        done = BlockingSignal(self.caller)
+        outcomes: list[outcome.Outcome[Any]] = []
+
+        def call() -> None:
+            outcomes.append(outcome.capture(function))
+            done.set()
+
+        if threading.current_thread() is self._thread or not self.post(call):
+            return function()
+        done.block()
+        return outcomes[0].unwrap()
+
+    def post(self, function: Callable[..., object], *arguments: object) -> bool:
+        """Call a function in the thread soon. Return False if Trio is not running there."""
+        if os.getpid() != self._process:
+            raise RuntimeError(f"the {self._name} was opened before a fork; open it afterwards")
+        if self._token is not None:
+            with suppress(trio.RunFinishedError):
+                self._token.run_sync_soon(function, *arguments)
+                return True
+        return False
+
+    def _run(self, first: Job) -> None:
+        try:
+            trio.run(self._main, first)
+        except BaseException as error:  # for example, Trio got no file descriptor
+            first.error = error
+        first.announce()
+
+    async def _main(self, first: Job) -> None:
+        self._token = trio.lowlevel.current_trio_token()
+        async with trio.open_nursery() as nursery:
+            self._nursery = nursery
+            await first.run()
+            self._nursery = None
+            if first.error is not None:
+                self._failure, self._traceback = first.error, first.error.__traceback__
+            for job in self._jobs:
+                job.scope.cancel()
+
+    def _spawn(self, job: Job) -> None:
+        if self._nursery is None:
+            job.error = self._why_ended(self._closed(f"the {self._name} is closed"))
+            job.announce()
+        else:
+            self._jobs[job] = None
+            self._nursery.start_soon(self._perform, job, name=self._name)
+
+    async def _perform(self, job: Job) -> None:
+        await job.run()
+        del self._jobs[job]
+        if job.scope.cancelled_caught and not job.is_cancelled:
+            why = f"the {self._name} was closed during the call"
+            job.error = self._why_ended(self._cut_short(why))
+        job.announce()
+
+    def _why_ended(self, usual: Exception) -> BaseException:
+        # Each raise would lengthen the traceback of the shared exception.
+        return usual if self._failure is None else self._failure.with_traceback(self._traceback)
