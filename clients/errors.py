@@ -1,12 +1,8 @@
 """Client errors, classified by what the caller may conclude about the operation."""
 
+from gong.node.outcomes import ClientError, Indeterminate, Rejected
 
-class ClientError(Exception):
-    """The client received no confirmation that an operation was executed."""
-
-
-class Rejected(ClientError):
-    """The operation was not executed and never will be. A history may record it as FAILED."""
+__all__ = ["ClientError", "Indeterminate", "NoRoom", "NoSpace", "Overloaded", "Rejected"]
 
 
 class Overloaded(Rejected):
@@ -17,13 +13,6 @@ class NoSpace(Rejected):
     """The request was rejected because a replica's disk is full. Reads still work.
 
     Writes resume once an operator has freed some space.
-    """
-
-
-class Indeterminate(ClientError):
-    """The operation may have been executed, may be executed later, or may never be executed.
-
-    A history must record it as UNKNOWN, not as FAILED.
     """
 
 

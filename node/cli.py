@@ -11,8 +11,8 @@ import logging
 import os
 import signal
 import sys
-from collections.abc import AsyncIterator, Iterator
-from contextlib import AbstractAsyncContextManager, asynccontextmanager, contextmanager
+from collections.abc import AsyncIterator
+from contextlib import AbstractAsyncContextManager, asynccontextmanager
 from pathlib import Path
 from random import Random
 from typing import Final
@@ -21,15 +21,13 @@ import msgspec
 import trio
 
 from gong.node.config import ClusterConfig, load_config
-from gong.node.errors import ConfigError, Damaged, Diverged, NodeError, StorageError
+from gong.node.errors import ConfigError, Diverged, NodeError
 from gong.node.failpoints import listen_to_environment
 from gong.node.master import open_master
-from gong.node.protocols.parts import parts_of
 from gong.node.runtime.bootstrap import diverged
 from gong.node.runtime.bootstrap.founding import find_identity
 from gong.node.runtime.bootstrap.newcomer import check_is_new
-from gong.node.runtime.bootstrap.recovery import mending
-from gong.node.runtime.bootstrap.rollback_guard import Remembered
+from gong.node.runtime.bootstrap.starting import load_remembered, with_repair_advice
 from gong.node.runtime.descriptors import check_room_for, raise_limit
 from gong.node.runtime.hosting import open_process
 from gong.node.runtime.identity import Founder, LostItsDisk
@@ -93,7 +91,7 @@ def run_process(
                 identity=found.identity,
                 lost_disk=lost_disk,
                 joins=joins,
-                remembered=await _remembered(config, replica),
+                remembered=await load_remembered(config, replica),
             ) as opened:
                 has_begun = True
                 yield opened
@@ -118,27 +116,8 @@ def run_process(
         if joins and not has_records(OsDisk(), config.journal_path(replica)):
             trio.run(check_is_new, config, replica)
     name = f"{name} of {config.cluster}"
-    with _with_repair_advice(config, hosted[0]):
+    with with_repair_advice(config, hosted[0]):
         _serve(server, name, until_stdin_closes=until_stdin_closes, told=told)
-
-
-@contextmanager
-def _with_repair_advice(config: ClusterConfig, replica: ReplicaId) -> Iterator[None]:
-    """Add repair instructions to an error that reports a damaged disk."""
-    try:
-        yield
-    except Damaged as error:
-        members = len(config.group(config.replica(replica).shard))
-        advice = mending(members, parts_of(config.rules))
-        raise StorageError(f"{error}. To repair the replica, {advice}") from error
-
-
-async def _remembered(config: ClusterConfig, replica: ReplicaId) -> Remembered:
-    """Load the votes that the replica's previous incarnation recorded. Raises StorageError."""
-    journal, owner = config.journal_path(replica), config.journal_owner(replica)
-    remembered = Remembered(OsDisk(), journal, owner, replica)
-    await trio.to_thread.run_sync(remembered.load)
-    return remembered
 
 
 class _Identity:

@@ -88,6 +88,11 @@ class ReplicaConfig(msgspec.Struct, frozen=True, kw_only=True):
     """Replicas with the same number run in one process. None means the replica's id."""
 
     @property
+    def has_one_port(self) -> bool:
+        """Whether peers and clients use the same address, as in a replica inside an application."""
+        return self.peer_address == self.client_address
+
+    @property
     def host(self) -> int:
         """The number of its process."""
         return self.id if self.process is None else self.process
@@ -280,21 +285,10 @@ def _validated(path: Path, raw: _RawConfig) -> ClusterConfig:
         )
     if (problem := _layout_problem(raw) or delays_problem(raw.delay, replicas.keys())) is not None:
         raise ConfigError(f"{path}: {problem}")
-    timing = raw.timing
-    if timing.heartbeat_ticks * 2 > timing.election_timeout_ticks:
-        raise ConfigError(
-            f"{path}: timing.heartbeat_ticks: {timing.heartbeat_ticks} is more than half of"
-            f" election_timeout_ticks ({timing.election_timeout_ticks}), so one lost heartbeat"
-            " would depose the leader"
-        )
+    if (problem := timing_problem(raw.timing)) is not None:
+        raise ConfigError(f"{path}: {problem}")
     if (problem := raw.limits.problem()) is not None:
         raise ConfigError(f"{path}: limits.{problem}")
-    if timing.lease_ticks > timing.election_timeout_ticks:
-        raise ConfigError(
-            f"{path}: timing.lease_ticks: {timing.lease_ticks} is more than election_timeout_ticks"
-            f" ({timing.election_timeout_ticks}), so the lease of a failed leader would block the"
-            " next election"
-        )
     return ClusterConfig(
         cluster=raw.cluster,
         data_dir=_directory(path, raw.data_dir),
@@ -303,12 +297,29 @@ def _validated(path: Path, raw: _RawConfig) -> ClusterConfig:
         master_listen=None if raw.master is None else listen("master.listen", raw.master.listen),
         protocol=raw.protocol,
         coordination=raw.coordination or "fast",
-        timing=timing,
+        timing=raw.timing,
         limits=raw.limits,
         snapshots=raw.snapshots,
         delays=raw.delay,
         tls=None if raw.tls is None else _with_resolved_paths(path, raw.tls),
     )
+
+
+def timing_problem(timing: Timing) -> str | None:
+    """Return the reason why these times are inconsistent, or None."""
+    if timing.heartbeat_ticks * 2 > timing.election_timeout_ticks:
+        return (
+            f"timing.heartbeat_ticks: {timing.heartbeat_ticks} is more than half of"
+            f" election_timeout_ticks ({timing.election_timeout_ticks}), so one lost heartbeat"
+            " would depose the leader"
+        )
+    if timing.lease_ticks > timing.election_timeout_ticks:
+        return (
+            f"timing.lease_ticks: {timing.lease_ticks} is more than election_timeout_ticks"
+            f" ({timing.election_timeout_ticks}), so the lease of a failed leader would block the"
+            " next election"
+        )
+    return None
 
 
 def _with_resolved_paths(path: Path, tls: Tls) -> Tls:

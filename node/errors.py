@@ -3,6 +3,7 @@
 from pathlib import Path
 
 __all__ = [
+    "ClassMismatch",
     "ClusterMismatch",
     "ConfigError",
     "CorruptRecord",
@@ -15,6 +16,7 @@ __all__ = [
     "MalformedFrame",
     "NoSpace",
     "NodeError",
+    "NotEncodable",
     "NotTrusted",
     "OldCopy",
     "ProtocolViolation",
@@ -164,6 +166,14 @@ class Diverged(NodeError):
 
     It must not serve requests.
     """
+
+
+class NotEncodable(NodeError, TypeError):
+    """An argument, a result or the state of a replicated object has a value that cannot be encoded."""
+
+
+class ClassMismatch(NodeError):
+    """The data of a replicated object needs a method or a class that this member lacks."""
 
 
 class ProtocolViolation(NodeError):

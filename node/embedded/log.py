@@ -26,18 +26,19 @@ from zlib import crc32
 import trio
 
 from gong.node.bridge import Blocking, Owned, Proxy, blocking_form, bridged
-from gong.node.config import REPLICA_ID_MAX, ClusterConfig, ReplicaConfig
+from gong.node.config import ClusterConfig, ReplicaConfig
 from gong.node.core.interface import Propose, Read
 from gong.node.core.spaxos.proposer import AHEAD
+from gong.node.embedded.arguments import check_name, member_addresses
 from gong.node.embedded.core import LogCore, ProposeOnce, Settle
 from gong.node.embedded.entries import Entries, LogEntry, body_of, entry_at
-from gong.node.errors import ConfigError, NodeError
+from gong.node.errors import NodeError
 from gong.node.runtime.bootstrap.founding import find_identity
 from gong.node.runtime.nursery import bare_errors
 from gong.node.runtime.persistence.disk import OsDisk
 from gong.node.runtime.replica import Replica, open_replica
 from gong.node.settings import Snapshots, Timing
-from gong.node.types import Address, ClientId, Command, Query, ReplicaId, RequestNumber
+from gong.node.types import ClientId, Command, Query, ReplicaId, RequestNumber
 
 PROPOSALS_MAX: Final = 4096
 """The number of proposals that one process may have in flight. `propose` waits for room."""
@@ -47,9 +48,6 @@ NAME_BYTES_MAX: Final = 256
 
 VALUES_MAX: Final = 1024
 """The maximum number of values in one proposal."""
-
-MEMBERS_MAX: Final = 15
-LOG_NAME_BYTES_MAX: Final = 32
 
 VALUE_BYTES_MAX: Final = 1024 * 1024
 """The maximum total size of the values of one proposal."""
@@ -495,27 +493,11 @@ def _config(
     timing: Timing,
 ) -> ClusterConfig:
     """Validate the arguments of `open_log` and build a configuration. Raises ConfigError."""
-    addresses: dict[int, Address] = {}
-    if not isinstance(members, Mapping) or not members or len(members) > MEMBERS_MAX:
-        raise ConfigError(
-            f"members: expected 1 to {MEMBERS_MAX} members, in the form {{1: 'HOST:PORT', …}}"
-        )
-    for number, text in members.items():
-        if not _is_positive_int(number) or number > REPLICA_ID_MAX:
-            raise ConfigError(f"members: {number!r} is not an integer from 1 to {REPLICA_ID_MAX}")
-        try:
-            addresses[number] = Address.parse(str(text))
-        except ValueError as why:
-            raise ConfigError(f"members: {number}: {why}") from why
-    if len(set(addresses.values())) < len(addresses):
-        raise ConfigError(f"members: an address is used twice: {dict(members)}")
-    if me not in addresses:
-        raise ConfigError(f"me: {me!r} is not one of the members {sorted(addresses)}")
+    addresses = member_addresses(members, me)
+    check_name(name)
     # The member ids are part of the cluster name, so journals and messages from a log with
     # different members are refused.
     group = ",".join(map(str, sorted(addresses)))
-    if not name or len(name.encode()) > LOG_NAME_BYTES_MAX:
-        raise ConfigError(f"name: expected 1 to {LOG_NAME_BYTES_MAX} bytes, found {name!r:.80}")
     return ClusterConfig(
         cluster=f"{name} of {group if len(group) < 24 else f'{crc32(group.encode()):08x}'}",
         data_dir=Path(directory),

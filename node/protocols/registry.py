@@ -76,6 +76,9 @@ PROTOCOLS: Final = {
 }
 """The built-in protocols."""
 
+OBJECT_PROTOCOL: Final = "gong.node.replicated.core:PROTOCOL"
+"""What the members of a replicated object report as their protocol. They have no keys."""
+
 
 @cache
 def find_protocol(name: str) -> Protocol:

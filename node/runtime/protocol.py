@@ -9,11 +9,14 @@ from gong.node.types import ReplicaId
 
 
 def protocol_of(
-    config: ClusterConfig, replica: ReplicaId, core: CoreFactory | None
+    config: ClusterConfig,
+    replica: ReplicaId,
+    core: CoreFactory | None,
+    machine: SessionedStateMachine | None = None,
 ) -> tuple[ReplicaParts, SessionedStateMachine, CoreFactory]:
     """Return the configured protocol, its state machine, and the factory for its core."""
     parts = parts_of(config.rules)
-    machine = parts.machine(KeyValueStore())
+    machine = machine or parts.machine(KeyValueStore())
     around = Surroundings(
         machine=machine,
         shard=config.replica(replica).shard,

@@ -56,7 +56,7 @@ from gong.node.runtime.network.clientport import ClientPort
 from gong.node.runtime.network.cluster_guard import ClusterGuard
 from gong.node.runtime.network.delay import delayed
 from gong.node.runtime.network.heard_states import OwnVotes, hard_state_of
-from gong.node.runtime.network.listening import listen
+from gong.node.runtime.network.listening import Serve, listen
 from gong.node.runtime.network.peer_probe import check_runs_nowhere_else
 from gong.node.runtime.network.peerlink import PeerPort
 from gong.node.runtime.network.peers import Peers
@@ -64,6 +64,7 @@ from gong.node.runtime.network.registration import keep_registered
 from gong.node.runtime.network.replies import Replies
 from gong.node.runtime.network.screening import Screen
 from gong.node.runtime.network.settings_check import shared_settings
+from gong.node.runtime.network.shared_port import SharedPort
 from gong.node.runtime.nursery import bare_errors
 from gong.node.runtime.persistence.cluster_file import ClusterFile
 from gong.node.runtime.persistence.disk import Disk, OsDisk
@@ -363,13 +364,16 @@ class Replica:
         stages.start_soon(self._snapshots.run)
         stages.start_soon(driver.run)
 
-    async def start_peers(self, peer_tasks: trio.Nursery) -> None:
+    async def start_peers(self, peer_tasks: trio.Nursery, *, serves_clients: bool) -> None:
         """Start the ticker, the links to and from peers, and the registration with the master."""
         config = self.config
+        serve: Serve = self.peer_port.serve
+        if serves_clients and self._own.has_one_port:
+            serve = SharedPort(peers=serve, clients=self.client_port.serve).serve
         await listen(
             peer_tasks,
             self._own.peer_address,
-            self.peer_port.serve,
+            serve,
             port="peer",
             counters=self.counters,
             at=self._own.peer_listen,
@@ -404,6 +408,8 @@ class Replica:
     async def start_clients(self, client_tasks: trio.Nursery) -> None:
         """Open the client port, with any artificial delay that is configured."""
         client_tasks.start_soon(self.client_port.connections.watch)
+        if self._own.has_one_port:
+            return
         delay_s = self.config.delay_s(self.replica, "clients")
 
         async def serve_later(stream: trio.abc.Stream) -> None:
@@ -474,6 +480,7 @@ async def open_replica(
     random: Random,
     disk: Disk | None = None,
     core: CoreFactory | None = None,
+    machine: SessionedStateMachine | None = None,
     identity: Founder | LostItsDisk | None = None,
     lost_disk: bool = False,
     joins: bool = False,
@@ -489,7 +496,8 @@ async def open_replica(
       which must respond once, before it votes.
     - `joins`: this replica is not a member yet, although the configuration lists it.
     - `serves_clients=False` opens no client port; the embedding program is the only client.
-    - `remembered` holds earlier votes, to detect a rollback. `core` replaces the core factory.
+    - `remembered` holds earlier votes, to detect a rollback.
+    - `core` replaces the core factory, and `machine` the key-value store.
 
     Raises ConfigError, for example if an address cannot be bound. StorageError, Removed and
     Diverged may also end the block later. After a clean stop, everything is durable.
@@ -497,7 +505,7 @@ async def open_replica(
     shard = config.replica(replica).shard
     group = config.group(shard)
     disk = disk or OsDisk()
-    protocol, machine, make_core = protocol_of(config, replica, core)
+    protocol, machine, make_core = protocol_of(config, replica, core, machine)
     if lost_disk:
         check_may_rejoin(len(group), protocol)
     place = config.journal_path(replica), config.journal_owner(replica)
@@ -545,7 +553,7 @@ async def _serving(
                 running.readers.open(before=running.inbox.hold, after=driver.take_batch),
                 trio.open_nursery() as peer_tasks,
             ):
-                await running.start_peers(peer_tasks)
+                await running.start_peers(peer_tasks, serves_clients=serves_clients)
                 async with trio.open_nursery() as client_tasks:
                     if serves_clients:
                         await running.start_clients(client_tasks)

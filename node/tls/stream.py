@@ -75,6 +75,8 @@ class TlsStream(trio.abc.Stream):
         """How many bytes of the next send have already been encrypted; see `send_now`."""
         self._opened = b""
         """Decrypted bytes that have not been returned to the caller yet."""
+        self._postponed: Exception | None = None
+        """The error that `peek` has met."""
         self.names: tuple[str, ...] = ()
         """The names in the other end's certificate, once the handshake is complete."""
         self.has_ended = False
@@ -185,8 +187,19 @@ class TlsStream(trio.abc.Stream):
 
     # ── Receiving ────────────────────────────────────────────────────────────────────────────
 
+    async def peek(self) -> bytes:
+        """Return what the next `receive_some` will return, or nothing if it will raise an error."""
+        try:
+            self._opened = await self.receive_some()
+        except (NotTrusted, trio.BrokenResourceError) as error:
+            self._postponed = error
+            return b""
+        return self._opened
+
     async def receive_some(self, max_bytes: int | None = None) -> bytes:
         """Return at least one byte, or an empty result at the end of the stream."""
+        if self._postponed is not None:
+            raise self._postponed
         await self.shake_hands()
         if self._opened:
             await trio.lowlevel.checkpoint()

@@ -67,6 +67,11 @@ def asks_for_evictions(data: bytes) -> bool:
     return bool(data[PREFACE_BYTES - 1] & _READS_EVICTIONS)
 
 
+def is_from_peer(data: bytes) -> bool:
+    """Whether these first bytes of a connection claim to come from another replica."""
+    return len(data) >= PREFACE_BYTES and _PREFACE.unpack_from(data)[2] == Speaker.PEER
+
+
 def is_from_operator(data: bytes) -> bool:
     """Whether the sender of this preface may use a reserved connection."""
     return bool(data[PREFACE_BYTES - 1] & _IS_OPERATOR)

@@ -100,6 +100,12 @@ if TYPE_CHECKING:
     )
     from gong.methods import read_only as read_only
     from gong.node.embedded import LogEntry as LogEntry, open_log as open_log
+    from gong.node.errors import (
+        ClassMismatch as ClassMismatch,
+        Diverged as Diverged,
+        NotEncodable as NotEncodable,
+    )
+    from gong.node.replicated import open_replicated as open_replicated
 else:
     __getattr__, __dir__, __all__ = names_of(
         __name__,
@@ -134,6 +140,8 @@ else:
             "harness.adapters.embedded": "Embedded",
             "harness.adapters.program_client": "ProgramClient",
             "node.embedded": "LogEntry open_log",
+            "node.errors": "ClassMismatch Diverged NotEncodable",
+            "node.replicated": "open_replicated",
             "history": "Call History HistoryError Operation Outcome Recorder Recording load record "
             "set_stamp",
         },

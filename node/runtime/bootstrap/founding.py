@@ -207,17 +207,25 @@ class Founding:
     async def _listen(self, nursery: trio.Nursery, *, serves_clients: bool) -> None:
         """Open the ports on which other replicas and clients can ask. Raises ConfigError."""
         own = self._own
-        await listen(
-            nursery,
-            own.peer_address,
-            self._serve,
-            port="peer",
-            counters=Counters(),
-            at=own.peer_listen,
-            credentials=self._credentials,
-        )
+        if not (serves_clients and own.has_one_port):
+            await listen(
+                nursery,
+                own.peer_address,
+                self._serve,
+                port="peer",
+                counters=Counters(),
+                at=own.peer_listen,
+                credentials=self._credentials,
+            )
         if serves_clients:
-            await say_why(nursery, self._config, self._replica, self._reason, self._credentials)
+            await say_why(
+                nursery,
+                self._config,
+                self._replica,
+                self._reason,
+                self._credentials,
+                peers=self._serve,
+            )
 
     def _reason(self) -> str:
         """Explain why the replica is waiting."""

@@ -241,7 +241,7 @@ def read_back(
     directory_ids = take_directory_ids(records)
     try:
         found = recover(disk, path.parent, protocol.truncated_upto(records), machine.decode)
-    except StorageError:
+    except BaseException:
         journal.close()
         raise
     snapshot = None

@@ -18,7 +18,8 @@ from gong.node.runtime.logs import logger
 from gong.node.runtime.network.connection import Connection
 from gong.node.runtime.network.handshake import CLIENTS, expect_hello
 from gong.node.runtime.network.limits import RESERVED, Connections
-from gong.node.runtime.network.listening import listen
+from gong.node.runtime.network.listening import Serve, listen
+from gong.node.runtime.network.shared_port import SharedPort
 from gong.node.runtime.nursery import bare_errors
 from gong.node.settings import Limits
 from gong.node.tls.credentials import Credentials
@@ -108,8 +109,12 @@ async def say_why(
     credentials: Credentials | None,
     *,
     has_diverged: bool = False,
+    peers: Serve = trio.aclose_forcefully,
 ) -> None:
-    """Open the ports for clients and for probes; they close with `nursery`. Raises ConfigError."""
+    """Open the ports for clients and for probes; they close with `nursery`. Raises ConfigError.
+
+    `peers` serves other replicas, if they use the same port.
+    """
     own, limits, counters = config.replica(replica), config.limits, Counters()
     clients = UnreadyPort(
         cluster=config.cluster,
@@ -123,7 +128,7 @@ async def say_why(
     await listen(
         nursery,
         own.client_address,
-        clients.serve,
+        SharedPort(peers=peers, clients=clients.serve).serve if own.has_one_port else clients.serve,
         port="client",
         counters=counters,
         at=own.client_listen,

@@ -233,7 +233,7 @@ class ClientPort:
         refusal, size = self._admit(request, request.answered, connection)
         if refusal is None and not self.has_space() and self._takes_writes():
             refusal = Overloaded(client, number, f"{NO_SPACE}: this replica only serves reads")
-            self._let_another_lead()
+            self.let_another_lead()
         if refusal is None:
             self._replies.expect(name, connection, size)
             if len(body) > FREE_BYTES:
@@ -250,6 +250,8 @@ class ClientPort:
         client, number, size = request.client, request.number, len(request.body)
         response_bytes = 0
         if (screen := self.screen) is not None:
+            if screen.refusal:
+                raise WireError(screen.refusal)
             operation = screen.operation_of(request)
             if (reason := screen.misdirection(operation)) and not connection.allows_misplaced:
                 return NotExecuted(client, number, reason, None, None), 0
@@ -271,7 +273,7 @@ class ClientPort:
         """
         return self._status().role in (Role.LEADER.value, Role.EQUAL.value)
 
-    def _let_another_lead(self) -> None:
+    def let_another_lead(self) -> None:
         """Transfer leadership, but rarely, because the next leader's disk may also be full."""
         now = trio.current_time()
         if now >= self._transfers_at:

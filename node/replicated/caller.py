@@ -1,0 +1,239 @@
+"""Carry the calls of one member through its replica, and repeat them until they have an outcome.
+
+An update keeps its number in the member's session, so it is executed once however often it is sent.
+Reads wait for a query that began after them, and all waiting reads share one query.
+
+When its time is up, an update that was ever sent is Indeterminate, and any other call is Rejected.
+"""
+
+import math
+from collections import OrderedDict
+from collections.abc import Callable
+from dataclasses import dataclass
+from random import Random
+from typing import Any, Final
+
+import trio
+
+from gong.node.core.interface import Propose, Read
+from gong.node.outcomes import ClientError, Indeterminate, Rejected
+from gong.node.replicated.state import ObjectState
+from gong.node.runtime.ticker import clock_ns
+from gong.node.state_machine.sessions import Told
+from gong.node.types import OPEN_SESSION, ClientId, Command, Query, RequestNumber
+from gong.node.wire.messages import REQUESTS_AHEAD_MAX, Executed, Opened
+
+SENT_BYTES_MAX: Final = 2 * 1024 * 1024
+"""Updates wait while this much is in flight, which is far less than the queue of a link holds."""
+
+_PATIENCE_MAX: Final = 8
+"""The pause before a repetition doubles up to this factor, since a copy also takes room in the log."""
+
+
+@dataclass(slots=True, eq=False)
+class Call:
+    """One call. A read with an empty body only waits until the object is up to date."""
+
+    body: bytes
+    is_read: bool
+    on_done: Callable[[], None]
+    outcome: bytes | ClientError | None = None
+    deadline: float = math.inf
+    number: RequestNumber = OPEN_SESSION
+    """The number of an update that has been sent."""
+    may_be_skipped: bool = False
+    """Whether a snapshot, which may include this update, was installed after it was sent."""
+
+
+class Caller:
+    """The calls in progress. Each belongs to a waiting task, which bounds their number."""
+
+    def __init__(
+        self, state: ObjectState, initial: object, random: Random, *, repeat_s: float
+    ) -> None:
+        self._state = state
+        self._initial = initial
+        self._random = random
+        self._post: Callable[[Any], None] | None = None
+        self.has_space: Callable[[], bool] = lambda: True
+        self._nonce = self._new_nonce()
+        self._session: ClientId | None = None
+        self._is_set_up = False
+        """Whether the object exists, with all the attributes that this member's class expects."""
+        self._unsent: OrderedDict[Call, None] = OrderedDict()
+        self._sent: OrderedDict[RequestNumber, Call] = OrderedDict()
+        self._sent_bytes = 0
+        self._last = OPEN_SESSION
+        self._query = Query(self._new_nonce(), RequestNumber(0), b"")
+        self._covered: dict[Call, None] = {}
+        """The reads that began before `_query`."""
+        self._reads: dict[Call, None] = {}
+        """The reads that need the next query."""
+        self._updates_timer, self._query_timer = _Stall(repeat_s), _Stall(repeat_s)
+
+    def _new_nonce(self) -> ClientId:
+        """Return a number above the name of any session."""
+        return ClientId(1 << 62 | self._random.getrandbits(62))
+
+    # ── For the member ───────────────────────────────────────────────────────────────────────
+
+    def submit(self, call: Call) -> None:
+        """Start a call. Its `on_done` is called once, unless it is withdrawn."""
+        (self._reads if call.is_read else self._unsent)[call] = None
+        self._advance()
+
+    def withdraw(self, call: Call) -> None:
+        """Forget a call. An update that was sent may still be executed."""
+        if self._sent.get(call.number) is call:
+            del self._sent[call.number]
+            self._sent_bytes -= len(call.body)
+        else:
+            for calls in (self._unsent, self._reads, self._covered):
+                calls.pop(call, None)
+
+    def route(self, post: Callable[[Any], None] | None) -> None:
+        """Send everything to a new leader through `post`, or nothing while there is no leader."""
+        self._post = post
+        self._repeat_updates()
+        self._repeat_query()
+        self._advance()
+
+    def repeat_overdue(self) -> None:
+        """Repeat the requests that may have been lost. Call this regularly."""
+        oldest = self._nonce if self._session is None else next(iter(self._sent.values()), None)
+        if self._updates_timer.is_overdue(oldest):
+            self._repeat_updates()
+        if self._query_timer.is_overdue(self._query if self._covered else None):
+            self._repeat_query()
+        self._advance()
+
+    def give_up(self, now: float, why: Callable[[], str]) -> None:
+        """End the calls whose deadline is not after `now`."""
+        calls = (*self._sent.values(), *self._unsent, *self._covered, *self._reads)
+        late = [call for call in calls if call.deadline <= now]
+        reason = why() if late else ""
+        for call in late:
+            self._finish(call, _unknown(reason) if call.number else _rejected(reason))
+
+    # ── For the state machine ────────────────────────────────────────────────────────────────
+
+    def on_answer(self, answer: Told) -> None:
+        """Take the response to a command of any member."""
+        if answer.client == self._session:
+            if (call := self._sent.get(answer.number)) is None:
+                return
+            if type(answer) is Executed:
+                self._finish(call, answer.body)
+            else:
+                self._replace_session()
+            self._advance()
+        elif self._session is None and type(answer) is Opened and answer.client == self._nonce:
+            self._session, self._last = answer.session, OPEN_SESSION
+            self._advance()
+
+    def on_confirmed(self, query: Query) -> None:
+        """Perform the reads that began before `query`."""
+        if query == self._query:
+            for call in list(self._covered):
+                self._finish(call, call.body and self._state.query(call.body))
+            self._advance()
+
+    def on_restored(self) -> None:
+        """Ask again for the responses that a snapshot may have skipped. The session has them."""
+        for call in self._sent.values():
+            call.may_be_skipped = True
+        self._repeat_updates()
+
+    # ── Sending ──────────────────────────────────────────────────────────────────────────────
+
+    def _finish(self, call: Call, outcome: bytes | ClientError) -> None:
+        self.withdraw(call)
+        call.outcome = outcome
+        call.on_done()
+
+    def _replace_session(self) -> None:
+        """Move the updates of an evicted session to a new one, if they were certainly not executed."""
+        for call in reversed(list(self._sent.values())):
+            if call.may_be_skipped or not self._is_set_up:
+                self._finish(call, _unknown("the other members have forgotten its session"))
+            else:
+                self.withdraw(call)
+                call.number = OPEN_SESSION
+                self._unsent[call] = None
+                self._unsent.move_to_end(call, last=False)
+        self._session, self._nonce = None, self._new_nonce()
+        self._repeat_updates()
+
+    def _advance(self) -> None:
+        """Send what can be sent now."""
+        if self._post is None or self._session is None:
+            return
+        if not self._is_set_up:
+            if self._sent:
+                return
+            if (body := self._state.missing(self._initial)) is not None:
+                self._send(Call(body, is_read=False, on_done=lambda: None))
+                return
+            self._is_set_up = True
+        while self._unsent and self._has_room():
+            self._send(self._unsent.popitem(last=False)[0])
+        if self._reads and not self._covered:
+            self._covered, self._reads = self._reads, {}
+            self._query = Query(self._query.client, RequestNumber(self._query.number + 1), b"")
+            self._repeat_query()
+
+    def _has_room(self) -> bool:
+        ahead = self._last - next(iter(self._sent), self._last)
+        return ahead < REQUESTS_AHEAD_MAX and self._sent_bytes < SENT_BYTES_MAX and self.has_space()
+
+    def _send(self, call: Call) -> None:
+        call.number = self._last = RequestNumber(self._last + 1)
+        self._sent[call.number] = call
+        self._sent_bytes += len(call.body)
+        self._propose(call)
+
+    def _propose(self, call: Call) -> None:
+        assert self._post is not None
+        assert self._session is not None
+        # A withdrawn update counts as answered, so a copy of it that arrives later is not executed.
+        answered = RequestNumber(next(iter(self._sent)) - 1)
+        self._post(Propose(Command(self._session, call.number, answered, call.body)))
+
+    def _repeat_updates(self) -> None:
+        if self._post is None or not self.has_space():
+            return
+        if self._session is None:
+            self._post(Propose(Command(self._nonce, OPEN_SESSION, OPEN_SESSION, b"")))
+        for call in self._sent.values():
+            self._propose(call)
+
+    def _repeat_query(self) -> None:
+        if self._post is not None and self._covered:
+            self._post(Read(self._query, clock_ns()))
+
+
+class _Stall:
+    """Notices that the same request has been the oldest one for too long."""
+
+    def __init__(self, seconds: float) -> None:
+        self._seconds = seconds
+        self._request: object = None
+        self._since = 0.0
+        self._patience = 1
+
+    def is_overdue(self, request: object) -> bool:
+        now = trio.current_time()
+        if request is None or request is not self._request:
+            self._request, self._since, self._patience = request, now, 1
+        if now < self._since + self._patience * self._seconds:
+            return False
+        self._since, self._patience = now, min(2 * self._patience, _PATIENCE_MAX)
+        return True
+
+
+def _unknown(reason: str) -> Indeterminate:
+    return Indeterminate(f"the outcome of the call is unknown: {reason}")
+
+
+def _rejected(reason: str) -> Rejected:
+    return Rejected(f"the call had no effect: {reason}")

@@ -1,0 +1,160 @@
+"""Extend Multi-Paxos so that every member can make calls, over the links that it already has.
+
+    update   follower ── Forward ──▶ leader ── Accept … Commit ──▶ all members execute it
+    read     follower ── Confirm ──▶ leader, which checks with a quorum that it still leads
+                      ◀─ Confirmed ─ the follower reads its own object once it has reached that slot
+
+So a member takes every result from its own object, and follows a new leader as soon as it knows of it.
+Any of these messages may be lost, because `caller` repeats its requests. For the reads, see Ongaro,
+"Consensus: bridging theory and practice" (2014), section 6.4.
+"""
+
+from collections.abc import Callable
+from dataclasses import dataclass, replace
+from typing import Any, Final
+
+from gong.node.core.ballot import Ballot
+from gong.node.core.batching import Batching
+from gong.node.core.interface import LeaderHint, Propose, Ready
+from gong.node.core.multipaxos.leader import Leadership
+from gong.node.core.multipaxos.replica import MultiPaxos, Parts
+from gong.node.protocols import Protocol
+from gong.node.protocols.multipaxos import MULTIPAXOS
+from gong.node.types import ClientId, Command, Query, ReplicaId, RequestNumber
+
+
+@dataclass(frozen=True, slots=True)
+class Forward:
+    """Asks the leader to propose commands."""
+
+    commands: tuple[Command, ...]
+
+
+@dataclass(frozen=True, slots=True)
+class Commit:
+    """Announces chosen slots without waiting for the next heartbeat.
+
+    It leaves before the leader executes them. A slow method or checkpoint therefore pauses all members
+    at once, and none of them mistakes the pause for a failure of the leader.
+    """
+
+    ballot: Ballot
+    chosen_upto: int
+
+
+@dataclass(frozen=True, slots=True)
+class Confirm:
+    """Asks the leader which slots a read must see."""
+
+    client: ClientId
+    number: RequestNumber
+
+
+@dataclass(frozen=True, slots=True)
+class Confirmed:
+    """The response to `Confirm`."""
+
+    client: ClientId
+    number: RequestNumber
+    chosen_upto: int
+
+
+class _Leadership(Leadership):
+    _announced = 0
+
+    def do_pending_work(self, *, more_comes: bool) -> None:
+        outbox: Any = self._outbox
+        chosen_upto = self._log.chosen_upto
+        if chosen_upto > self._announced:
+            self._announced, commit = chosen_upto, Commit(self.ballot, chosen_upto)
+            for peer in self._recipients():
+                outbox.send(peer, commit)
+        super().do_pending_work(more_comes=more_comes)
+        for query in outbox.reads:
+            if query.body:  # it names the follower that has asked
+                outbox.send(int(query.body), Confirmed(query.client, query.number, chosen_upto))
+
+
+class ObjectCore(MultiPaxos):
+    """The core of one member. The member has at most one query at a time."""
+
+    parts = Parts(leadership=_Leadership)
+
+    def __init__(self, **named: Any) -> None:  # noqa: ANN401 - what cores are made of
+        super().__init__(**named)
+        self.on_leader: Callable[[LeaderHint], None] = lambda _hint: None
+        """Called when the leader or its ballot has changed."""
+        self._forwarded = Batching(0)
+        self._query: Query | None = None
+        self._query_slot: int | None = None
+        """The slot that `_query` must see, once the leader has named it."""
+
+    def step(self, event: Any, /) -> None:  # noqa: ANN401 - any input or message
+        """Process one event."""
+        if self.leadership is None and type(event) is Propose:
+            self._forwarded.add(event.command, 0)
+        else:
+            super().step(event)
+
+    def take_ready(self, *, more_comes: bool = False) -> Ready[Any, Any] | None:
+        """Return all outstanding work. Calls arrive in batches, so a slot never waits for more."""
+        while self._forwarded.pending:
+            commands = self._forwarded.take(
+                commands_max=self.settings.batch_commands_max,
+                bytes_max=self.settings.batch_bytes_max,
+            )
+            self._send_to_leader(Forward(commands))
+        if self._query_slot is not None and self._query_slot <= self.log.chosen_upto:
+            assert self._query is not None
+            self.outbox.reads.append(self._query)
+            self._query = self._query_slot = None
+        ready = super().take_ready()
+        if ready is not None and ready.leader_hint is not None:
+            self.on_leader(ready.leader_hint)
+        return ready
+
+    def is_recent(self, slot: int) -> bool:
+        """Whether a member that keeps up with the leader could be executing this slot."""
+        newest = max(self.log.chosen_upto, self.catch_up.goal)
+        return newest - slot <= self.settings.slots_in_flight_max
+
+    def _send_to_leader(self, message: Any) -> None:  # noqa: ANN401 - not one of Multi-Paxos
+        if self.leader is not None:
+            self.outbox.send(self.leader, message)
+
+    def _on_query(self, query: Query) -> None:
+        if self.leadership is not None:
+            self.leadership.on_query(query)
+            return
+        if query != self._query:
+            self._query, self._query_slot = query, None
+        self._send_to_leader(Confirm(query.client, query.number))
+
+    def _on_message(self, sender: ReplicaId, message: Any) -> None:  # noqa: ANN401 - of either kind
+        kind, leadership = type(message), self.leadership
+        if kind is Commit:
+            if self._follow(sender, message.ballot):
+                self._on_chosen_upto(sender, message.ballot, message.chosen_upto)
+        elif kind is Forward:
+            if leadership is not None:
+                for command in message.commands:
+                    leadership.enqueue(command)
+        elif kind is Confirm:
+            if leadership is not None:
+                leadership.on_query(Query(message.client, message.number, b"%d" % sender))
+        elif kind is Confirmed:
+            is_awaited = self._query == Query(message.client, message.number, b"")
+            if is_awaited and self._query_slot is None:
+                self._query_slot = message.chosen_upto
+        else:
+            super()._on_message(sender, message)
+
+
+PARTS: Final = replace(
+    MULTIPAXOS,
+    core=ObjectCore,
+    messages={**MULTIPAXOS.messages, 60: Forward, 61: Commit, 62: Confirm, 63: Confirmed},
+    filling=replace(MULTIPAXOS.filling, lost=(*MULTIPAXOS.filling.lost, Forward)),
+    starting_over="read the data through a method, and pass it to a new object in new directories",
+)
+PROTOCOL: Final = Protocol(name="object", replica="gong.node.replicated.core:PARTS")

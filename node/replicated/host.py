@@ -1,0 +1,173 @@
+"""Connect one member's object, calls and leadership to its replica."""
+
+import math
+from collections.abc import Callable
+from random import Random
+from typing import Any, Final
+
+import trio
+
+from gong.node.config import REPLICA_ID_MAX
+from gong.node.core.interface import LeaderHint, Propose
+from gong.node.errors import Diverged
+from gong.node.outcomes import Rejected
+from gong.node.replicated.caller import Call, Caller
+from gong.node.replicated.calls import Calls
+from gong.node.replicated.core import ObjectCore
+from gong.node.replicated.machine import CHECKPOINT, ObjectMachine
+from gong.node.replicated.state import ObjectState
+from gong.node.runtime.logs import Sparingly, logger
+from gong.node.runtime.replica import Replica
+from gong.node.settings import Timing
+from gong.node.types import Role
+
+_log = logger("object")
+
+CHECKPOINT_S: Final = 1.0
+CHECKPOINT_BYTES_PER_S: Final = 100_000
+"""A larger object is compared less often, so that comparisons take about 1% of the time."""
+
+NOT_DETERMINISTIC: Final = (
+    "A method is probably not deterministic: it may use a clock, random numbers, a global variable"
+    " or the order of a set, change the object although it is marked with @gong.read_only, or"
+    " differ between the members"
+)
+
+_CLOSED: Final = "this member has stopped"
+
+
+class Host:
+    """Everything that runs behind a `Member`. It exists before the replica does."""
+
+    def __init__(
+        self, calls: Calls, initial: object, random: Random, timing: Timing, timeout_s: float
+    ) -> None:
+        self.calls: Final = calls
+        self._timeout_s = timeout_s
+        self._heartbeat_s = timing.heartbeat_ticks * timing.tick_ms / 1000
+        self._election_s = timing.election_timeout_ticks * timing.tick_ms / 1000
+        self.state: Final = ObjectState(calls)
+        self._caller = Caller(self.state, initial, random, repeat_s=self._election_s)
+        self.machine: Final = ObjectMachine(self.state, self._caller)
+        self._core: ObjectCore | None = None
+        self._replica: Replica | None = None
+        self._hint: LeaderHint | None = None
+        self._is_closed = False
+        self._pauses = Sparingly()
+        self.leader: int | None = None
+        self.token: int | None = None
+        """The ballot with which this member leads, as one number."""
+        self.on_deposed: list[Callable[[], None]] = []
+        """Called, and cleared, when `token` changes."""
+        self.executions: Final = trio.lowlevel.ParkingLot()
+        self.elections: Final = trio.lowlevel.ParkingLot()
+
+    def make_core(self, **named: Any) -> ObjectCore:  # noqa: ANN401 - what cores are made of
+        """Create the replica's core."""
+        self._core = ObjectCore(**named)
+        self._core.on_leader = self._on_leader
+        return self._core
+
+    def begin(self, replica: Replica) -> None:
+        """Attach the replica, which has replayed its journal."""
+        assert self._core is not None
+        self._replica = replica
+        self._caller.has_space = replica.client_port.has_space
+        self.state.on_pause = self._on_pause
+        self.machine.is_recent = self._core.is_recent
+        self.machine.on_executed = self._on_executed
+        self._on_executed()
+        self._on_leader(self._hint)
+
+    def close(self) -> None:
+        """End all calls, waits and leads."""
+        self._on_leader(None)
+        self._is_closed = True
+        self._caller.give_up(math.inf, lambda: _CLOSED)
+        self.executions.unpark_all()
+        self.elections.unpark_all()
+
+    def check_is_usable(self) -> None:
+        """Raise Rejected if the member has stopped, or Diverged if its object may be wrong."""
+        if self._is_closed:
+            raise Rejected(_CLOSED)
+        if doubt := self._doubt():
+            raise Diverged(f"{doubt}. {NOT_DETERMINISTIC}")
+
+    def _doubt(self) -> str:
+        comparison = None if self._replica is None else self._replica.comparison
+        return "" if comparison is None else comparison.doubt
+
+    async def perform(self, body: bytes, *, is_read: bool) -> bytes:
+        """Return the outcome of an encoded call. Raises Rejected, Indeterminate or Diverged."""
+        await trio.lowlevel.checkpoint_if_cancelled()
+        try:
+            self.check_is_usable()
+        except (Rejected, Diverged):
+            await trio.lowlevel.checkpoint()  # a loop that retries must not starve the replica
+            raise
+        done = trio.Event()
+        call = Call(body, is_read, done.set, deadline=trio.current_time() + self._timeout_s)
+        try:
+            self._caller.submit(call)
+            await done.wait()
+        except BaseException:
+            self._caller.withdraw(call)
+            raise
+        if isinstance(call.outcome, Exception):
+            raise call.outcome
+        assert call.outcome is not None
+        return call.outcome
+
+    async def run(self) -> None:
+        """Do the periodic work until cancelled. One timer is much cheaper than one for each call."""
+        compared_at = trio.current_time()
+        while True:
+            await trio.sleep(self._heartbeat_s)
+            now = trio.current_time()
+            self._caller.give_up(now, self._why_late)
+            self._caller.repeat_overdue()
+            self.state.allow_audits(self._heartbeat_s)
+            if self._doubt():
+                self.executions.unpark_all()
+            if self._replica is None or self.token is None:
+                continue
+            pause_s = max(CHECKPOINT_S, self.state.size / CHECKPOINT_BYTES_PER_S)
+            if not self._caller.has_space():
+                self._replica.client_port.let_another_lead()
+            elif now >= compared_at + pause_s and not self.machine.point(1):
+                compared_at = now
+                self._replica.inbox.post(Propose(CHECKPOINT))
+
+    def _why_late(self) -> str:
+        if self._replica is None:
+            obstacle = "it is loading its data, or has none and is waiting for all other members"
+        else:
+            obstacle = self._replica.obstacle()
+        late = f"it did not complete within {self._timeout_s:g} s"
+        return f"{late}, and this member is not ready: {obstacle}" if obstacle else late
+
+    def _on_executed(self) -> None:
+        if self.executions:
+            self.executions.unpark_all()
+
+    def _on_leader(self, hint: LeaderHint | None) -> None:
+        self._hint = hint
+        if self._replica is None or self._is_closed:
+            return
+        self.leader, self.token = None if hint is None else hint.leader, None
+        if hint is not None and hint.role is Role.LEADER:
+            self.token = hint.ballot.round * (REPLICA_ID_MAX + 1) + hint.ballot.replica
+        while self.on_deposed:
+            self.on_deposed.pop()()
+        self.elections.unpark_all()
+        self._caller.route(None if self.leader is None else self._replica.inbox.post)
+
+    def _on_pause(self, what: str, seconds: float) -> None:
+        if seconds > self._election_s:
+            self._pauses.log(
+                _log,
+                "%s: %s blocked this member for %.2f s, which is longer than the election timeout"
+                " of %g s; shorten it, or raise timing.election_timeout_ticks",
+                *(self.calls.name, what, seconds, self._election_s),
+            )

@@ -1,0 +1,110 @@
+"""Add sessions and checkpoints to the object, and report to the local member what is executed.
+
+The digest of an arbitrary object cannot be updated incrementally, and the members take their snapshots
+at different slots. So the leader proposes a checkpoint from time to time, at which all members encode
+their objects and compare the digests.
+"""
+
+from collections.abc import Callable
+from typing import Any, ClassVar, Final, Protocol, TypeVar
+
+from gong.node.replicated.state import ObjectState
+from gong.node.state_machine.sessions import SessionedStateMachine, Told
+from gong.node.state_machine.snapshot import Capture, State
+from gong.node.types import ClientId, Command, Configuration, Query, RequestNumber
+from gong.node.wire.messages import Executed
+
+_T = TypeVar("_T")
+
+CHECKPOINT: Final = Command(ClientId(0), RequestNumber(1), RequestNumber(0), b"")
+"""No session has this name, so the command changes nothing."""
+
+SESSIONS_MAX: Final = 256
+"""Each start of a member opens a session. The members must agree on this limit."""
+
+
+class Observer(Protocol):
+    """The local member. Its methods run in the driver's turn."""
+
+    def on_answer(self, answer: Told) -> None:
+        """Take the response to a command of any member."""
+
+    def on_confirmed(self, query: Query) -> None:
+        """Note that the state has every update that completed before `query` was made."""
+
+    def on_restored(self) -> None:
+        """Note that a snapshot has replaced the state, so that responses may have been skipped."""
+
+
+class ObjectMachine(SessionedStateMachine):
+    """The state machine of one member."""
+
+    compared_behind: ClassVar[Command | None] = CHECKPOINT
+    refusal = "this cluster replicates a Python object, which only its members can call"
+
+    def __init__(self, state: ObjectState, observer: Observer) -> None:
+        super().__init__(state, sessions_max=SESSIONS_MAX)
+        self._observer = observer
+        self.on_executed: Callable[[], None] = lambda: None
+        """Called after each slot, and after a snapshot has replaced the state."""
+        self.is_recent: Callable[[int], bool] = lambda _slot: False
+        """Whether a checkpoint is worth its cost. A member that catches up skips the old ones."""
+        self._checkpoint = self._digest = 0
+        self._failure: BaseException | None = None
+
+    def _unless_failed(self, work: Callable[..., _T], *arguments: Any) -> _T:  # noqa: ANN401
+        """After a failure or Ctrl-C in the middle of a slot, never use the state again.
+
+        Other tasks can run a turn of the driver before the cancellation reaches them. They could
+        otherwise answer a read from half a slot, or save it as a snapshot.
+        """
+        if self._failure is not None:
+            raise self._failure
+        try:
+            return work(*arguments)
+        except BaseException as error:
+            self._failure = error
+            raise
+
+    def execute_and_tell(
+        self,
+        slot: int,
+        commands: tuple[Command, ...],
+        tell: Callable[[Told], None],
+        configuration: Configuration | None = None,
+        name: int | None = None,
+    ) -> None:
+        """Execute the next slot. Raises ClassMismatch or NotEncodable."""
+        execute = super().execute_and_tell
+        self._unless_failed(execute, slot, commands, self._observer.on_answer, configuration, name)
+        if CHECKPOINT in commands and self.is_recent(slot):
+            self._checkpoint, self._digest = slot, self._unless_failed(self._inner.digest)
+        self.on_executed()
+
+    def read(self, query: Query) -> Executed:
+        """Let the member perform the reads that have waited for this query."""
+        self._unless_failed(self._observer.on_confirmed, query)
+        return Executed(query.client, query.number, b"")
+
+    def point(self, every: int) -> int:
+        """Return the last slot if it had a checkpoint, or else 0."""
+        return self._checkpoint if self._checkpoint == self.executed_upto else 0
+
+    @property
+    def next_point(self) -> int:
+        """A new checkpoint is needed, because a read may have changed the object since the last."""
+        return self.executed_upto + 1
+
+    def digest(self) -> int:
+        """Return the digest at the last checkpoint."""
+        return self._digest
+
+    def capture(self) -> Capture:
+        """Capture the state. Raises NotEncodable."""
+        return self._unless_failed(super().capture)
+
+    def restore(self, state: State) -> None:
+        """Replace the state with that of a snapshot."""
+        super().restore(state)
+        self._observer.on_restored()
+        self.on_executed()

@@ -1,0 +1,127 @@
+"""`Member`: what an application holds of a replicated object."""
+
+from collections.abc import AsyncIterator, Awaitable, Callable
+from contextlib import asynccontextmanager, suppress
+from dataclasses import dataclass
+from typing import Any, NoReturn
+
+import trio
+
+from gong.node.outcomes import Rejected
+from gong.node.replicated.host import Host
+
+
+@dataclass(slots=True)
+class Lead:
+    """One period in which a member leads."""
+
+    token: int
+    """A fencing token, which is greater than that of every earlier leader."""
+    is_lost: bool = False
+    """Whether the block was cancelled because the member has lost the lead."""
+
+
+class Methods:
+    """Has an async function for each public method of the replicated class, and nothing else."""
+
+    def __init__(self, host: Host) -> None:
+        vars(self).update({name: _method(host, name) for name in host.calls.methods})
+
+    def __getattr__(self, name: str) -> Callable[..., Awaitable[Any]]:
+        raise AttributeError(
+            f"the replicated object has no public method {name!r}; it has {', '.join(vars(self))}"
+        )
+
+    def __setattr__(self, name: str, value: object) -> NoReturn:
+        raise AttributeError(
+            f"cannot set {name!r}: only its methods can change a replicated object"
+        )
+
+
+def _method(host: Host, name: str) -> Callable[..., Awaitable[Any]]:
+    calls, is_read = host.calls, name in host.calls.read_only
+
+    async def method(*arguments: object, **named: object) -> object:
+        body = calls.encode(name, arguments, named)
+        return calls.result(await host.perform(body, is_read=is_read))
+
+    method.__name__, method.__qualname__ = name, f"{calls.name}.{name}"
+    method.__doc__ = getattr(calls.kind, name).__doc__
+    return method
+
+
+class Member:
+    """One member of a replicated object. Use `open_replicated` to create it."""
+
+    def __init__(self, host: Host, me: int) -> None:
+        self._host = host
+        self.me = me
+        """The id of this member."""
+        self.object = Methods(host)
+        """The shared object: `await replica.object.METHOD(…)` calls one of its public methods."""
+
+    @property
+    def leader(self) -> int | None:
+        """The id of the member that this one believes to lead, or None during an election."""
+        return self._host.leader
+
+    @property
+    def version(self) -> int:
+        """The number of updates that this member has executed since the object was created."""
+        return self._host.state.version
+
+    async def call(self, method: str, /, *arguments: Any, **named: Any) -> Any:  # noqa: ANN401
+        """Call the method with this name.
+
+        Raises:
+            Rejected: The call had no effect.
+            Indeterminate: The update may have been executed, or may still be executed once.
+            NotEncodable: An argument or the result cannot be encoded.
+            Diverged: The members' objects differ, and no majority agrees on one.
+        """
+        function = vars(self.object).get(method) or self.object.__getattr__(method)
+        return await function(*arguments, **named)
+
+    async def changed(self, after: int | None = None) -> int:
+        """Wait until `version` exceeds `after`, by default its current value, and return it."""
+        after = self.version if after is None else after
+        await trio.lowlevel.checkpoint()
+        while self.version <= after:
+            self._host.check_is_usable()
+            await self._host.executions.park()
+        return self.version
+
+    @asynccontextmanager
+    async def leading(self) -> AsyncIterator[Lead]:
+        """Wait until this member leads, and cancel the block when it loses the lead.
+
+        Execution then continues after the block. A member that is paused or cut off learns late that
+        it was replaced, so pass `Lead.token` to any resource that must refuse an earlier leader.
+        """
+        lead, scope = Lead(await self._wait_for_lead()), trio.CancelScope()
+
+        def depose() -> None:
+            lead.is_lost = True
+            scope.cancel()
+
+        self._host.on_deposed.append(depose)
+        try:
+            with scope:
+                yield lead
+        finally:
+            if not lead.is_lost:
+                self._host.on_deposed.remove(depose)
+
+    async def _wait_for_lead(self) -> int:
+        """Return the token once a quorum has confirmed it, and the object is up to date."""
+        host = self._host
+        await trio.lowlevel.checkpoint()
+        while True:
+            host.check_is_usable()
+            if (token := host.token) is None:
+                await host.elections.park()
+                continue
+            with suppress(Rejected):  # no quorum has responded in time
+                await host.perform(b"", is_read=True)
+                if host.token == token:
+                    return token

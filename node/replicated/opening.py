@@ -1,0 +1,224 @@
+"""Check the arguments of `open_replicated`, and run the member's replica during its block."""
+
+import inspect
+from collections.abc import AsyncIterator, Callable, Iterable, Mapping
+from contextlib import asynccontextmanager
+from functools import cache
+from pathlib import Path
+from random import Random
+from typing import Any
+
+import msgspec
+import trio
+
+from gong.node.config import ClusterConfig, ReplicaConfig, timing_problem
+from gong.node.embedded.arguments import check_name, member_addresses
+from gong.node.errors import ClassMismatch, ConfigError, Diverged, NodeError, NotEncodable
+from gong.node.outcomes import Rejected
+from gong.node.protocols.registry import OBJECT_PROTOCOL
+from gong.node.replicated.calls import CREATE, Calls
+from gong.node.replicated.host import NOT_DETERMINISTIC, Host
+from gong.node.replicated.member import Member
+from gong.node.replicated.values import encode
+from gong.node.runtime.bootstrap.founding import find_identity
+from gong.node.runtime.bootstrap.newcomer import check_is_new
+from gong.node.runtime.bootstrap.starting import load_remembered, with_repair_advice
+from gong.node.runtime.nursery import bare_errors
+from gong.node.runtime.persistence.disk import OsDisk
+from gong.node.runtime.persistence.journal import has_records
+from gong.node.runtime.replica import open_replica
+from gong.node.settings import Snapshots, Timing, Tls
+from gong.node.types import Address, ReplicaId
+from gong.node.wire.messages import COMMAND_BYTES_MAX
+
+
+@asynccontextmanager
+async def open_replicated(
+    kind: type,
+    members: Mapping[int, str],
+    *,
+    me: int,
+    directory: str | Path,
+    name: str = "object",
+    timing: Timing = Timing(),  # noqa: B008 - it is frozen
+    snapshots: Snapshots = Snapshots(journal_bytes=2 * 1024 * 1024),  # noqa: B008 - it is frozen
+    timeout_s: float = 5.0,
+    join: bool = False,
+    tls: Tls | None = None,
+    listen: str | None = None,
+    metrics: str | None = None,
+    types: Iterable[type] = (),
+) -> AsyncIterator[Member]:
+    """Run one member of a replicated object for the duration of the block.
+
+    A member without data first asks all the others whether the object exists. The block runs during
+    that time, and calls wait.
+
+    Args:
+        kind: An ordinary class with deterministic methods. The object starts as `kind()`.
+        members: The address of each member as HOST:PORT, by its id.
+        me: The id of this member.
+        directory: Where this member stores its data.
+        name: The name of the cluster. Members with another name are refused.
+        timing: The timing of heartbeats and elections.
+        snapshots: When a snapshot replaces the log.
+        timeout_s: The time limit of each call, including its retries.
+        join: Whether this is a new member, which `gong admin add` will add to a running cluster.
+        tls: The certificates, with which the members and `gong admin` authenticate each other.
+        listen: The address to bind, if it is not this member's address in `members`.
+        metrics: The address at which to serve Prometheus metrics and health probes.
+        types: Classes of values that the module of `kind` neither defines nor imports by name.
+
+    Raises:
+        ConfigError: An argument is invalid, or an address cannot be bound.
+        StorageError: The disk failed or cannot be trusted.
+        NotEncodable: The object holds a value that cannot be encoded.
+        ClassMismatch: Another member has used a method or a class that this one lacks.
+        Diverged: This member's object differs from that of a majority.
+        Removed: This member was removed from the cluster.
+    """
+    check_name(name)
+    config = ClusterConfig(
+        cluster=name,
+        data_dir=Path(directory),
+        replicas=_replicas(members, me, _address("listen", listen), _address("metrics", metrics)),
+        protocol=OBJECT_PROTOCOL,
+        timing=_checked("timing", timing, Timing),
+        snapshots=_checked("snapshots", snapshots, Snapshots),
+        tls=None if tls is None else _checked("tls", tls, Tls),
+    )
+    _check(config, timeout_s)
+    calls, random = Calls(kind, types), Random()  # system-seeded, so that incarnations differ
+    host = Host(calls, _initial(calls), random, timing, timeout_s)
+    running = _Running(host, config, ReplicaId(me), random, joins=join)
+    error = None
+    with bare_errors(NodeError):
+        async with trio.open_nursery() as tasks:
+            await tasks.start(running.run)
+            try:
+                yield Member(host, me)
+            except Exception as raised:
+                error = raised  # it is raised as it is, after the lead has been handed over
+            finally:
+                running.stop()
+    if error is not None:
+        raise error
+
+
+class _Running:
+    """The task that runs the replica."""
+
+    def __init__(
+        self, host: Host, config: ClusterConfig, me: ReplicaId, random: Random, *, joins: bool
+    ) -> None:
+        self._host, self._config, self._me = host, config, me
+        self._random, self._joins = random, joins
+        self._asking, self._told_to_stop = trio.CancelScope(), trio.Event()
+
+    def stop(self) -> None:
+        self._host.close()
+        self._asking.cancel()
+        self._told_to_stop.set()
+
+    async def run(self, task_status: trio.TaskStatus[None]) -> None:
+        try:
+            with with_repair_advice(self._config, self._me), bare_errors(NodeError):
+                async with trio.open_nursery() as timers:
+                    timers.start_soon(self._host.run)
+                    await self._serve(cache(task_status.started))
+                    timers.cancel_scope.cancel()
+        except Diverged as error:
+            raise Diverged(f"{error}. {NOT_DETERMINISTIC}") from None
+        except ClassMismatch as error:
+            advice = "Its data is intact, so start it again with a class that has what is missing"
+            raise ClassMismatch(f"{error}. {advice}") from error.__cause__
+        finally:
+            self._host.close()
+
+    async def _serve(self, started: Callable[[], None]) -> None:
+        config, me, disk, identity = self._config, self._me, OsDisk(), None
+        with self._asking:
+            if not self._joins:
+                identity = await find_identity(config, me, disk, self._random, on_asking=started)
+            elif not await trio.to_thread.run_sync(has_records, disk, config.journal_path(me)):
+                await check_is_new(config, me)
+        if self._asking.cancelled_caught:
+            return
+        async with open_replica(
+            config,
+            me,
+            random=self._random,
+            core=self._host.make_core,
+            machine=self._host.machine,
+            identity=identity,
+            joins=self._joins,
+            remembered=await load_remembered(config, me),
+        ) as replica:
+            self._host.begin(replica)
+            started()
+            await self._told_to_stop.wait()
+
+
+def _initial(calls: Calls) -> object:
+    """Create the initial object, and check that it can go through the log."""
+    try:
+        inspect.signature(calls.kind.__init__).bind(None)  # type: ignore[misc]
+    except TypeError as error:
+        raise ConfigError(f"{calls.name}(): {error}; give each parameter a default") from None
+    initial = calls.kind()
+    try:
+        encode(calls.classes, [initial], ("self",))
+        calls.encode(CREATE, (initial,), {})
+    except NotEncodable as error:
+        raise NotEncodable(f"{calls.name} cannot be replicated: {error}") from None
+    except Rejected:
+        raise ConfigError(
+            f"a new {calls.name} has more than {COMMAND_BYTES_MAX} bytes; fill it in a method"
+        ) from None
+    return initial
+
+
+def _replicas(
+    members: Mapping[int, str], me: int, listen: Address | None, metrics: Address | None
+) -> tuple[ReplicaConfig, ...]:
+    return tuple(
+        ReplicaConfig(
+            id=ReplicaId(number),
+            peer_address=address,
+            client_address=address,
+            peer_listen=listen if number == me else None,
+            client_listen=listen if number == me else None,
+            metrics_address=metrics if number == me else None,
+        )
+        for number, address in sorted(member_addresses(members, me).items())
+    )
+
+
+def _address(name: str, text: str | None) -> Address | None:
+    try:
+        return None if text is None else Address.parse(str(text))
+    except ValueError as error:
+        raise ConfigError(f"{name}: {error}") from None
+
+
+def _checked(name: str, value: object, kind: type[msgspec.Struct]) -> Any:  # noqa: ANN401 - a `kind`
+    """Apply the bounds that the same table has in a configuration file. Paths become strings."""
+    if not isinstance(value, kind):
+        raise ConfigError(
+            f"{name}: expected a gong.node.replicated.{kind.__name__}, found {value!r:.80}"
+        )
+    try:
+        return msgspec.convert(msgspec.to_builtins(value, enc_hook=str), kind)
+    except msgspec.ValidationError as error:
+        raise ConfigError(f"{name}: {error}") from None
+
+
+def _check(config: ClusterConfig, timeout_s: object) -> None:
+    if not (isinstance(timeout_s, int | float) and timeout_s > 0):
+        raise ConfigError(f"timeout_s: expected a number above 0, found {timeout_s!r:.80}")
+    if (problem := timing_problem(config.timing)) is not None:
+        raise ConfigError(problem)
+    if config.tls is not None and config.tls.clients != "certificate":
+        raise ConfigError(
+            "tls: clients must be 'certificate', because they use the same port as the members"
+        )

@@ -1,0 +1,271 @@
+"""Claim: members share one object through crashes, and a mistake in its class is loud and loses nothing."""
+
+import shutil
+import time
+from contextlib import nullcontext
+from itertools import count
+
+import pytest
+import trio
+
+import gong
+from gong.node.core.interface import Propose, Received
+from gong.node.replicated import machine
+from gong.node.replicated.core import Confirm, Confirmed, Forward, ObjectCore
+from gong.node.types import Command
+from tests.support.node.objects import OFTEN, Notes, open_group, until
+
+pytestmark = pytest.mark.process
+
+TICKETS = count()
+
+
+class NewNotes(Notes):
+    def __init__(self):
+        super().__init__()
+        self.tags = ["new"]
+
+    def tag(self, tag):
+        self.tags.append(tag)
+        return self.tags
+
+
+class Careless(Notes):
+    def draw(self):
+        self.notes.append(next(TICKETS))
+
+    def keep(self):
+        self.notes.append({"callback": lambda: None})
+
+    def dawdle(self):
+        time.sleep(0.7)
+        return self.add("slow")
+
+
+class Corrected(Careless):
+    def draw(self):
+        self.notes.append(-1)
+
+    keep = draw
+
+
+@pytest.fixture
+def losses(monkeypatch):
+    """A list of predicates of a recipient and a message. The messages that match are lost."""
+    rules, step = [], ObjectCore.step
+
+    def lossy(core, event):
+        is_remote = type(event) is Received and event.sender != core.replica
+        if not (is_remote and any(rule(core.replica, event.message) for rule in rules)):
+            step(core, event)
+
+    monkeypatch.setattr(ObjectCore, "step", lossy)
+    return rules
+
+
+async def test_a_read_on_any_member_sees_the_last_update_and_skips_the_log(tmp_path):
+    async with open_group(Notes, tmp_path) as group:
+        for number in range(30):
+            assert await group[number % 3 + 1].object.add(note=number) == number + 1
+            for member in group.values():
+                assert await member.call("all") == list(range(number + 1))
+        assert {member.version for member in group.values()} == {30}
+        for name in ("notes", "__init__"):
+            with pytest.raises(AttributeError, match="it has add, all"):
+                await group[1].call(name)
+
+
+async def test_a_member_that_lags_does_not_read_its_old_object(tmp_path, losses):
+    async with open_group(Notes, tmp_path) as group:
+        leader, behind = await group.leader(), await group.follower()
+        await group[behind].object.all()
+        losses.append(lambda to, message: to == behind and type(message) is not Confirmed)
+        await group[leader].object.add("new")
+        with trio.move_on_after(0.2):
+            pytest.fail(f"it has read {await group[behind].object.all()}")
+        losses.clear()
+        assert await group[behind].object.all() == ["new"]
+
+
+async def test_updates_run_once_although_the_leader_crashes(tmp_path):
+    async with open_group(Notes, tmp_path, snapshots=OFTEN) as group:
+        leader, member, places = await group.leader(), group[await group.follower()], {}
+
+        async def add(note):
+            places[await member.object.add(note)] = note
+
+        async with trio.open_nursery() as callers:
+            for note in range(3000):
+                callers.start_soon(add, note)
+            await group[leader].changed(0)
+            await group.crash(leader)
+            assert len(places) < 3000
+        assert await member.object.all() == [places[place] for place in range(1, 3001)]
+
+
+async def test_lost_requests_are_repeated(tmp_path, losses):
+    async with open_group(Notes, tmp_path) as group:
+        member, kinds = group[await group.follower()], dict.fromkeys([Forward, Confirm], True)
+        await member.object.all()
+        losses.append(lambda _, message: kinds.pop(type(message), False))
+        assert await member.object.add("a") == 1
+        assert await member.object.all() == ["a"]
+        assert not kinds
+
+
+@pytest.mark.parametrize("is_evicted", [False, True])
+async def test_an_update_that_arrives_in_a_snapshot_runs_once(tmp_path, losses, is_evicted):
+    async with open_group(Notes, tmp_path, snapshots=OFTEN) as group:
+        leader, deaf = group[await group.leader()], await group.follower()
+        await group[deaf].object.all()
+        losses.append(lambda to, _: to == deaf)
+
+        async def go_on():
+            await leader.changed(0)
+            replica = leader._host._replica
+            for nonce in range(machine.SESSIONS_MAX * is_evicted):
+                replica.inbox.post(Propose(Command(nonce, 0, 0, b"")))
+            slot = replica.status().executed_upto
+            while replica.status().truncated_upto <= slot:
+                await leader.object.add("other")
+            losses.clear()
+
+        async with trio.open_nursery() as tasks:
+            tasks.start_soon(go_on)
+            with pytest.raises(gong.Indeterminate) if is_evicted else nullcontext():
+                assert await group[deaf].object.add("mine") == 1
+        assert (await group[deaf].object.all()).count("mine") == 1
+
+
+async def test_an_evicted_session_is_replaced_unnoticed(tmp_path, monkeypatch):
+    monkeypatch.setattr(machine, "SESSIONS_MAX", 2)
+    async with open_group(Notes, tmp_path) as group:
+        for number in range(12):
+            assert await group[number % 3 + 1].object.add(number) == number + 1
+
+
+async def test_cancelled_calls_leave_nothing_in_the_sessions(tmp_path):
+    async with open_group(Notes, tmp_path, count=1) as group:
+        await group[1].object.all()
+        before = len(group[1]._host.machine.capture().sessions)
+        for number in range(50):
+            async with trio.open_nursery() as tasks:
+                tasks.start_soon(group[1].object.add, number)
+                await trio.lowlevel.checkpoint()
+                tasks.cancel_scope.cancel()
+        await group[1].object.add("last")
+        sessions = group[1]._host.machine.capture().sessions
+        assert len(sessions) == before
+        assert sum(len(session.results) for session in sessions) == 1
+
+
+async def test_only_an_update_that_was_sent_has_an_unknown_outcome(tmp_path, losses):
+    async with open_group(Notes, tmp_path) as group:
+        member = group[await group.leader()]
+        await member.object.all()
+        member._host._timeout_s = 0.2
+        losses.append(lambda *_: True)
+        with pytest.raises(gong.Indeterminate, match="outcome of the call is unknown"):
+            await member.object.add("sent")
+        with pytest.raises(gong.Rejected):
+            await member.object.all()
+        await until(lambda: member.leader is None)
+        with pytest.raises(gong.Rejected, match=r"no effect.*not ready"):
+            await member.object.add("unsent")
+        losses.clear()
+        assert await group[member.me % 3 + 1].object.all() in ([], ["sent"])
+    with pytest.raises(gong.Rejected, match="has stopped"):
+        await member.object.all()
+
+
+async def test_members_restart_and_recover_from_a_lost_disk(tmp_path):
+    async with open_group(Notes, tmp_path, snapshots=OFTEN) as group:
+        for number in range(40):
+            await group[number % 3 + 1].object.add(number)
+        await group.crash(1, 2, 3)
+        shutil.rmtree(tmp_path / "replica-3")
+        for me in (1, 2, 3):
+            await group.start(me)
+        assert await group[3].object.all() == list(range(40))
+        assert group[3].version == 40
+
+
+async def test_work_is_cancelled_with_the_lead_and_tokens_rise(tmp_path, losses):
+    leads, ended = [], []
+
+    async def work(member):
+        while True:
+            async with member.leading() as lead:
+                leads.append(lead)
+                await trio.sleep_forever()
+            ended.append(lead)
+
+    async with open_group(Notes, tmp_path) as group, trio.open_nursery() as tasks:
+        for member in group.values():
+            tasks.start_soon(work, member)
+        await until(lambda: leads)
+        first = await group.leader()
+        losses.append(lambda to, _: to == first)
+        await until(lambda: len(leads) > 1 and ended)
+        tasks.cancel_scope.cancel()
+    assert ended[0].is_lost
+    assert leads[0].token < leads[1].token
+
+
+async def test_a_class_is_changed_one_member_at_a_time(tmp_path):
+    async with open_group(Notes, tmp_path) as group:
+        for me in (1, 2, 3):
+            await group[me].object.add(me)
+        for me in (1, 2):
+            await group.crash(me)
+            await group.start(me, NewNotes)
+            await group[me].object.all()
+        for member in group.values():
+            await member.object.all()
+        assert len({member._host.state.digest() for member in group.values()}) == 1
+        assert await group[1].object.tag("early") == ["new", "early"]
+        assert "Notes has no method tag" in str(await until(lambda: group.errors.get(3)))
+        assert type(group.errors[3]) is gong.ClassMismatch
+        await group.start(3, NewNotes)
+        assert await group[3].object.tag("late") == ["new", "early", "late"]
+
+
+async def test_a_member_that_differs_from_the_majority_stops(tmp_path):
+    async with open_group(Corrected, tmp_path) as group:
+        await group[3].object.all()
+        await group.crash(3)
+        await group.start(3, Careless)
+        await group[3].object.draw()
+        assert type(await until(lambda: group.errors.get(3))) is gong.Diverged
+        assert await group[1].object.all() == [-1]
+
+
+async def test_calls_fail_while_all_members_differ_until_the_class_is_corrected(tmp_path):
+    async with open_group(Careless, tmp_path) as group:
+        await group[1].object.draw()
+        for member in group.values():
+            with pytest.raises(gong.Diverged, match="not deterministic"):
+                await member.changed(1)
+            with pytest.raises(gong.Diverged):
+                await member.object.all()
+        await group.crash(1, 2, 3)
+        for me in (1, 2, 3):
+            await group.start(me, Corrected)
+        assert await group[2].object.all() == [-1]
+
+
+async def test_a_state_that_cannot_be_encoded_is_named_and_no_call_is_lost(tmp_path):
+    async with open_group(Careless, tmp_path, count=1) as group:
+        await group[1].object.add("a")
+        await group[1].object.keep()
+        error = await until(lambda: group.errors.get(1))
+        assert "self.notes[1]['callback'] cannot be encoded" in str(error)
+        await group.start(1, Corrected)
+        assert await group[1].object.all() == ["a", -1]
+
+
+async def test_a_slow_method_runs_once_and_is_reported(tmp_path, caplog):
+    async with open_group(Careless, tmp_path) as group:
+        assert await group[1].object.dawdle() == 1
+        assert await group[2].object.all() == ["slow"]
+    assert "Careless: dawdle blocked this member" in caplog.text
