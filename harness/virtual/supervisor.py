@@ -82,6 +82,8 @@ class Report(msgspec.Struct, frozen=True, kw_only=True):
     """The programs that were executed, and each of their arguments as a path."""
     unanswered_ports: dict[int, str] = {}
     """The ports that no process ever bound, each with a process that connected to it."""
+    stops: int = 0
+    """How often threads have stopped. This decides the supervisor's cost, and varies less than CPU time."""
     calls: dict[str, int] = {}
     """How often threads have stopped at each system call."""
     traps_cpuid: bool = True

@@ -66,6 +66,7 @@ std::string describe_run(const World& world, const std::string& problem, int sta
   report.add("digest", quoted(digest));
   report.add("status", std::to_string(status));
   report.add("steps", std::to_string(world.trace.steps()));
+  report.add("stops", std::to_string(world.stops));
   report.add("elapsed_ns", std::to_string(world.now() - kStart));
   if (!problem.empty()) report.add("problem", quoted(problem));
   if (const auto& difference = world.trace.difference()) {

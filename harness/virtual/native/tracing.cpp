@@ -167,6 +167,7 @@ class Turn {
     // The watchdog interrupts at a moment of real time, so that stop must leave no trace. Any other stop replaces it.
     thread_.spin.is_suspected &= status == kInterrupted && !call_.finish && !call_.is_restarting;
     if (thread_.spin.is_suspected) return true;
+    ++world_.stops;
     thread_.spin.examination.reset();
     if (status >> 16 != PTRACE_EVENT_SECCOMP && !stalls_at_read_) renew_reads();
     const bool follows_file_call = call_.type != nullptr && call_.type->cost == Cost::kFile;
