@@ -6,6 +6,7 @@ virtual time. Where inotify is missing or has reached its limits, a watch falls 
 
 import ctypes
 import os
+import socket
 import sys
 from collections.abc import Iterable, Iterator
 from contextlib import contextmanager, suppress
@@ -15,9 +16,15 @@ from typing import Final
 
 import trio
 
+from gong.harness.virtual.supervised import is_supervised
+
 _IN_MODIFY, _IN_MOVED_TO, _IN_CREATE = 0x2, 0x80, 0x100
 _READ_BYTES: Final = 1 << 16
 _FALLBACK_S: Final = 0.02
+_BATCH: Final = 128
+_MMSGHDR_BYTES: Final = 64
+_DISCARDED: Final = ctypes.create_string_buffer(_MMSGHDR_BYTES * _BATCH)
+"""Headers without buffers, with which `recvmmsg` discards the messages that it receives."""
 
 _spare: Final[list[int]] = []
 """The inotify instances that are not in use. Closing one would block for many milliseconds."""
@@ -56,7 +63,13 @@ class FileWatch:
 
     def clear(self) -> None:
         """Forget the changes so far."""
-        if self.descriptor is not None:
+        if self.descriptor is None:
+            return
+        if is_supervised():  # the descriptor is a socket, and a read would take only one event
+            arguments = self.descriptor, _DISCARDED, _BATCH, int(socket.MSG_DONTWAIT), None
+            while _libc().recvmmsg(*arguments) == _BATCH:
+                pass
+        else:
             with suppress(BlockingIOError):
                 while len(os.read(self.descriptor, _READ_BYTES)) > _READ_BYTES // 2:
                     pass

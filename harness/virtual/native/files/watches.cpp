@@ -14,6 +14,16 @@ constexpr uint32_t kReadEvents = IN_OPEN | IN_ACCESS | IN_CLOSE_NOWRITE;
 constexpr size_t kBacklogMax = 16384;  // as in the kernel
 constexpr int kDiskAttemptsMax = 100;
 
+// The kernel signals each event before the turn that has caused it ends, so most turns need no look at the queues.
+volatile sig_atomic_t has_file_events = 0;
+
+void signal_events(const Descriptor& kernel) {
+  std::signal(SIGUSR1, [](int) { has_file_events = 1; });
+  check(fcntl(*kernel, F_SETSIG, SIGUSR1), "emulate inotify");
+  check(fcntl(*kernel, F_SETOWN, getpid()), "emulate inotify");
+  check(fcntl(*kernel, F_SETFL, O_NONBLOCK | O_ASYNC), "emulate inotify");
+}
+
 // Returns the other end for a new socket. Only a name in a file system reaches into every network namespace.
 Descriptor connect_to_supervisor(const Descriptor& theirs) {
   const sockaddr_un name{AF_UNIX, "/dev/shm/.gong-watcher"};
@@ -43,6 +53,7 @@ Action on_inotify_init(World& world, Thread& thread) {
   return attempt(registers, [&world, &thread](long result) {
     if (result < 0) return result;
     Descriptor kernel(check(inotify_init1(IN_NONBLOCK | IN_CLOEXEC), "use inotify (fs.inotify.max_user_instances)"));
+    signal_events(kernel);
     const Descriptor theirs = thread.process->copy_descriptor(result);
     world.files.watchers[inode_of(theirs)] = {std::move(kernel), connect_to_supervisor(theirs)};
     return result;
@@ -160,8 +171,10 @@ std::vector<CallType> watch_calls() {
 }
 
 void forward_file_events(Files& files) {
+  const bool has_events = has_file_events;
+  if (has_events) has_file_events = 0;
   for (auto& [socket, watcher] : files.watchers) {
-    collect_events(files, watcher);
+    if (has_events) collect_events(files, watcher);
     for (; !watcher.backlog.empty(); watcher.backlog.pop_front()) {
       const std::string& message = watcher.backlog.front();
       const long sent = send(*watcher.channel, message.data(), message.size(), MSG_DONTWAIT | MSG_NOSIGNAL);
