@@ -7,6 +7,7 @@ from contextlib import contextmanager
 from dataclasses import dataclass
 from typing import Final
 
+from gong.harness.cluster.disk import untraced
 from gong.harness.cluster.disk.sectors import pieces
 
 PAGE_BYTES: Final = 4096
@@ -119,7 +120,7 @@ class Contents:
                 page = self.pages[block]
                 while page.start < end:
                     data = page.data[page.start : end]
-                    page.start += os.pwrite(descriptor, data, block + page.start)
+                    page.start += untraced.pwrite(descriptor, data, block + page.start)
                 self.durable_length = self._backed_length = max(self.durable_length, block + end)
                 page.sync_end = 0
                 if end == page.end:
@@ -181,12 +182,12 @@ class Contents:
     def durable(self, offset: int, size: int) -> bytes:
         """Return bytes of the durable copy."""
         with self._opened() as descriptor:
-            return os.pread(descriptor, size, offset)
+            return untraced.pread(descriptor, size, offset)
 
     def overwrite_durable(self, offset: int, data: bytes) -> None:
         """Change bytes of the durable copy, as a failing disk does."""
         with self._opened() as descriptor:
-            os.pwrite(descriptor, data, offset)
+            untraced.pwrite(descriptor, data, offset)
 
     def _extend(self, length: int) -> None:
         os.truncate(self.backing, length)
@@ -199,7 +200,7 @@ class Contents:
     @contextmanager
     def _opened(self) -> Iterator[int]:
         """Open the backing file for one use, since a server may have more files than descriptors."""
-        descriptor = os.open(self.backing, os.O_RDWR)
+        descriptor = untraced.open_existing(self.backing)
         try:
             yield descriptor
         finally:

@@ -14,6 +14,7 @@ from pathlib import Path
 from struct import Struct, pack
 from typing import Any, Final, NamedTuple
 
+from gong.harness.cluster.disk import untraced
 from gong.harness.cluster.disk.contents import PAGE_BYTES
 from gong.harness.cluster.disk.inodes import Inode
 from gong.harness.virtual.supervised import is_supervised
@@ -179,7 +180,10 @@ class Connection:
     def _send(self, status: int, unique: int, body: bytes) -> None:
         with suppress(FileNotFoundError):  # the kernel no longer has the request, name or inode
             header = _RESPONSE.pack(_RESPONSE.size + len(body), status, unique)
-            os.writev(self._device, [header, body])
+            if unique:
+                untraced.writev(self._device, [header, body])
+            else:  # a notification can wait for a thread whose request has no response yet
+                os.writev(self._device, [header, body])
 
 
 def attributes(inode: Inode) -> bytes:

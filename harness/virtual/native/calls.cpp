@@ -9,6 +9,7 @@
 #include <sys/syscall.h>
 
 #include <algorithm>
+#include <bit>
 #include <cstddef>
 #include <cstdio>
 
@@ -137,6 +138,12 @@ const std::vector<CallType> kCallTypes = [] {
 constexpr long kMissingCalls[] = {SYS_io_uring_setup, SYS_io_setup, SYS_rseq,     kFutexWaitv,
                                   kFutexWake,         kFutexWait,   kFutexRequeue};
 
+// These calls do not stop if the upper half of their descriptor is this mark; see cluster/disk/untraced.py. A program
+// may leave other data in that half, so the mark is neither text, a small number nor a part of an address.
+constexpr long kMarkableCalls[] = {SYS_openat, SYS_write, SYS_pread64, SYS_pwrite64};
+constexpr uint32_t kUntracedMark = 0x9d6ec7b3;
+static_assert(std::endian::native == std::endian::little);
+
 }  // namespace
 
 const CallType* find_call_type(long number) {
@@ -179,6 +186,14 @@ void install_filter(const std::vector<CallType>& types, std::span<const long> mi
   finish(foreign);
   load(offsetof(seccomp_data, nr));
   for (const CallType& type : types) {
+    if (type.commands.empty() && std::ranges::count(kMarkableCalls, type.number) > 0) {
+      skip_unless(type.number, 4);
+      load(offsetof(seccomp_data, args) + sizeof(uint32_t));
+      skip_unless(kUntracedMark, 1);
+      finish(SECCOMP_RET_ALLOW);
+      finish(SECCOMP_RET_TRACE);
+      continue;
+    }
     if (type.commands.empty()) {
       skip_unless(type.number, 1);
       finish(SECCOMP_RET_TRACE);

@@ -174,6 +174,8 @@ void add_device(World& world, const std::shared_ptr<Process>& server, int descri
 // Must be called before a thread is resumed.
 void forget_requests(World& world);
 bool waits_for_device(World& world, const Thread& running);
+// Returns whether a read of the device would not wait, which is also the case after it has been unmounted.
+bool has_requests(const Device& device);
 // Wakes the threads of gong's disks for which a request has come.
 void announce_requests(World& world);
 void leave_in_kernel(World& world, Thread& thread);

@@ -56,11 +56,6 @@ bool is_lock_wait(const std::string& function) {
 
 bool is_in_kernel(const std::unique_ptr<Thread>& thread) { return thread->place == Thread::Place::kInKernel; }
 
-bool has_requests(const Device& device) {
-  pollfd state{*device.copy, POLLIN, 0};
-  return poll(&state, 1, 0) > 0;
-}
-
 // Returns the function of the kernel in which a thread sleeps, or "0".
 std::string sleeps_in(const Thread& thread) {
   if (!thread.wait_channel) thread.wait_channel = thread.open_proc("wchan");
@@ -96,8 +91,10 @@ std::string context_switches(const Thread& thread) {
 // depends on the kernel's cache, so the other threads must not run in the meantime.
 bool outlasts_real_disks(const World& world, const Thread& thread, const std::string& function) {
   const Call& call = thread.call;
-  // gong's disk waits for itself only when it tells the kernel to drop a file from the cache.
-  if (thread.process->is_disk && call.file != FileKind::kFuseDevice) return false;
+  // gong's disk waits for itself only when it tells the kernel to drop a file from the cache. Its calls on backing
+  // files do not stop, so during those `call` is still the read of the request.
+  const bool is_notification = call.file == FileKind::kFuseDevice && call.type->cost == Cost::kSend;
+  if (thread.process->is_disk && !is_notification) return false;
   const long number = std::atol(thread.proc("syscall").c_str());
   const bool is_call_on_disk = call.status && call.status->is_on_disk && number == call.registers.number();
   if (is_call_on_disk && is_lock_wait(function)) return true;
@@ -131,6 +128,11 @@ void add_device(World& world, const std::shared_ptr<Process>& server, int descri
   check(fcntl(*copy, F_SETFL, fcntl(*copy, F_GETFL) | O_ASYNC), "watch a file system");
   world.devices.push_back({server, descriptor, std::move(copy)});
   server->is_disk = server->node.empty();
+}
+
+bool has_requests(const Device& device) {
+  pollfd state{*device.copy, POLLIN, 0};
+  return poll(&state, 1, 0) > 0;
 }
 
 void announce_requests(World& world) {

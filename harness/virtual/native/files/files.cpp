@@ -287,6 +287,10 @@ bool is_step(World& world, Thread& thread) {
   return !call.status && !name.path.empty() && takes_steps(files, look_up(files, thread, name.parent()));
 }
 
+bool reads(const Thread& thread, const Device& device) {
+  return device.server == thread.process && device.descriptor == thread.call.integer(arg::kDescriptor);
+}
+
 // gong's disk belongs to no node, but must stamp files with the time of the node whose request it has just read.
 void adopt_clock_of_caller(World& world, Thread& server) {
   const auto request = server.read<fuse_in_header>(reinterpret_cast<uint64_t>(next_buffer(server).iov_base));
@@ -429,10 +433,7 @@ Cost inspect_descriptor(World& world, Thread& thread) {
     call.file = kind_of(world.files, call.status);
   }
   if (call.file == FileKind::kFuseDevice && cost == Cost::kReceive) {
-    const auto is_known = [&](const Device& each) {
-      return each.server == thread.process && each.descriptor == number;
-    };
-    if (std::ranges::none_of(world.devices, is_known)) {
+    if (std::ranges::none_of(world.devices, [&](const Device& each) { return reads(thread, each); })) {
       add_device(world, thread.process, number);
     }
   } else if (call.file != FileKind::kStream && call.file != FileKind::kTerminal) {
@@ -454,9 +455,17 @@ Action create_file(World& world, Thread& thread, const FileName& name) {
 }
 
 Action on_read(World& world, Thread& thread) {
+  Call& call = thread.call;
+  if (call.file != FileKind::kFuseDevice || !thread.process->is_disk) return on_receive(world, thread);
+  // Asking the device saves the stops of two attempts for each request. Only an attempt can deliver a signal.
+  const auto device = std::ranges::find_if(world.devices, [&](const Device& each) { return reads(thread, each); });
+  if (device != world.devices.end() && !call.has_news && may_block(thread)) {
+    call.was_attempted = false;
+    if (!has_requests(*device)) return block();
+    if (world.node_clocks.empty()) return proceed();
+  }
   Action action = on_receive(world, thread);
-  if (thread.call.file != FileKind::kFuseDevice || world.node_clocks.empty() || !thread.process->node.empty())
-    return action;
+  if (world.node_clocks.empty()) return action;
   action.finish = [&world, &thread, finish = std::move(action.finish)](long result) {
     if (result > 0) adopt_clock_of_caller(world, thread);
     return finish ? finish(result) : result;

@@ -32,4 +32,5 @@ def test_the_steps_of_a_run_depend_on_its_operations_and_hardly_on_its_length(tm
     subprocess.run(command, cwd=tmp_path, check=True)
     report = supervisor.read_report(tmp_path / "runs/latest/virtual-time/report.json")
     assert report.steps < 6000  # about 3,000; a poll every 50 ms would add 4,000
+    assert report.stops < 7000  # about 4,600
     assert report.calls["futex"] < 200, "the operations of an embedded store need no thread"

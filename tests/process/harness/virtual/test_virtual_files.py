@@ -221,3 +221,43 @@ def test_a_program_with_the_address_sanitizer_exits_normally(supervised, tmp_pat
 def test_a_refusal_names_the_call_and_the_terminal(supervised, code, problem):
     script = f"import os; near, far = os.openpty(); {code}"
     supervised(sys.executable, "-S", "-c", script, problem=problem)
+
+
+WRITES_AND_SYNCS = """
+import os, sys
+file = os.open("log", os.O_CREAT | os.O_WRONLY)
+for _ in range(int(sys.argv[1])):
+    os.write(file, b"entry")
+    os.fsync(file)
+"""
+
+
+def test_a_request_stops_gongs_disk_only_once(supervised, tmp_path):
+    if problem := mount.why_not(tmp_path):
+        is_missing(problem)
+
+    def stops(rounds):
+        program = sys.executable, "-S", "-c", WRITES_AND_SYNCS, str(rounds)
+        supervised(sys.executable, "-c", WITH_DISK, INSIDE, INSIDE, *program)
+        return supervisor.read_report(tmp_path / "report").stops
+
+    stops(0)  # this may compile the disk's modules
+    # A round has two requests, and the caller stops before and after each.
+    assert 4 <= (stops(500) - stops(0)) / 500 < 6.5
+
+
+BURST = """
+import pathlib, select
+from gong.harness.files.watching import watching_files
+with watching_files(pathlib.Path()) as watch, open("a", "wb", 0) as a, open("b", "wb", 0) as b:
+    for file in 500 * [a, b]:
+        file.write(b"line")
+    for step in (bool, watch.clear, lambda: a.write(b"line")):
+        step()
+        print(len(select.select([watch.descriptor], [], [], 1)[0]))
+"""
+
+
+def test_a_watch_forgets_a_burst_of_changes_in_a_few_calls(supervised, tmp_path):
+    assert supervised(sys.executable, "-c", BURST)[0].split() == ["1", "0", "1"]
+    assert supervisor.read_report(tmp_path / "report").calls["recvmmsg"] < 20
