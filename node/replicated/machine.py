@@ -40,7 +40,7 @@ class ObjectMachine(SessionedStateMachine):
     """The state machine of one member."""
 
     compared_behind: ClassVar[Command | None] = CHECKPOINT
-    refusal = "this cluster replicates a Python object, which only its members can call"
+    why_private = "this cluster replicates a Python object, which only its members can call"
 
     def __init__(self, state: ObjectState, observer: Observer) -> None:
         super().__init__(state, sessions_max=SESSIONS_MAX)

@@ -84,7 +84,7 @@ class SessionedStateMachine:
 
     compared_behind: ClassVar[Command | None] = None
     """The command to execute before replicas can compare states; None if any slot will do."""
-    refusal: ClassVar[str] = ""
+    why_private: ClassVar[str] = ""
     """The reason why clients may neither use nor copy the application, if there is one."""
 
     def __init__(

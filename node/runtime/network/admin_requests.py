@@ -151,7 +151,7 @@ class Inquiries:
     def _copy(self, part: int, connection: object) -> CopyReply:
         if part == 0:
             self._copies.pop(connection, None)
-            if problem := self._machine.refusal or self._make_room():
+            if problem := self._machine.why_private or self._make_room():
                 return CopyReply(0, b"", b"", problem)
             self._copies[connection] = Copy(self._machine)
         copy = self._copies.get(connection)

@@ -21,7 +21,7 @@ class Screen:
     ) -> None:
         self._shard = config.replica(replica).shard
         self._shards = len(config.shards)
-        self.refusal = machine.refusal
+        self.refusal = machine.why_private
         self._operation_in = machine.operation_in
         self._application = cast("KeyedStateMachine", machine.application)
 
