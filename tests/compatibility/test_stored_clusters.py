@@ -23,7 +23,7 @@ def config(sample):
 
 
 @pytest.mark.slow
-@with_samples("journal")
+@with_samples("data/*/journal")
 async def test_a_cluster_keeps_its_values_and_its_id(config, monkeypatch):
     fake_network(monkeypatch)
     disk, folder = OsDisk(), config.journal_path(1).parent
@@ -44,7 +44,7 @@ async def test_a_cluster_keeps_its_values_and_its_id(config, monkeypatch):
             assert trailer.cluster_id == replicas[0].guard.affiliation().cluster_id
 
 
-@with_samples("heard-1")
+@with_samples("data/heard-1")
 def test_a_replica_reads_the_votes_that_it_has_sent(config):
     votes = Remembered(OsDisk(), config.journal_path(1), config.journal_owner(1), 1)
     votes.load()

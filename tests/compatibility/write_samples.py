@@ -168,6 +168,11 @@ def client_protocol(release):
     release.run("python", shutil.copy(PROJECT / "program_client.py", release.folder))
 
 
+def replicated_object(release):
+    [port] = free_ports(1, Random())
+    release.run("python", str(PROJECT / "replicated_object.py"), f"127.0.0.1:{port}")
+
+
 def remembered_model(release):
     shutil.copy(PROJECT / "own_model.py", release.folder)
     release.variables["XDG_STATE_HOME"] = str(release.folder)
@@ -181,7 +186,10 @@ SAMPLES = {
     },
     "cluster_backup": partial(cluster, protocol="multipaxos", has_snapshots=False, has_backup=True),
     **{each.__name__: each for each in (run, transactions, suite, search, shrunk, containers)},
-    **{each.__name__: each for each in (client_protocol, remembered_model, facts)},
+    **{
+        each.__name__: each
+        for each in (client_protocol, remembered_model, facts, replicated_object)
+    },
 }
 
 

@@ -1,0 +1,156 @@
+"""A decoded value behaves like the original, and equal values have equal bytes."""
+
+import io
+import re
+from collections import OrderedDict, defaultdict
+from dataclasses import dataclass
+from functools import reduce
+from random import Random
+from subprocess import Popen
+from types import SimpleNamespace
+
+import cbor2
+import pytest
+
+from gong import ClassMismatch, NotEncodable
+from gong.node.replicated.classes import Classes
+from gong.node.replicated.values import decode, encode
+from tests.compatibility.project import replicated_object as sample
+
+
+class Node:
+    pass
+
+
+@dataclass(unsafe_hash=True)
+class User:
+    name: str
+
+
+class Doubling(OrderedDict):
+    def __setitem__(self, key, value):
+        super().__setitem__(key, 2 * value)
+
+
+class Forgetful:
+    def __setstate__(self, state):
+        pass
+
+
+class Name(str):
+    __slots__ = ()
+
+
+CLASSES = Classes(sample.Shelf, [Node, User, Doubling, Forgetful, Name])
+
+
+def encoded(value):
+    return encode(CLASSES, [value], ["it"])
+
+
+def copied(value):
+    [copy] = decode(CLASSES, encoded(value))
+    assert encoded(copy) == encoded(value)
+    return copy
+
+
+def with_attributes(value, **attributes):
+    vars(value).update(attributes)
+    return value
+
+
+def test_types_and_order_are_kept():
+    moved = OrderedDict(a=1, b=2)
+    moved.move_to_end("a")
+    values = [*sample.values(), moved, Doubling(a=1), SimpleNamespace(a=1), {User("a"): 1}]
+    for value in (values, *values):
+        assert repr(copied(value)) == repr(value)
+
+
+def test_a_seeded_generator_continues():
+    random = Random(1)
+    random.random()
+    assert copied(random).random() == random.random()
+
+
+def test_a_long_ring_of_objects_does_not_exhaust_the_stack():
+    ring = [Node() for _ in range(1200)]
+    for index, node in enumerate(ring):
+        node.before = ring[index - 1]
+    first = copied(ring[0])
+    assert reduce(lambda node, _: node.before, ring, first) is first is not first.before
+
+
+def test_the_order_of_a_set_and_the_identity_of_immutable_values_do_not_matter():
+    for make in (int, str, float, lambda n: (n, None), sample.Seat, lambda n: frozenset({n})):
+        items = [make(number) for number in range(0, 800, 8)]
+        assert encoded(set(items)) == encoded(set(items[50:] + items[:50]))
+        assert encoded([make(999)] * 2) == encoded([make(999), make(999)])
+
+
+@pytest.mark.parametrize(
+    ("value", "message"),
+    [
+        ({"a": [1, io.BytesIO()]}, "it['a'][1] cannot be encoded, because it is a value of"),
+        (with_attributes(Node(), d=defaultdict(lambda: 0)), "it.d.default_factory cannot"),
+        (["\ud800"], "it[0] cannot be encoded, because it is a string with a lone surrogate"),
+        ({Node()}, "compared by identity"),
+        (Name("a"), "the type Name"),
+        (sample.Snapshots(), "the type Snapshots"),
+        (type("Local", (), {})(), "list that class in `types`"),
+        (type("Node", (), {})(), "another class has that name"),
+        (reduce(lambda inner, _: (inner,), range(200), ()), "more than 100 levels"),
+        (with_attributes(Forgetful(), a=1), "a decoded copy differs"),
+    ],
+)
+def test_a_value_that_cannot_be_encoded_is_named(value, message):
+    with pytest.raises(NotEncodable, match=re.escape(message)):
+        encoded(value)
+
+
+def test_data_cannot_name_a_class_of_the_standard_library_that_the_module_imports():
+    with pytest.raises(ClassMismatch, match="does not know the class Popen"):
+        decode(Classes(Node), cbor2.dumps([Popen.__name__, 1, 1, 0]))
+
+
+def random_graph(random):
+    nodes = [random.choice([list, dict, Node])() for _ in range(random.randint(1, 120))]
+    for index, node in enumerate(nodes):
+        parts = [
+            *nodes[index + 1 : index + 2],
+            1,
+            True,
+            "a",
+            (random.choice(nodes[: index + 3]), 1.0),
+        ]
+        parts = [parts[0], *random.sample(parts, random.randrange(3))]
+        if type(node) is list:
+            node += parts  # noqa: PLW2901
+        else:
+            getattr(node, "__dict__", node).update(
+                zip(random.sample("abc", 3), parts, strict=False)
+            )
+    return nodes[:: random.choice([1, 7, 200])]
+
+
+def walked(value):
+    """Describe a graph by visiting one value at a time."""
+    queue, numbers = [value], {}
+    for each in queue:
+        if type(each) not in (list, dict, Node, tuple):
+            yield repr(each)
+        elif type(each) is not tuple and id(each) in numbers:
+            yield numbers[id(each)]
+        else:
+            if type(each) is not tuple:
+                numbers[id(each)] = len(numbers)
+            parts = getattr(each, "__dict__", each)
+            yield type(each), len(parts)
+            queue += parts.items() if type(parts) is dict else parts
+
+
+@pytest.mark.slow
+def test_random_graphs_keep_their_shared_references_and_cycles():
+    for seed in range(200):
+        graph = random_graph(Random(seed))
+        assert list(walked(copied(graph))) == list(walked(graph)), seed
