@@ -1,4 +1,4 @@
-# Runs the stages of every commit and one turn, or all stages on request. CONTRIBUTING.md lists them.
+# Runs the stages of every commit and those of the changed paths, or all stages on request. CONTRIBUTING.md lists them.
 name: Tests
 
 on:
@@ -10,8 +10,9 @@ on:
 permissions:
   contents: read
 
+# The run of a push is never cancelled, because the next run does not look at its changes.
 concurrency:
-  group: tests-${{ github.event_name }}-${{ github.ref }}
+  group: tests-${{ github.event_name }}-${{ github.event.pull_request.number || github.sha }}
   cancel-in-progress: true
 
 jobs:
@@ -22,10 +23,13 @@ jobs:
       - uses: actions/checkout@v5
         with:
           persist-credentials: false
+          fetch-depth: 0 # .ci/run compares with an earlier commit
       # Some tests run virtual time without root.
       - run: sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0
       # The tests use Debian's servers, and need namespaces, ptrace and FUSE. git accepts only a checkout that its user owns.
       - run: >-
           docker run --rm --init --privileged --shm-size 1g --env LANG=C.UTF-8 --volume "$PWD:/checkout:ro"
           buildpack-deps:bookworm-scm
-          sh -c 'cp -r /checkout /gong && /gong/.ci/run ${{ github.event_name == 'workflow_dispatch' && '--all' || '' }}'
+          sh -c 'cp -r /checkout /gong && /gong/.ci/run "$@"' -
+          ${{ github.event_name == 'workflow_dispatch' && '--all' ||
+          format('--base {0}', github.event.pull_request.base.sha || github.event.before) }}

@@ -24,16 +24,51 @@ def ci(tmp_path):
         pytest.skip("the sdist has no .ci")
     bash = shutil.which("bash") or is_missing("apt install bash")
     shutil.copytree(TESTS.parent / ".ci", tmp_path / ".ci")
-    for name, script in {"make": 'echo make "$@"; [ "$1" != dist ]', "git": "echo $COMMIT"}.items():
+    (tmp_path / ".venv/bin").mkdir(parents=True)
+    (tmp_path / "build").mkdir()
+    fakes = {"make": 'echo make "$@"; [ "$1" != dist ]', "dpkg-query": "echo installed"}
+    for name, script in (fakes | {".venv/bin/python": ""}).items():
         (tmp_path / name).write_text(f"#!/bin/sh\n{script}\n")
         (tmp_path / name).chmod(0o755)
 
-    def run(*arguments, commit=0):
-        variables = {"PATH": f"{tmp_path}:{os.environ['PATH']}", "COMMIT": f"{commit:08x}abc"}
+    def run(*arguments, minute=0):
+        variables = {"PATH": f"{tmp_path}:{os.environ['PATH']}", "SECONDS": str(minute * 60)}
         command = [bash, tmp_path / ".ci" / "run", *arguments]
         return subprocess.run(command, env=variables, capture_output=True, text=True, check=False)
 
     return run
+
+
+@pytest.fixture
+def commit(tmp_path):
+    """Change files in a repository that has a release, and return the new commit."""
+    program = shutil.which("git") or is_missing("apt install git")
+
+    def git(*arguments, hour=0):
+        date = f"{1_700_000_000 + hour * 3600} +0000"
+        variables = {"GIT_AUTHOR_DATE": date, "GIT_COMMITTER_DATE": date}
+        command = [program, "-c", "user.name=A", "-c", "user.email=a@example.org", *arguments]
+        return subprocess.check_output(command, cwd=tmp_path, env=variables, text=True).strip()
+
+    def change(*names, hour=100, line="changed"):
+        for name in names:
+            (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
+            with (tmp_path / name).open("a") as file:
+                print(line, file=file)
+        git("add", *names)
+        git("commit", "--message=change", hour=hour)
+        return git("rev-parse", "HEAD")
+
+    git("init", "--quiet")
+    old, new = (change("checker/check.py", hour=0)[:7] for _ in range(2))
+    change("CHANGELOG.md", hour=0, line=f"| 0.2.0 | `{new}` |\n| 0.1.0 | `{old}` |")
+    return change
+
+
+def listed(done, words=""):
+    """Return the stages whose lines in the output of `--list` have these words."""
+    assert done.returncode == 0, done.stderr
+    return [line.split()[0] for line in done.stdout.splitlines() if words in line]
 
 
 def test_every_group_of_tests_has_a_stage_that_runs_it(ci):
@@ -43,14 +78,88 @@ def test_every_group_of_tests_has_a_stage_that_runs_it(ci):
         assert f"make test-{group}\n" in ci(group).stdout
 
 
-def test_the_turns_cover_every_stage_that_is_defined(ci):
-    runs = [ci("--list", commit=commit).stdout.split() for commit in range(10)]
-    assert all(run[: len(EVERY_COMMIT)] == EVERY_COMMIT for run in runs)
+def test_every_stage_that_is_defined_has_a_place(ci):
     defined = re.findall(r"(?m)^stage_(\S+)\(\)", (TESTS.parent / ".ci" / "run").read_text())
     defined.remove("aarch64")  # it runs only on request
     assert ci("--list", "aarch64").stdout == "aarch64\n"
-    assert {stage for run in runs for stage in run} == set(defined)
+    assert sorted(listed(ci("--list"))) == sorted(defined)
     assert sorted(ci("--list", "--all").stdout.split()) == sorted(defined)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("path", "stages"),
+    [
+        ("LICENSE", ""),
+        ("checker/check.py", "slow-checker"),
+        ("history/pairing.py", "slow-checker"),
+        ("checker/native/zones/order.cpp", "slow-checker sanitize"),
+        ("tests/unit/checker/models/test_set.py", "slow-checker slow-other"),
+        ("tests/process/store/test_tls.py", "store"),
+        ("node/core/log.py", "store simulate slow-other"),
+        ("harness/report/static/charts.js", "browser virtual slow-other"),
+        ("README.md", "docs manual"),
+    ],
+)
+def test_the_stages_of_a_changed_path_come_first(ci, commit, path, stages):
+    commit(path)
+    commit("LICENSE", hour=102)
+    done = ci("--list")
+    changed = listed(done, "changed since")
+    assert set(changed) == set(stages.split())
+    assert listed(done)[: len(EVERY_COMMIT + changed)] == EVERY_COMMIT + changed
+
+
+@pytest.mark.slow
+def test_an_old_change_of_the_checker_is_tested_unless_the_base_has_it(ci, commit):
+    base = commit("checker/check.py", hour=1)
+    commit("tests/browser/test_page.py", hour=2)
+    commit("LICENSE")
+    done = ci("--list")
+    assert listed(done, "always") == ["slow-checker"]
+    assert set(listed(done, "changed earlier")) == {"browser", "docs"}
+    assert listed(ci("--list", "--base", base), "changed since") == ["browser"]
+
+
+@pytest.mark.slow
+def test_an_unknown_base_counts_as_a_change_of_everything(ci, commit):
+    commit("LICENSE")
+    done = ci("--list", "--base", "0" * 40)
+    assert "every path counts as changed" in done.stderr
+    assert listed(done) == EVERY_COMMIT + listed(done, "(changed)")
+    assert listed(done, "always") == ["slow-checker"]
+
+
+def test_wide_changes_give_each_stage_a_turn_after_the_checker(ci, tmp_path):
+    stages = listed(ci("--list", "--all"))[len(EVERY_COMMIT) :]
+    first = set()
+    for number in range(len(stages)):
+        (tmp_path / "git").write_text(f'#!/bin/sh\n[ "$1" = log ] && echo {number:08x}abc 0\n')
+        (tmp_path / "git").chmod(0o755)
+        first.update(listed(ci("--list"))[len(EVERY_COMMIT) :][:2])
+    assert first == set(stages)
+
+
+@pytest.mark.slow
+def test_a_late_run_leaves_out_stages_and_names_them_but_tests_the_checker(ci, commit):
+    def ran(done):
+        return re.findall(r"(?m)^=== (\S+)$", done.stdout)
+
+    commit("checker/check.py", "tests/browser/test_page.py")
+    assert ran(ci(minute=26)) == [*EVERY_COMMIT, "slow-checker", "browser", "docs"]
+    late = ci(minute=80)
+    assert (late.returncode, ran(late)) == (0, [*EVERY_COMMIT, "slow-checker"])
+    assert "their paths have changed: browser docs\n" in late.stdout
+    assert ran(ci("browser", minute=80)) == ["browser"]
+
+
+@pytest.mark.usefixtures("ci")
+def test_the_paths_of_the_stages_exist():
+    script = (TESTS.parent / ".ci" / "run").read_text()
+    rows = re.findall(r'(?m)^(?:  "[a-z-]+ |build=")(.*)"$', script)
+    paths = {path.removeprefix(":!") for row in rows for path in row.split()} - {"$build"}
+    assert "checker" in paths
+    assert [path for path in paths if "*" not in path and not (TESTS.parent / path).exists()] == []
 
 
 def test_a_stage_ends_at_its_first_error_and_fails_the_run(ci):
@@ -78,7 +187,7 @@ def test_a_stage_whose_tests_all_skip_does_not_pass(ci, tmp_path):
     assert re.search(r"browser +\S+  skipped\nstore +\S+  passed", ci("browser", "store").stdout)
 
 
-@pytest.mark.parametrize("arguments", ["slow", "--turn 0", "--turn", "--all docs", "--help"])
+@pytest.mark.parametrize("arguments", ["slow", "--base --all", "--base", "--all docs", "--help"])
 def test_unknown_arguments_are_refused(ci, arguments):
     done = ci(*arguments.split())
     assert (done.returncode, done.stdout) == (2, "")
