@@ -28,7 +28,7 @@ unexport PYTHONDONTWRITEBYTECODE
 
 .DEFAULT_GOAL := help
 .NOTPARALLEL:  # two runs of pip must not share an environment
-.PHONY: help install demo test test-slow test-all simulate check format docs dist clean
+.PHONY: help install stubs demo test test-slow test-all simulate check format docs dist clean
 .PHONY: $(addprefix test-,$(PROCESS_GROUPS) $(SLOW_GROUPS))
 
 help:
@@ -43,6 +43,7 @@ help:
 	@echo "make docs      build the manual into build/site"
 	@echo "make dist      build an sdist and a manylinux wheel into dist"
 	@echo "make install   install gong and all development tools into $(VENV)"
+	@echo "make stubs     tell Pyright about new modules; the targets that use gong do that too"
 
 install: $(GONG) $(TEST) $(LINT) $(PACKAGE) $(DOCS)
 
@@ -101,6 +102,9 @@ dist: $(PACKAGE)
 	  { tail -n 50 build/dist.log; exit 1; }
 	@mv build/dist/*.tar.gz dist && ls dist/*
 
+stubs: | $(BIN)/python
+	@$(BIN)/python src/editor_stubs.py build/stubs
+
 clean:
 	rm -rf $(VENV) build dist .mypy_cache .ruff_cache .pytest_cache .import_linter_cache .hypothesis
 
@@ -111,7 +115,7 @@ $(BIN)/python:
 
 # pip shows the compiler's progress only in its verbose output, so that goes to a log and the loop prints the steps.
 # The folders are prerequisites too, so that removing a source file also causes a rebuild.
-$(GONG): pyproject.toml CMakeLists.txt $(shell find cmake $(NATIVE)) | $(BIN)/python
+$(GONG): pyproject.toml CMakeLists.txt $(shell find cmake $(NATIVE)) | $(BIN)/python stubs
 	@echo "Installing gong and compiling its C++ modules (two to three minutes on two cores; log: build/install.log)"
 	@mkdir -p build && rm -f $@
 	@{ $(PIP) install --verbose --editable . 2>&1 && touch $@; } | tee build/install.log | \
