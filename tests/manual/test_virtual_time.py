@@ -12,6 +12,6 @@ def test_a_failure_repeats_exactly(page):
     page.follow()
 
 
-@follows("running/search.md", Step("--search", seconds=None, prints=r"search +\d+ runs? "))
+@follows("running/search.md", Step("gong search", seconds=None, prints=r"search +\d+ runs? "))
 def test_a_search_finds_a_bug_of_the_scoreboard(page):
     page.follow()
