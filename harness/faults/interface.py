@@ -86,6 +86,8 @@ class FaultStats:
     """The planned faults that were injected, in the order of their ends."""
     traits: dict[str, Traits | type[Traits]] = field(default_factory=dict)
     """What each injected fault declares."""
+    injections: int = 0
+    """The number of kills, cuts and other actions of all faults. One fault may consist of many."""
 
     @property
     def points(self) -> tuple[PointCoverage, ...]:

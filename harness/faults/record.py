@@ -10,6 +10,8 @@ from gong.harness.faults.interface import ActiveFault, Target
 from gong.harness.faults.moments.watch import Event
 from gong.harness.faults.traits import Traits
 
+AUDIT: Final = "audit"
+"""The step in which a drill only reads."""
 _RECORDED: Final = ("family", "is_confined", "tests_failover", "excuses_crashes", "stops_gradually")
 """The traits that are needed to interpret a history. `gong.harness.timeline.declared` reads them."""
 
@@ -98,6 +100,8 @@ class FaultRecord:
         is_step: bool = False,
     ) -> None:
         self._hit(nodes)
+        if f != AUDIT and not self._is_within_step(nodes):
+            self.stats.injections += 1
         declares = {name: getattr(self._traits, name) for name in _RECORDED}
         if is_step:
             declares["family"] = ""  # a fault that kills may also have a partition as a step
@@ -111,8 +115,11 @@ class FaultRecord:
         is_active = self._state in self._run.active
         self._annotate(f, nodes, {**self.results, "ends": self._state.number} if is_active else {})
 
+    def _is_within_step(self, nodes: Sequence[int]) -> bool:
+        return bool(nodes) and set(nodes) <= set(self._step_nodes)
+
     def _annotate(self, f: str, nodes: Sequence[int], details: Mapping[str, object]) -> None:
-        if nodes and set(nodes) <= set(self._step_nodes):
+        if self._is_within_step(nodes):
             return  # the action is a part of the step, which a second end would cut short
         names = [self._cluster.named(node) for node in nodes]
         if len(names) > 1:

@@ -24,13 +24,11 @@ the second run of the most important one. With 1, a short search would never rea
 def choose(repertoire: Repertoire, situation: Situation) -> Recipe:
     """Return one of the recipes that suit the situation, and note the choice."""
     choices, memory = situation.choices, situation.choices.memory
-    weights = {r: each.of(situation) for r, each in repertoire.table.items() if r.suits(situation)}
+    weights = {r: r.weight(situation) for r in repertoire.table if r.suits(situation)}
     if situation.named and not situation.spreads_named:
         weights = {r: w for r, w in weights.items() if r.named(situation) == situation.named}
-    opening = [*repertoire.opening]
-    if situation.has_leader:
-        opening += repertoire.opening_with_leader
-    opening = [recipe for recipe in opening if recipe in weights]
+    names = (*repertoire.opening, *(repertoire.opening_with_leader if situation.has_leader else ()))
+    opening = [recipe for name in names for recipe in weights if recipe.name == name]
 
     if memory.number is None:
         (chosen,) = choices.random.choices(list(weights), list(weights.values()))

@@ -9,7 +9,6 @@ from itertools import product
 from typing import Final
 
 from gong.harness.errors import InputError
-from gong.harness.planning.costs import Costs
 from gong.harness.planning.draft import fit_size
 from gong.harness.planning.memory import Experience
 from gong.harness.planning.options import PartialOptions, flags_of, without
@@ -60,7 +59,7 @@ def _if_valid(options: PartialOptions, system: VariedSystem) -> list[str] | None
 
 def possible_recipes(given: PartialOptions, system: VariedSystem) -> list[str]:
     """Return the recipes that suit some size and some workload, with the most important first."""
-    draft = drafted(given | {"seed": 0}, system, Experience(number=0, costs=Costs()))
+    draft = drafted(given | {"seed": 0}, system, Experience(number=0))
     sizes = [PartialOptions(replicas=size) for size in dict.fromkeys(draft.sizes)]
     workloads = [PartialOptions(workload=name) for name in dict.fromkeys(draft.workloads)]
     situations = []
@@ -68,10 +67,9 @@ def possible_recipes(given: PartialOptions, system: VariedSystem) -> list[str]:
         each = replace(draft, chosen=draft.chosen | size | workload)
         each = replace(each, chosen=each.chosen | fit_size(each))
         situations.append(situation_of(each, system.repertoire.mix))
-    table = system.repertoire.table
     weights = {
-        recipe.name: max(map(table[recipe].of, suited))
-        for recipe in table
+        recipe.name: max(map(recipe.weight, suited))
+        for recipe in system.repertoire.table
         if (suited := [*filter(recipe.suits, situations)])
     }
     return sorted(weights, key=weights.__getitem__, reverse=True)

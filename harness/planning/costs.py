@@ -11,6 +11,7 @@ options, so a replay is exact on a faster or a slower machine.
 from collections import defaultdict
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
+from statistics import fmean
 from typing import Final, NamedTuple
 
 _ALLOWANCE_MIN_S: Final = 12.0
@@ -52,6 +53,11 @@ class Costs:
     """The CPU time of the finished runs."""
     shares_of_sizes: Mapping[int, float] = field(default_factory=dict)
     """For each number of nodes, the fraction of that time which its runs have taken."""
+
+    def of(self, *, operations: float, starts: float, node_seconds: float) -> float:
+        """Return the CPU time of this much work."""
+        idle_s = starts * self.start_s + node_seconds * self.node_second_s
+        return idle_s + operations * self.operation_s
 
     def allowance_s(self, nodes: int) -> float:
         """Return the CPU time that the load and the faults of a run may take."""
@@ -111,18 +117,12 @@ def _refined(costs: Costs, runs: Sequence[Usage]) -> Costs:
     starts = [run.nodes + run.restarts for run in runs]
     node_seconds = [run.nodes * run.seconds for run in runs]
     errors = [
-        run.cpu_s / (ops * costs.operation_s + ups * costs.start_s + up_s * costs.node_second_s)
+        run.cpu_s / costs.of(operations=ops, starts=ups, node_seconds=up_s)
         for run, ops, ups, up_s in zip(runs, operations, starts, node_seconds, strict=True)
     ]
-
-    def mean_error(weights: Sequence[float]) -> float:
-        return sum(error * weight for error, weight in zip(errors, weights, strict=True)) / sum(
-            weights
-        )
-
     return replace(
         costs,
-        operation_s=costs.operation_s * mean_error(operations),
-        start_s=costs.start_s * mean_error(starts),
-        node_second_s=costs.node_second_s * mean_error(node_seconds),
+        operation_s=costs.operation_s * fmean(errors, operations),
+        start_s=costs.start_s * fmean(errors, starts),
+        node_second_s=costs.node_second_s * fmean(errors, node_seconds),
     )

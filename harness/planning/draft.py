@@ -4,12 +4,12 @@ Each kind of system lists its steps. A step sees what the earlier ones have draw
 options. It never overrules the user.
 """
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Final, TypeAlias, Unpack
 
 from gong.harness.planning.declarations import Declared
-from gong.harness.planning.memory import Choices
+from gong.harness.planning.memory import Choices, by_subject
 from gong.harness.planning.options import PartialOptions, without
 from gong.harness.planning.system import PlannedSystem
 
@@ -52,19 +52,30 @@ class Draft:
         """Return those of the options that have no value yet."""
         return without(options, self.chosen.keys())
 
-    def settings_with(self, share: float) -> tuple[str, ...] | None:
-        """Draw this share of the declared settings. Return all settings, or None if none was drawn."""
-        if self.declared is None:
-            return None
-        fixed = self.given.get("settings", self.recommended.get("settings", ()))
-        fixed_names = {setting.partition("=")[0] for setting in fixed}
+    def settings_with(self, share: float) -> PartialOptions:
+        """Draw this share of the declared settings."""
+        fixed_names = {setting.partition("=")[0] for setting in self._fixed_settings()}
         groups = [
             [f"{name}={value}" for value in values]
-            for name, values in self.declared.settings.items()
+            for name, values in (self.declared or Declared()).settings.items()
             if name not in fixed_names
         ]
         drawn = self.choices.some("setting", groups, share)
-        return (*drawn, *fixed) if drawn else None
+        return {"settings": (*drawn, *self._fixed_settings())} if drawn else {}
+
+    def repeat(self, choices: Mapping[str, bool]) -> PartialOptions:
+        """Replace the drawn workload and settings with those that an earlier run has chosen."""
+        options, earlier = PartialOptions(), by_subject(choices)
+        if settings := earlier.get("setting"):
+            self.choices.note("setting", settings, *filter(settings.get, settings))
+            options["settings"] = (*filter(settings.get, settings), *self._fixed_settings())
+        if workloads := earlier.get("workload"):
+            options["workload"] = next(filter(workloads.get, workloads))
+            self.choices.overrule("workload", self.workloads, options["workload"])
+        return options
+
+    def _fixed_settings(self) -> tuple[str, ...]:
+        return self.given.get("settings", self.recommended.get("settings", ()))
 
 
 Step: TypeAlias = Callable[[Draft], PartialOptions]
@@ -83,7 +94,7 @@ def draw_size(draft: Draft) -> PartialOptions:
     usual = min((size for size in sizes if size > 1), default=1)
     if memory.is_opening:
         return draft.unless_chosen(replicas=usual)
-    spent = memory.costs.shares_of_sizes if memory.costs else {}
+    spent = memory.costs.shares_of_sizes
     affordable = [
         size
         for size in sizes
@@ -116,8 +127,7 @@ def draw_workload(draft: Draft) -> PartialOptions:
 
 def draw_settings(draft: Draft) -> PartialOptions:
     """Change some of the declared settings."""
-    settings = draft.settings_with(draft.choices.random.choice(_SETTING_SHARES))
-    return {"settings": settings} if settings else {}
+    return draft.settings_with(draft.choices.random.choice(_SETTING_SHARES))
 
 
 def fit_size(draft: Draft) -> PartialOptions:

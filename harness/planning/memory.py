@@ -10,6 +10,7 @@ from dataclasses import dataclass, field
 from random import Random
 from typing import Final, NamedTuple, TypeVar
 
+from gong.harness.faults.coverage.handover import Handover
 from gong.harness.planning.costs import Costs
 
 FAULT: Final = "fault"
@@ -48,15 +49,25 @@ class Spent(NamedTuple):
         return Spent(self.runs + 1, self.cpu_s + (cpu_s or self.mean_s or 1.0))
 
 
+class LastDrill(NamedTuple):
+    """A finished run of a drill: what it has learned, its choices, and the CPU time for each trial."""
+
+    handover: Handover
+    choices: Mapping[str, bool]
+    trial_s: float
+
+
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Experience:
     """What a search knows when it starts a run, apart from the choices of the finished runs."""
 
-    number: int
-    """How many new runs the search has started before this one."""
-    costs: Costs
+    number: int | None = None
+    """How many new runs the search has started before this one, or None for a single varied run."""
+    costs: Costs = field(default_factory=Costs)
     spent: Mapping[str, Spent] = field(default_factory=dict)
     """The finished runs of each recipe."""
+    drills: Mapping[str, Mapping[int, LastDrill]] = field(default_factory=dict)
+    """The last run of each drill, by its recipe and its number of nodes."""
     earlier_choices: frozenset[str] = frozenset()
     """The choices of the searches that this one continues."""
 
@@ -67,11 +78,9 @@ class Memory:
     def __init__(
         self, already_tried: Iterable[str] = (), experience: Experience | None = None
     ) -> None:
-        self.number = experience.number if experience else None
-        """The place of this run in its search, from 0, or None for a single varied run."""
-        self.costs = experience.costs if experience else None
-        self.spent = experience.spent if experience else {}
-        self._earlier = experience.earlier_choices if experience else frozenset()
+        known = experience or Experience()
+        self.number, self.costs, self.spent = known.number, known.costs, known.spent
+        self.drills, self._earlier = known.drills, known.earlier_choices
         self._tries = defaultdict[str, Counter[str]](Counter)
         for choice, runs in Counter(already_tried).items():
             subject, _, value = choice.partition(": ")
@@ -147,7 +156,7 @@ class Choices:
     def overrule(self, subject: str, values: Sequence[str], value: str) -> None:
         """Replace the value that `pick` has chosen. Neither of the two uses up a turn."""
         self.note(subject, values, value)
-        self.note(_out_of_turn(subject), [value], value)
+        self.note(_out_of_turn(subject), values, value)
 
     def some(self, subject: str, groups: Iterable[Sequence[str]], share: float) -> list[str]:
         """Choose one value from each of about this share of the groups."""
@@ -198,7 +207,7 @@ def by_subject(choices: Mapping[str, _T]) -> dict[str, dict[str, _T]]:
 
 def untried_values(made: Mapping[str, bool]) -> dict[str, list[str]]:
     """Return the choices that no run of a search has made, by their subjects."""
-    untried = by_subject({choice: None for choice, was_made in made.items() if not was_made})
+    untried = by_subject({name: None for name, was in shown_choices(made).items() if not was})
     return {subject: list(values) for subject, values in untried.items()}
 
 

@@ -18,6 +18,16 @@ def needs_own_run(kind: Kind) -> bool:
     return not {Placement.DRILL, Placement.LAST}.isdisjoint(kind.placement)
 
 
+def added(situation: Situation) -> list[Kind]:
+    """Return the named faults that can share a run with others."""
+    return [kind for kind in situation.named if not needs_own_run(kind)]
+
+
+def only_required(_: Sequence[str], situation: Situation) -> list[str]:
+    """Pick the run's named faults, which keeps the rest of the mix out of it."""
+    return [] if situation.names_all_faults else [kind.name for kind in situation.required]
+
+
 def take_in_turn(kinds: Sequence[Kind], most: int, situation: Situation) -> Sequence[Kind]:
     """Return the named faults of one run, in the order of their turns, and note them."""
     if not situation.spreads_named:

@@ -16,6 +16,7 @@ import msgspec
 
 from gong.harness.adapters.catalogue import OWN
 from gong.harness.errors import InputError
+from gong.harness.faults.coverage.handover import Handover
 from gong.harness.faults.selection import ALL, SWARM
 
 BUSY_KEYS: Final = 10
@@ -390,6 +391,8 @@ class RunOptions(Options):
     """What a varied run could draw, each with whether it did. See `RunResult.choices`."""
     already_tried: tuple[str, ...] = ()
     """What earlier runs of a search have listed in `RunResult.tried`. This run prefers the rest."""
+    handover: Handover | None = None
+    """Where an earlier run of the same drill has ended."""
 
     def __post_init__(self) -> None:
         for name, declared in OPTIONS.items():
@@ -498,6 +501,7 @@ class PartialOptions(TypedDict, total=False):
     maintenance_interval_s: float | None
     choices: tuple[tuple[str, bool], ...]
     already_tried: tuple[str, ...]
+    handover: Handover | None
 
 
 def partial_options(values: Mapping[str, object]) -> PartialOptions:

@@ -1,7 +1,7 @@
-"""What a recipe is, and what it decides. `gong.harness.planning.recipes` has the recipes."""
+"""The form of a recipe, and of a table of them. `gong.harness.planning.recipes` has the tables."""
 
-from collections.abc import Callable, Mapping, Sequence
-from dataclasses import dataclass
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass, field
 from typing import Final, NamedTuple, TypeAlias
 
 from gong.harness.faults.fault import Kind
@@ -9,66 +9,66 @@ from gong.harness.faults.selection import SWARM
 from gong.harness.planning.draft import Step
 from gong.harness.planning.episodes.plans import Planner
 from gong.harness.planning.memory import recipe_of
-from gong.harness.planning.options import FaultOrder, RunOptions, Stage
+from gong.harness.planning.options import PartialOptions, RunOptions
 from gong.harness.planning.situation import Situation
 
 Faults: TypeAlias = Callable[[Situation], Sequence[str] | None]
+Pick: TypeAlias = Callable[[Sequence[str], Situation], Sequence[str]]
+DrawLoad: TypeAlias = Callable[[Sequence[str], Situation], PartialOptions]
 TIMING: Final = ("nemesis_interval_s", "max_unavailable_s")
 """The options that leave no room for faults with a timing of their own."""
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class Drawn:
-    """The fields of `RunOptions` that a recipe has decided. None leaves an option as it is."""
+class Weights(NamedTuple):
+    """A recipe's part of the CPU time, for each kind of server."""
 
-    drawn_faults: tuple[str, ...] = ()
-    """If there are none, the run injects whatever `nemesis` says."""
-    fault_order: FaultOrder | None = None
-    drill_writes: int | None = None
-    trials: int | None = None
-    replicas: int | None = None
-    start_time: str | None = None
-    start_from: Stage | None = None
-    nemesis: tuple[str, ...] | None = None
-    workload: str | None = None
-    settings: tuple[str, ...] | None = None
-    rate: float | None = None
-    time_limit_s: float | None = None
-    clients: int | None = None
-    keys: int | None = None
-    write_once_keys: int | None = None
-    writes_per_key: int | None = None
-    read_all_share: float | None = None
-    maintenance: tuple[str, ...] | None = None
-    maintenance_interval_s: float | None = None
+    leader: float
+    leaderless: float
+    single_node: float
+    transactions: float
 
 
-@dataclass(frozen=True, slots=True, kw_only=True, eq=False)
+@dataclass(frozen=True, slots=True, eq=False)
 class Recipe:
-    """One kind of run of a search. Its docstring names the kind of bug that it is for."""
+    """One kind of run of a search, which reports it under its `name`."""
 
     name: str
-    """The name under which a search counts and reports the runs."""
+    weights: Weights | float
+    """With 0, the recipe gets only its run in the opening."""
     faults: Faults
-    """Returns the kinds from which a run draws, or None if the recipe does not suit. It draws nothing."""
-    draw: Callable[[Sequence[str], Situation], Drawn]
-    """Draws the faults of one run from those kinds, and its load and its settings."""
+    """Returns the kinds that a run may inject, or None if the recipe does not suit. It draws nothing."""
+    load: DrawLoad = lambda _faults, _situation: {}
+    """Draws the options that suit the run's faults, such as its rate and its length."""
+    pick: Pick = lambda faults, _: faults
+    """Draws the kinds of one run. If there are none, the run injects whatever `nemesis` says."""
     schedule: Planner | None = None
     """Puts the faults in order. By default, they take turns."""
+    options: PartialOptions = field(default_factory=PartialOptions)
+    """Further options of each run, unless the user has given them."""
+    requires: Callable[[Situation], bool] = lambda _: True
     conflicts: Sequence[str] = TIMING
-    """The options that rule the recipe out."""
     length_min_s: float = 0.0
-    """A shorter time limit rules it out too."""
+    """Any of the `conflicts` among the options rules the recipe out, and so does a shorter time limit."""
     named: Callable[[Situation], Sequence[Kind]] = lambda _: ()
     named_max: int = 1
     """The named faults that the recipe can inject, and how many of them one run of a search gets."""
 
     def suits(self, situation: Situation) -> bool:
         """Return whether the system, the machine and the user's options allow such a run."""
-        if any(getattr(situation.options, name) for name in self.conflicts):
+        has_conflict = any(getattr(situation.options, name) for name in self.conflicts)
+        if has_conflict or situation.length_max_s < self.length_min_s:
             return False
-        is_too_short = situation.length_max_s < self.length_min_s
-        return not is_too_short and self.faults(situation) is not None
+        return self.requires(situation) and self.faults(situation) is not None
+
+    def weight(self, situation: Situation) -> float:
+        """Return the weight that applies to a run."""
+        if not isinstance(self.weights, Weights):
+            return self.weights
+        if situation.has_transactions:
+            return self.weights.transactions
+        if situation.options.replicas == 1:
+            return self.weights.single_node
+        return self.weights.leader if situation.has_leader else self.weights.leaderless
 
 
 def only(*names: str) -> Faults:
@@ -76,21 +76,9 @@ def only(*names: str) -> Faults:
     return lambda situation: names if situation.allows(*names) else None
 
 
-class Weights(NamedTuple):
-    """A recipe's part of the CPU time, for each kind of system. 0 means only a run in the opening."""
-
-    leader: float
-    leaderless: float
-    single_node: float
-    transactions: float
-
-    def of(self, situation: Situation) -> float:
-        """Return the weight that applies to a run."""
-        if situation.has_transactions:
-            return self.transactions
-        if situation.options.replicas == 1:
-            return self.single_node
-        return self.leader if situation.has_leader else self.leaderless
+def any_that(belongs: Callable[[Kind], bool]) -> Faults:
+    """Return the `faults` of a recipe that needs at least one kind from a group."""
+    return lambda situation: situation.in_mix(belongs) or None
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -99,12 +87,11 @@ class Repertoire:
 
     steps: Sequence[Step]
     """They draw the options that do not depend on the recipe."""
-    table: Mapping[Recipe, Weights]
+    table: Sequence[Recipe]
     """In every situation, some recipe with a weight must suit."""
-    opening: Sequence[Recipe] = ()
-    """The recipes of the first runs of a search, in their order."""
-    opening_with_leader: Sequence[Recipe] = ()
-    """The recipes that follow those if the system has a leader."""
+    opening: Sequence[str] = ()
+    opening_with_leader: Sequence[str] = ()
+    """The recipes of the first runs of a search, and those that follow if the system has a leader."""
     mix: str = SWARM
     """The mix from which the recipes take their faults."""
 

@@ -5,13 +5,14 @@ from dataclasses import dataclass, replace
 from math import inf
 
 from gong.harness.cluster.network.interface import Ability
+from gong.harness.cluster.roles import Layout
 from gong.harness.faults.fault import Kind, Need, Placement, Role, is_built_in
 from gong.harness.faults.selection import is_left_out, requested
 from gong.harness.faults.traits import separates_nodes
 from gong.harness.faults.when import When
 from gong.harness.planning.draft import Draft
 from gong.harness.planning.faults import available_kinds, registry_for
-from gong.harness.planning.memory import FAULT, Choices, Memory
+from gong.harness.planning.memory import FAULT, RECIPE, Choices, LastDrill, Memory
 from gong.harness.planning.options import RunOptions
 
 
@@ -29,8 +30,24 @@ class Situation:
     """The kinds that `all` or `swarm` would inject on this machine. No named fault changes them."""
     allowed: Sequence[Kind]
     """The same with the kinds that only a search injects unasked."""
+    recipe: str = ""
     required: Sequence[Kind] = ()
-    """The named kinds that the run injects in any case. They are known once it has its recipe."""
+    """The run's recipe once that is chosen, and the named kinds that it then injects in any case."""
+
+    @property
+    def turn(self) -> int:
+        """The number of earlier runs with the same recipe."""
+        return self.choices.memory.tries(RECIPE)[self.recipe]
+
+    @property
+    def last_drill(self) -> LastDrill | None:
+        """The last run with the same recipe and size, if that is a drill."""
+        return self.choices.memory.drills.get(self.recipe, {}).get(self.options.replicas)
+
+    @property
+    def layout(self) -> Layout:
+        """The roles of the nodes."""
+        return self.draft.system.topology.layout(self.options.replicas)
 
     @property
     def choices(self) -> Choices:

@@ -1,13 +1,13 @@
 """Draw from the seed the options that a run with `--vary` was not given."""
 
-from dataclasses import asdict, replace
+from dataclasses import replace
 from typing import Protocol
 
 from gong.harness.planning.chooser import choose
 from gong.harness.planning.draft import Draft
 from gong.harness.planning.memory import Choices, Experience, Memory
 from gong.harness.planning.named_faults import nemesis_with, take_in_turn
-from gong.harness.planning.options import OPTIONS, PartialOptions, partial_options, validate
+from gong.harness.planning.options import OPTIONS, PartialOptions, validate, without
 from gong.harness.planning.recipe import Repertoire
 from gong.harness.planning.situation import situation_of
 from gong.harness.planning.system import PlannedSystem
@@ -33,11 +33,15 @@ def varied(
     situation = situation_of(draft, system.repertoire.mix)
     recipe = choose(system.repertoire, situation)
     required = take_in_turn(recipe.named(situation), recipe.named_max, situation)
-    drawn = recipe.draw(recipe.faults(situation) or (), replace(situation, required=required))
-    if drawn.nemesis is None and situation.options.named_faults:
-        drawn = replace(drawn, nemesis=nemesis_with(required, situation.options))
-    decided = {name: value for name, value in asdict(drawn).items() if value is not None}
-    return draft.chosen | partial_options(decided) | {"choices": tuple(draft.choices.made.items())}
+    situation = replace(situation, recipe=recipe.name, required=required)
+    faults = recipe.pick(recipe.faults(situation) or (), situation)
+    drawn = PartialOptions(drawn_faults=tuple(faults))
+    if situation.options.named_faults:
+        drawn["nemesis"] = nemesis_with(required, situation.options)
+    drawn |= recipe.options | recipe.load(faults, situation)
+    # A recipe may narrow the faults and add settings, but it overrules no other option of the user.
+    drawn = without(drawn, given.keys() - {"nemesis", "settings"})
+    return draft.chosen | drawn | {"choices": tuple(draft.choices.made.items())}
 
 
 def drafted(given: PartialOptions, system: VariedSystem, experience: Experience | None) -> Draft:

@@ -201,6 +201,9 @@ def _subtitle(history: History, options: Mapping[str, Any]) -> str:
         if isinstance(count, int):
             words.append(f"{count} {noun}{'' if count == 1 else 's'}")
     nemesis = known.get("nemesis")
+    if isinstance(nemesis, list) and isinstance(drawn := known.get("drawn_faults"), list) and drawn:
+        named = [name for name in nemesis if name not in ("all", "swarm") and name not in drawn]
+        nemesis = [*drawn, *named]  # a run of a search has only these kinds of its mix
     nemesis = ", ".join(map(str, nemesis)) if isinstance(nemesis, list) else nemesis
     words.append(f"--faults {nemesis}" if nemesis in ("all", "swarm") else nemesis)
     return " · ".join(str(word) for word in words if word)

@@ -354,7 +354,8 @@ def _totals(result: RunResult, search: Searched, *, is_verbose: bool) -> Iterato
         yield "virtual time", f"{search.virtual_seconds:,.0f} s"
     yield "operations", _operations(result)
     if result.faults:
-        yield "faults", _faults(result, is_verbose=is_verbose)
+        steps = f"; {search.injections:,} injections" if search.injections > search.faults else ""
+        yield "faults", _faults(result, is_verbose=is_verbose) + steps
     if changes := result.leader_changes:
         yield "leader", f"changed {times(changes)}"
     elif search.saw_leader:

@@ -9,6 +9,7 @@ from msgspec import UNSET, Struct, UnsetType
 from msgspec.structs import replace
 
 from gong.harness.exit_codes import ExitCode
+from gong.harness.faults.coverage.handover import Handover
 from gong.harness.faults.interface import Kill
 from gong.harness.faults.plan import FaultTimes
 from gong.harness.formatting.plurals import count_of
@@ -260,6 +261,7 @@ class Searched(Struct, frozen=True, kw_only=True):
     """Whether any run knew which node was the leader when it injected a fault."""
     operations: int = 0
     faults: int = 0
+    injections: int = 0
     """The totals of all runs."""
     cpu_s: dict[str, float] = {}
     """The real CPU time of the whole search, divided between the "system", the "clients", "gong",
@@ -319,7 +321,9 @@ class RunResult(Struct, frozen=True, kw_only=True):
     leader_changes: int = 0
     """How often gong saw another node become the leader, after the first request."""
     faults: dict[str, int] = {}
-    """The number of injections of each kind of fault."""
+    """The number of faults of each kind."""
+    injections: int = 0
+    """The number of their kills, cuts and other actions. One trial of a drill has several."""
     fault_times: list[FaultTimes] = []
     """The planned and the actual times of each fault."""
     effects: dict[str, int] = msgspec.field(default_factory=dict, name="bites")
@@ -333,6 +337,8 @@ class RunResult(Struct, frozen=True, kw_only=True):
     """The crash points, events and calls that the run saw and tried."""
     tried: list[str] = []
     """The points at which the run aimed a fault, by names that are the same in other runs."""
+    handover: Handover | None = None
+    """What a drill passes to its next run in the search. Its form may change."""
     reached: list[str] | None = None
     """The events at which the steps of strategies were performed."""
     choices: dict[str, bool] = {}

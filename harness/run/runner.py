@@ -25,6 +25,7 @@ from gong.harness.errors import NeverHealthy, StartError, UserCodeError
 from gong.harness.faults import Target
 from gong.harness.faults.aimed import confined_needs
 from gong.harness.faults.coverage.housekeeping import Survey
+from gong.harness.faults.drills.drill import take_over
 from gong.harness.faults.execution.progress import ProgressWait
 from gong.harness.faults.execution.schedule import Schedule
 from gong.harness.faults.plan import Plan
@@ -72,6 +73,8 @@ async def run_cluster(
     for points in observed.fault_stats.points:
         points.remember(options.already_tried)
     observed.fault_stats.survey = _new_survey(run)
+    if options.handover:
+        take_over(options.handover, observed.fault_stats)
     directory.write_plan(_faults_of(run, directory))
     header = _header_of(run)
     if why := why_facts_are_unused(run.system, options):

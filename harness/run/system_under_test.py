@@ -25,7 +25,7 @@ from gong.harness.formatting.secret_values import Secrets, Variable, secrets_amo
 from gong.harness.planning.declarations import Declared
 from gong.harness.planning.options import PartialOptions, RunOptions, Stage
 from gong.harness.planning.recipe import Repertoire
-from gong.harness.planning.recipes.repertoires import FOR_PROTOCOLS
+from gong.harness.planning.recipes.servers import FOR_PROTOCOLS
 from gong.harness.run.checks.evidence import Evidence
 from gong.harness.run.checks.findings import Check, EndedRun
 from gong.harness.run.observations import Observed, Progress

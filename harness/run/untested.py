@@ -4,8 +4,8 @@ from collections.abc import Iterator, Mapping, Sequence
 from typing import Final
 
 from gong.harness.formatting.plurals import count_of
+from gong.harness.planning.groups import importance
 from gong.harness.planning.memory import FAULT, RECIPE, untried_values
-from gong.harness.planning.recipes.opening import importance
 from gong.harness.run.result import RunResult
 
 _KINDS_MAX, _RECIPES_MAX, _PARTS_MAX = 3, 2, 4
@@ -52,7 +52,7 @@ def _parts(result: RunResult) -> Iterator[str]:
         if points and (missed := points["seen"] - points["tried"]) > 0:
             yield f"{missed:,} of {count_of(points['seen'], noun)}"
     if untried:
-        yield count_of(sum(map(len, untried.values())), "variation")
+        yield count_of(sum(map(len, untried.values())), "option")
 
 
 def _faults(result: RunResult, missing: list[str]) -> str:

@@ -16,6 +16,7 @@ from gong.checker import Invalid, NotLinearizable, Valid, Verdict
 from gong.checker.guarantees.tally import Tally
 from gong.harness.cluster.assertions import output_file, read_assertions
 from gong.harness.cluster.client_assertions import reporting_assertions
+from gong.harness.faults.drills.drill import handover_of
 from gong.harness.faults.obstacle import advised
 from gong.harness.formatting.verdict_json import explanation_json, findings_json
 from gong.harness.planning.memory import with_injected
@@ -238,6 +239,8 @@ def _with_figures(result: RunResult, run: EndedRun) -> RunResult:
         satisfied=satisfied,
         unsatisfied=unsatisfied,
         tried=[name for points in stats.points for name in points.tried_names()],
+        injections=stats.injections,
+        handover=handover_of(stats) if run.options.trials else None,
         reached=sorted(stats.reached),
         choices=with_injected(
             dict(run.options.choices),

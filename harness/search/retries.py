@@ -183,6 +183,6 @@ class Retry:
         other = (
             ""
             if self.scenario.is_shown_by(failure)
-            else f", but in another way than before ({before})"
+            else f", but in another way than before (the earlier failure was {before})"
         )
         return f"It still fails with the steps of {self.source}{other}."

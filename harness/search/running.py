@@ -319,6 +319,6 @@ def _move(result: RunResult, folder: Path, out: Path, *, is_latest: bool = True)
     text = msgspec.json.encode(result.as_json()).replace(old, new)
     moved = RunResult.of(msgspec.json.decode(text))
     if not str(moved.replay).startswith("gong.run("):
-        moved = replace(moved, replay=shlex.join(["gong", "run", "--replay", str(directory.path)]))
+        moved = replace(moved, replay=shlex.join(["gong", "replay", str(directory.path)]))
     directory.write_result(moved)
     return moved

@@ -126,7 +126,7 @@ def scenario_of(run: Path, given: Mapping[str, Any]) -> Scenario:
     """Read a run directory. `given` replaces some of its options. Raises InputError."""
     directory = RunDirectory(run)
     options: dict[str, Any] = dict(restated(directory.read_options(), partial_options(given)))
-    del options["out"], options["already_tried"]
+    del options["out"], options["already_tried"], options["handover"]
     del options["image_ids"]  # a fix comes as a new image
     result, steps = directory.read_result(), directory.read_plan() or ()
     if result.faults and not steps and directory.read_plan() is None:

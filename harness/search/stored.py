@@ -24,7 +24,7 @@ from gong.harness.search.scenario import Scenario
 _NOT_STORED: Final = {
     *(name for name, each in OPTIONS.items() if each.section in {RUNS, SERVERS, STORE, VERDICT}),
     *("system", "network", "workload_file", "fault_files", "already_tried", "choices"),
-    *("image_ids", "appends_and_deletes", "lists_keys"),
+    *("image_ids", "appends_and_deletes", "lists_keys", "handover"),
 } - {"settings"}
 _SUSPECT: Final = re.compile("KEY|TOKEN|SECRET|PASS|CREDENTIAL|AUTH|DSN|URL", re.IGNORECASE)
 _SECRET_MIN: Final = 6

@@ -14,7 +14,14 @@ from gong.harness.cluster.log_excerpt import LastWords
 from gong.harness.formatting.plurals import count_of
 from gong.harness.formatting.terminal import first_that_fits
 from gong.harness.planning.costs import Usage, costs_of
-from gong.harness.planning.memory import Experience, Spent, recipe_of, untried_note, with_injected
+from gong.harness.planning.memory import (
+    Experience,
+    LastDrill,
+    Spent,
+    recipe_of,
+    untried_note,
+    with_injected,
+)
 from gong.harness.planning.named_faults import NamedFaults
 from gong.harness.run.checks.application import untried_calls
 from gong.harness.run.checks.coverage import SPECIAL_FAULTS
@@ -96,6 +103,7 @@ class Tally:
     _cpu_s: defaultdict[str, float] = field(default_factory=lambda: defaultdict(float))
     _usages: deque[Usage] = field(default_factory=lambda: deque(maxlen=_MEASURED_MAX))
     _spent: dict[str, Spent] = field(default_factory=dict)
+    _drills: dict[str, dict[int, LastDrill]] = field(default_factory=dict)
     _new_runs: Iterator[int] = field(default_factory=count)
     _totals: Totals = field(default_factory=Totals)
     _empty_runs: int = 0
@@ -174,6 +182,7 @@ class Tally:
             number=next(self._new_runs),
             costs=costs_of(self._usages),
             spent=dict(self._spent),
+            drills=dict(self._drills),
         )
 
     def allowance(self, mark: Path, *, is_length_drawn: bool) -> Allowance:
@@ -203,6 +212,7 @@ class Tally:
             result = _as_retried(result, retry)
         else:
             self.named.add(result.choices, result.outcome)
+            self._add_drill(result)
             if not (_lacked_only_a_target(result) or _was_cut_short_as_known(result)):
                 self._votes[result.outcome] += 1
         self.faults.update(result.faults)
@@ -234,6 +244,12 @@ class Tally:
         needed = {*map(id, (self._suspect, self._latest.get("undecided"), *self.examples()))}
         self._held = [each for each in held if id(each) in needed]
         return [each for each in held if id(each) not in needed]
+
+    def _add_drill(self, result: RunResult) -> None:
+        if result.handover and result.faults and (recipe := recipe_of(result.choices)):
+            trial_s = result.cpu_s / sum(result.faults.values())
+            last = LastDrill(result.handover, result.choices, trial_s)
+            self._drills[recipe] = self._drills.get(recipe, {}) | {result.cluster_size: last}
 
     def examples(self) -> list[RunResult]:
         """Return the runs to which the warnings and the known failures of the search refer."""
@@ -343,6 +359,7 @@ class Tally:
             saw_leader=self._saw_leader,
             operations=self._totals.counts["operations"],
             faults=self.faults.total(),
+            injections=self._totals.counts["injections"],
             cpu_s=self._cpu_parts(),
             kept=[*places.values()],
         )

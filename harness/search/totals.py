@@ -5,7 +5,10 @@ from typing import Any, Final
 
 from gong.harness.run.result import RunResult
 
-_COUNTS: Final = ("operations", "ok", "fail", "info", "retries", "restarts", "leader_changes")
+_COUNTS: Final = (
+    *("operations", "ok", "fail", "info", "retries"),
+    *("injections", "restarts", "leader_changes"),
+)
 _LENGTHS: Final = ("seconds", "healing_s", "checking_s", "unavailable_s")
 _AVERAGES: Final = {"throughput": 1, "served_share": 3}
 """The figures that are averaged over the time of the load, with their decimal places."""

@@ -16,7 +16,7 @@ from gong.history import History
 
 _Seconds = Annotated[float, msgspec.Meta(gt=0)] | None
 
-_INCIDENTAL: Final = frozenset({"out", "already_tried", "history", "boot", "clock"})
+_INCIDENTAL: Final = frozenset({"out", "already_tried", "handover", "history", "boot", "clock"})
 """The options and the fields of a header in which the runs of one test may differ."""
 
 

@@ -11,7 +11,7 @@ from gong.harness.faults.aimed import aimed
 from gong.harness.faults.fault import Kind, Need, Placement, is_built_in, variant
 from gong.harness.planning.draft import Draft
 from gong.harness.planning.options import PartialOptions, RunOptions
-from gong.harness.planning.recipes.repertoires import FOR_STACKS
+from gong.harness.planning.recipes.stacks import FOR_STACKS
 from gong.harness.run.checks.application import check_services
 from gong.harness.run.checks.evidence import Evidence
 from gong.harness.run.checks.findings import EndedRun, Finding, Level

@@ -9,8 +9,8 @@ import gong
 from gong.harness.faults.kinds import KINDS
 from gong.harness.faults.selection import is_left_out
 from gong.harness.planning.constraints import possible_recipes
+from gong.harness.planning.groups import hits_elections
 from gong.harness.planning.memory import by_subject
-from gong.harness.planning.recipes.opening import is_plain
 from gong.harness.run.factories.from_options import load_system
 from gong.harness.run.job import Job
 from gong.harness.search.planning import try_out
@@ -150,7 +150,7 @@ def test_a_search_obeys_its_options_and_soon_injects_each_named_fault(case):
 def test_twenty_runs_plan_every_plain_kind(system, seed):
     runs, _ = planned_search(system, 20, first_seed=seed)
     mix = by_subject(dict(runs[0].options.choices))["fault"]
-    plain = {name for name in mix if is_plain(KINDS[name])}
+    plain = {name for name in mix if not hits_elections(KINDS[name])}
     assert plain <= {name for run in runs for name in kinds_in_time(run)}
 
 

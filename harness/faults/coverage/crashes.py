@@ -48,6 +48,13 @@ class CrashCoverage(PointCoverage):
     met: Counter[tuple[str, str]] = field(default_factory=Counter)
     """How often this run has injected each of the `POINT_FAULTS` at each point."""
     met_earlier: Counter[tuple[str, str]] = field(default_factory=Counter)
+    seen_earlier: Counter[str] = field(default_factory=Counter)
+    """What the run whose survey this one uses has seen."""
+
+    @property
+    def known(self) -> Counter[str]:
+        """The points at which a drill can aim."""
+        return self.seen | self.seen_earlier
 
     def note_fault(self, fault: str, point: str) -> None:
         """Count one of the `POINT_FAULTS` at a point."""

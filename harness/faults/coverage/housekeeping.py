@@ -84,31 +84,29 @@ def least_tried(
     A server may have hundreds of points, and a run has time for a few dozen cells. The faults therefore
     take turns, and each visits every file operation before it returns to one in another context.
     """
-    met, dull = coverage.met + coverage.met_earlier, uneventful(coverage.seen)
+    seen = coverage.known
+    met, dull = coverage.met + coverage.met_earlier, uneventful(seen)
     of_file, of_operation, writes = Counter[str](), Counter[object](), Counter[str]()
     for (fault, point), tries in met.items():
         of_file[_path(point)] += tries
         of_operation[_effect(fault, point)] += tries
-    for point, count in coverage.seen.items():
+    for point, count in seen.items():
         call, _, path = operations_at(point)[1].partition(" ")
         writes[path] += count if call == "write" else 0
     possible = {fault for point in points for fault in faults_at(point)}
     if not (fitting := [fault for fault in faults if fault in possible]):
         return None
     is_recovery = all(point.endswith(IN_RECOVERY) for point in points)
-    had = {
-        fault for fault, _ in coverage.met_earlier
-    }  # an earlier run may have ended within a round
+    had = {fault for fault, _ in coverage.met_earlier}
     fault = min(fitting, key=lambda each: (turns[each, is_recovery], each in had, random.random()))
     turns[fault, is_recovery] += 2 if fault in _RESEMBLING else 1
 
     def rank(point: str) -> tuple[float, ...]:
         # A point that has come up only once may belong to the first use of the data directory.
-        tries: float = met[fault, point] + (coverage.seen[point] < 2)
-        if (
-            fault == READ_ERROR
-        ):  # one point stands for all reads of a scan, and each try fails another
-            tries /= max(1, coverage.seen[point])
+        tries: float = met[fault, point] + (seen[point] < 2)
+        # One point stands for all reads of a scan, and each try fails another.
+        if fault == READ_ERROR:
+            tries /= max(1, seen[point])
         # An error does the most harm in the files that hold the data, and those are written most.
         # Without the discount, each fault would spend its first turn on the log.
         promise = writes[_path(point)] / (1 + of_file[_path(point)]) ** 2
@@ -118,7 +116,7 @@ def least_tried(
 
     chosen = min((point for point in points if fault in faults_at(point)), key=rank)
 
-    unwanted = coverage.seen.keys() - points
+    unwanted = seen.keys() - points
 
     def accepts(point: str) -> bool:
         is_alike = _effect(fault, point) == _effect(fault, chosen) and fault in faults_at(point)

@@ -23,6 +23,7 @@ from gong.harness.faults.drills.drill import Drill
 from gong.harness.faults.drills.work import BATCH, Work
 from gong.harness.faults.fault import Actions, Need
 from gong.harness.faults.plan import Step
+from gong.harness.faults.record import AUDIT
 from gong.harness.streams import stream
 
 WRITES: Final = 120
@@ -105,7 +106,7 @@ class CatchingUp(Drill):
             async with trio.open_nursery() as self._retries:
                 await super().perform_trial(cluster, random)
                 await cluster.undo()
-            cluster.begin(step="audit")
+            cluster.begin(step=AUDIT)
             await self.ledger.audit(own)
 
     def _victim(self) -> int:

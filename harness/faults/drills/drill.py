@@ -1,11 +1,14 @@
-"""The base class of drills."""
+"""The base class of drills, and how one run of a drill continues another."""
 
+from collections import Counter
 from random import Random
 from typing import ClassVar
 
 from gong.harness.faults.control import ClusterControl
+from gong.harness.faults.coverage.handover import Handover
 from gong.harness.faults.drills.ledger import Ledger
 from gong.harness.faults.fault import Kind, Need, Needs, Placement, Strategy, variant
+from gong.harness.faults.interface import FaultStats
 
 
 class Drill(Strategy):
@@ -40,3 +43,29 @@ class Drill(Strategy):
     async def perform_trial(self, cluster: ClusterControl, random: Random) -> None:
         """Perform the steps. Override this to add something that shrinking must not remove."""
         await cluster.perform(self.propose(cluster, random))
+
+
+def handover_of(stats: FaultStats) -> Handover | None:
+    """Return what a run's drill has learned, if it had one."""
+    survey = stats.survey
+    handover = Handover(
+        styles=dict(Counter(stats.styles)),
+        catch_ups_s=tuple(stats.catch_ups_s[-3:]),
+        turns=tuple((*turn, count) for turn, count in survey.turns.items()),
+        points={work: dict(counts) for work, counts in survey.points.items()},
+        amounts=dict(survey.amounts),
+        seen=dict(stats.crash_points.known),
+    )
+    if stats.crash_points.met and survey.amounts:  # the survey is whole, and still leads to points
+        return handover
+    return handover.without_survey() if stats.styles or survey.amounts else None
+
+
+def take_over(handover: Handover, stats: FaultStats) -> None:
+    """Begin a run with what an earlier one has learned."""
+    stats.styles += Counter(handover.styles).elements()
+    stats.catch_ups_s += handover.catch_ups_s
+    stats.survey.turns.update({(fault, when): count for fault, when, count in handover.turns})
+    stats.survey.points.update({work: Counter(each) for work, each in handover.points.items()})
+    stats.survey.amounts.update(handover.amounts)
+    stats.crash_points.seen_earlier.update(handover.seen)

@@ -29,6 +29,7 @@ from gong.harness.faults.drills.timing import DELAY_MIN_S, delay_links, heartbea
 from gong.harness.faults.fault import Actions, Need
 from gong.harness.faults.moments.traffic import wait_messages
 from gong.harness.faults.plan import Moment, Step
+from gong.harness.faults.record import AUDIT
 from gong.harness.faults.strategies.late_messages import LateMessages
 from gong.harness.streams import stream
 
@@ -165,7 +166,7 @@ class ThinQuorums(Drill):
                     await trio.sleep(_SERVING_BEATS * self._beat_s)
                 self._requests.cancel_scope.cancel()
             await cluster.undo()
-            cluster.begin(step="audit")
+            cluster.begin(step=AUDIT)
             await self.ledger.audit(own)
 
     async def _limit(

@@ -2,7 +2,8 @@
 
 The first trial of a run is a survey. It writes, reads, calls the maintenance and perhaps waits, and
 notes which crash points each kind of work reaches. Every later trial picks the least tried pair of a
-fault and a point, and performs the work that leads there.
+fault and a point, and performs the work that leads there. In a search, a run may take over the survey of
+an earlier one.
 """
 
 from collections.abc import Collection, Iterator, Mapping
@@ -65,7 +66,9 @@ class SoleWitness(StorageTrial):
         """Propose the survey, or else a fault during some work, and perhaps another in the recovery."""
         survey, coverage = cluster.stats.survey, cluster.stats.crash_points
         self._cluster, self._writes_max = cluster, survey.writes_max or self.writes
-        if not survey.victim or random.random() < _NEW_VICTIM_SHARE:
+        if not survey.victim:  # clients may never read what another node has stored
+            survey.victim = random.choice([*filter(cluster.leads, cluster.nodes)] or cluster.nodes)
+        elif random.random() < _NEW_VICTIM_SHARE:
             survey.victim = random.choice(cluster.nodes)
         if not survey.amounts:
             yield from self._surveys()
@@ -92,9 +95,9 @@ class SoleWitness(StorageTrial):
         else:
             yield self._step("work", work=WRITES, amount=BATCH)
         yield self._step("restart")
-        points = dict.fromkeys(point for point in coverage.seen if point.endswith(IN_RECOVERY))
+        points = dict.fromkeys(point for point in coverage.known if point.endswith(IN_RECOVERY))
         while random.random() < _RECOVERY_SHARE and (cell := self._least_tried(points, random)):
-            reads = coverage.seen[cell.point] / max(1, len(cluster.stats.restarts_s))
+            reads = max(1, coverage.seen[cell.point]) / max(1, len(cluster.stats.restarts_s))
             yield from self._strike(cell, random, reads, 0)
             if cluster.event is None:
                 break

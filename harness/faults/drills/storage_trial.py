@@ -85,6 +85,7 @@ class StorageTrial(Drill):
         if not is_serving:
             await cluster.undo()
             await self._work.find_server(reading, is_read=True)
+            cluster.stats.survey.victim = self._work.server  # only its damage would have shown
         cluster.stats.crash_points.unrecovered = ""
         await self._work.read(2 * BATCH, reading)
         await cluster.events.learn_crash_points()
@@ -106,7 +107,7 @@ class StorageTrial(Drill):
     ) -> None:
         """Perform work without a fault, and note the crash points that it reaches."""
         victim, survey = self._victim(cluster), cluster.stats.survey
-        cluster.note("survey", victim, work=work, amount=amount)
+        cluster.note("list-crash-points", victim, work=work, amount=amount)
         await self._prepare(cluster, random, work, drops_cache=drops_cache)
         disk = cluster.disks(victim)[0]
         before = await disk.crash_points()

@@ -13,9 +13,9 @@ from typing import Final, TypeAlias, TypeVar
 
 from msgspec.structs import replace
 
-from gong.harness.cluster.network.interface import Ability
-from gong.harness.faults.fault import Kind, Need, Placement, Role
-from gong.harness.faults.plan import Plan, PlannedFault
+from gong.harness.faults.fault import Kind, Placement
+from gong.harness.faults.plan import Aim, Plan, PlannedFault
+from gong.harness.planning.groups import stops_a_node
 from gong.harness.streams import stream
 
 FAILOVER_S: Final = 2.0
@@ -76,16 +76,12 @@ def plan_of(
     """Return as much of a strategy's endless episodes as a run has time for."""
     if not kinds:
         return ()
-    if settings.interval_s is None and all(
-        Placement.CONTINUOUS in registry[name].placement for name in kinds
-    ):
-        return _continuous(kinds, settings)
-    if settings.interval_s is None and all(
-        Placement.DRILL in registry[name].placement for name in kinds
-    ):
-        return _trials(kinds, settings)
     limit_s, scale = settings.time_limit_s, 1.0
     if settings.interval_s is None:
+        if all(Placement.CONTINUOUS in registry[name].placement for name in kinds):
+            return _continuous(kinds, settings)
+        if all(Placement.DRILL in registry[name].placement for name in kinds):
+            return _trials(kinds, settings)
         # Squeeze the plan if the time limit leaves no room for the faults that must be injected.
         required = 1 if settings.shuffles else len(kinds)
         *_, last = islice(episodes(), required)
@@ -120,10 +116,7 @@ def _continuous(kinds: Sequence[str], settings: Settings) -> Plan:
     random = stream(settings.seed, "plan")
     starts = takewhile(lambda at: at < settings.time_limit_s, count(MOMENT_S, _TURN_S))
     return tuple(
-        PlannedFault(
-            kind=name, start_s=round(at, 3), length_s=_TURN_S, seed=random.randrange(1_000_000)
-        )
-        for at, name in zip(starts, cycle(kinds))
+        planned(name, round(at, 3), _TURN_S, random) for at, name in zip(starts, cycle(kinds))
     )
 
 
@@ -132,20 +125,9 @@ def _trials(kinds: Sequence[str], settings: Settings) -> Plan:
     random, first_s = stream(settings.seed, "plan"), min(FAILOVER_S, settings.time_limit_s / 4)
     trials = settings.trials or ceil(settings.time_limit_s / _TURN_S)
     return tuple(
-        PlannedFault(
-            kind=name,
-            start_s=round(first_s + number * MOMENT_S, 3),
-            length_s=MOMENT_S,
-            seed=random.randrange(1_000_000),
-        )
+        planned(name, round(first_s + number * MOMENT_S, 3), MOMENT_S, random)
         for number, name in enumerate(islice(cycle(kinds), trials))
     )
-
-
-def is_basic(kind: Kind) -> bool:
-    """Return whether the fault just kills a node or cuts links. A search tries those first."""
-    is_plain = tuple(kind.needs) in {(Need.KILL,), (Ability.CUT,)} and not kind.is_momentary
-    return is_plain and kind.role in {Role.NODE, Role.SPLIT}
 
 
 def _pace(
@@ -166,8 +148,8 @@ def _pace(
     is_usual = FAILOVER_S < last.length_s <= LONG[1] * FAILOVER_S and kind.is_confined
     if settings.may_end_early and is_usual and last.seed % 3 != 0:
         episode[-1] = replace(last, ends_early=True)
-    is_outage = kind.role is Role.NODE and tuple(kind.needs) in {(Need.KILL,), (Need.PAUSE,)}
-    if is_outage and len(episode) == 1 and last.length_s < FAILOVER_S and last.seed % 6 == 0:
+    is_short = len(episode) == 1 and last.length_s < FAILOVER_S
+    if stops_a_node(kind) and is_short and last.seed % 6 == 0:
         episode[-1] = replace(last, length_s=_BLINK_S)
 
 
@@ -188,6 +170,7 @@ def seconds_between(bounds: tuple[float, float], random: Random) -> float:
     return round(log_uniform(bounds, random), 2)
 
 
-def new_seed(random: Random) -> int:
-    """Return the seed of a planned fault."""
-    return random.randrange(1_000_000)
+def planned(kind: str, at: float, length_s: float, random: Random, aim: Aim = None) -> PlannedFault:
+    """Return a fault with a seed of its own."""
+    seed = random.randrange(1_000_000)
+    return PlannedFault(kind=kind, start_s=at, length_s=length_s, target=aim, seed=seed)

@@ -2,6 +2,9 @@
 
 Most replication bugs need a failover, so the plan is built around faults that take out the leader
 for long enough. If the system does not say which node leads, they take out every node in turn.
+
+If all kinds were equally frequent, each new kind would make failovers rarer. `all` therefore repeats a
+*round* of one long fault and a few short ones. A fault declares its place with its `role` and `placement`.
 """
 
 from collections import Counter
@@ -22,8 +25,10 @@ from gong.harness.planning.episodes.plans import (
     Settings,
     log_uniform,
     plan_of,
+    planned,
     shuffled,
 )
+from gong.harness.planning.groups import hits_elections
 from gong.harness.streams import stream
 
 _SHORT: Final = (0.1, 1.0)
@@ -174,11 +179,7 @@ class _Planner:
         fault = self._fault(name, at, self._length(name, is_long=is_long), aim)
         if Placement.DURING_RECOVERY in kind.placement and settings.shuffles:
             return [replace(fault, wait_s=WAIT_S if settings.nodes == 1 else _CLUSTER_WAIT_S)]
-        if (
-            Placement.AT_ROLE_CHANGES in kind.placement
-            and settings.shuffles
-            and not settings.is_dense
-        ):
+        if hits_elections(kind) and settings.shuffles and not settings.is_dense:
             return [replace(fault, wait_s=_CLUSTER_WAIT_S)]
         if Placement.ALONE in kind.placement:
             return [fault]
@@ -279,8 +280,7 @@ class _Planner:
         return [first, replace(fault, start_s=fault.start_s + lead_s)]
 
     def _fault(self, name: str, at: float, length_s: float, aim: Aim) -> PlannedFault:
-        seed = self._random.randrange(1_000_000)
-        return PlannedFault(kind=name, start_s=at, length_s=length_s, target=aim, seed=seed)
+        return planned(name, at, length_s, self._random, aim)
 
     def _seconds(self, failovers: tuple[float, float]) -> float:
         """Return a time in this range of failover times, uniform on a logarithmic scale."""

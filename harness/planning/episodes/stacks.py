@@ -18,12 +18,12 @@ from gong.harness.faults.plan import WAIT_S, Plan, PlannedFault
 from gong.harness.planning.episodes.plans import (
     MOMENT_S,
     Settings,
-    is_basic,
-    new_seed,
     plan_of,
+    planned,
     seconds_between,
     shuffled,
 )
+from gong.harness.planning.groups import is_basic
 from gong.harness.streams import stream
 
 LEASE_S: Final = 30.0
@@ -88,17 +88,13 @@ def _episodes(
             length_s = max(length_s, min(long_s, settings.time_limit_s - at))
             paid_off = at + 2 * length_s
         target = next(targets[kind.name]) if kind.name in targets else None
-        fault = PlannedFault(
-            kind=kind.name, start_s=at, length_s=length_s, target=target, seed=new_seed(random)
-        )
+        fault = planned(kind.name, at, length_s, random, target)
         if Placement.DURING_RECOVERY in kind.placement and settings.shuffles:
             fault = replace(fault, wait_s=WAIT_S)
         may_overlap = not (kind.role is Role.BACKGROUND or Placement.ALONE in kind.placement)
         episode = [fault]
         if slow and may_overlap and interval_s is None and random.random() < _SLOW_SHARE:
-            before = PlannedFault(
-                kind=next(slowed).name, start_s=at, length_s=1.5, seed=new_seed(random)
-            )
+            before = planned(next(slowed).name, at, 1.5, random)
             episode = [before, replace(fault, start_s=at + 1.0)]
         yield episode
         end_s = max(each.end_s for each in episode)

@@ -1,98 +1,60 @@
-"""The load and the recipes of a stack."""
+"""The table of recipes for stacks. Each comment names the bugs that its row is for."""
 
-from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import replace
+from collections.abc import Sequence
 from functools import partial
-from itertools import cycle, islice
 from typing import Final
-
-from msgspec import UNSET
 
 from gong.harness.cluster.network.interface import CLIENTS, Ability
 from gong.harness.cluster.roles import CLIENTS_ROLE
-from gong.harness.faults.fault import Kind, Need, Role
-from gong.harness.faults.plan import Aim, Plan, PlannedFault
+from gong.harness.faults.fault import Kind, Need, Placement, Role
+from gong.harness.faults.selection import ALL
 from gong.harness.planning.draft import Draft
-from gong.harness.planning.episodes.plans import (
-    MOMENT_S,
-    Settings,
-    is_basic,
-    new_seed,
-    seconds_between,
-)
+from gong.harness.planning.episodes import schedules
+from gong.harness.planning.groups import is_basic, is_crash, stops_a_node
 from gong.harness.planning.memory import FAULT
-from gong.harness.planning.options import PartialOptions
-from gong.harness.planning.recipe import Drawn, Recipe
-from gong.harness.planning.recipes.races import LOCK_RACES
-from gong.harness.planning.recipes.swarms import added, only_required
+from gong.harness.planning.named_faults import added, only_required
+from gong.harness.planning.options import PartialOptions, without
+from gong.harness.planning.recipe import TIMING, DrawLoad, Pick, Recipe, Repertoire, only
 from gong.harness.planning.situation import Situation
-from gong.harness.streams import stream
-
-_RATES: Final = (2.5, 3.5, 5.0)
-"""Requests take much of a run's CPU time, and a fault at a call needs only one of them."""
-_CLIENTS: Final = (4, 6, 10)
-_OUTAGES: Final = 12
-"""If one outage in four breaks a worker, so many outages break each of a few in most runs."""
-_NAMED_MAX: Final = 6
-"""The faults of a stack are short, so a run has time for more of them than one of a cluster."""
 
 
-def draw_stack_load(draft: Draft) -> PartialOptions:
-    """Draw the rate and the clients, which are the same for all recipes of a stack."""
-    random = draft.choices.random
-    return draft.unless_chosen(rate=random.choice(_RATES), clients=random.choice(_CLIENTS))
+def _draw_usual_load(draft: Draft) -> PartialOptions:
+    """Requests take much of a run's CPU time, and a fault at a call needs only one of them."""
+    choice = draft.choices.random.choice
+    return draft.unless_chosen(rate=choice((2.5, 3.5, 5.0)), clients=choice((4, 6, 10)))
 
 
-def with_load(drawn: Drawn, situation: Situation, *, rate: float, length_s: float) -> Drawn:
-    """Give a run another load, unless the test has decided its rate or its length."""
-    draft = situation.draft
-    is_free = "rate" in draft.chosen and "rate" not in draft.given
-    if not is_free or "time_limit_s" in draft.chosen:
-        return drawn
-    return replace(drawn, rate=rate, time_limit_s=length_s)
+def _load(*, rate: float, length_s: float) -> DrawLoad:
+    """Replace the usual load, unless the test has decided its rate or its length."""
+
+    def draw(_: Sequence[str], situation: Situation) -> PartialOptions:
+        draft = situation.draft
+        is_free = "rate" in draft.chosen and not draft.given.keys() & {"rate", "time_limit_s"}
+        return {"rate": rate, "time_limit_s": length_s} if is_free else {}
+
+    return draw
 
 
-def lasting(length_s: float, faults: Sequence[str], situation: Situation) -> Drawn:
-    """Return a run with these faults, and with this length unless the test has decided that."""
-    has_length = "time_limit_s" in situation.draft.chosen
-    return Drawn(drawn_faults=tuple(faults), time_limit_s=None if has_length else length_s)
+def _one_in_turn(subject: str) -> Pick:
+    return lambda names, situation: [situation.choices.pick(subject, names)]
 
 
-ALL_FAULTS: Final = Recipe(
-    name="all faults",
-    faults=lambda situation: None if situation.names_all_faults else [],
-    draw=lambda _faults, _situation: Drawn(),
-    conflicts=(),
-    named=added,
-    named_max=_NAMED_MAX,
-)
-"""For work that is lost or done twice. A stack takes long to start, so a run has every fault."""
+def _hits_dependency(kind: Kind, situation: Situation) -> bool:
+    layout = situation.layout
+    return any(layout.role_of(node) in layout.dependencies for node in kind.among)
 
-NAMED_FAULTS: Final = Recipe(
-    name="named faults",
-    faults=lambda situation: [] if situation.named else None,
-    draw=lambda _, situation: only_required(Drawn(), situation),
-    conflicts=(),
-    named=lambda situation: situation.named,
-    named_max=_NAMED_MAX,
-)
-"""For the bugs that the user suspects."""
+
+def _kills(situation: Situation) -> list[Kind]:
+    return [kind for kind in situation.mix if is_basic(kind) and Need.KILL in kind.needs]
 
 
 def _outages_of_called_roles(situation: Situation) -> list[str] | None:
     """Return the kill of each called role. If that is left out, return the resets of its links."""
-    layout = situation.draft.system.topology.layout(situation.options.replicas)
-    called = [role for caller, role in layout.calls if caller != CLIENTS_ROLE]
-    outages = []
-    for role in dict.fromkeys(called):
-        nodes = layout.roles[role]
-        kills = situation.in_mix(partial(_kills, nodes))
-        outages += kills or situation.in_mix(partial(_disconnects, nodes))
+    layout, outages = situation.layout, []
+    for role in dict.fromkeys(role for caller, role in layout.calls if caller != CLIENTS_ROLE):
+        kills = [kind.name for kind in _kills(situation) if kind.among == layout.roles[role]]
+        outages += kills or situation.in_mix(partial(_disconnects, layout.roles[role]))
     return outages or None
-
-
-def _kills(nodes: tuple[int, ...], kind: Kind) -> bool:
-    return is_basic(kind) and Need.KILL in kind.needs and kind.among == nodes
 
 
 def _disconnects(nodes: tuple[int, ...], kind: Kind) -> bool:
@@ -100,72 +62,103 @@ def _disconnects(nodes: tuple[int, ...], kind: Kind) -> bool:
     return tuple(kind.needs) == (Ability.BREAK,) and bool(kind.links) and is_aimed
 
 
-def _draw_repeated_outage(outages: Sequence[str], situation: Situation) -> Drawn:
-    """Take the roles in turn. The run is longer than usual only if its load can be light."""
-    outage = situation.choices.pick(REPEATED_OUTAGE.name, outages)
-    drawn = Drawn(drawn_faults=(outage,), fault_order="repeated outage", trials=_OUTAGES)
-    return with_load(drawn, situation, rate=1.0, length_s=120.0)
-
-
-def _repeat(kinds: Sequence[str], settings: Settings, registry: Mapping[str, Kind]) -> Plan:
-    """Inject one kind again whenever the system has recovered, for up to a client's timeout."""
-    (name,), trials = kinds, settings.trials or 1
-    # The time before the first outage shows which calls are regular.
-    at = turn_s = settings.time_limit_s / (trials + 1)
-    random = stream(settings.seed, "plan")
-    kind, plan = registry[name], list[PlannedFault]()
-    targets: Iterator[Aim] = cycle(kind.among if kind.role is Role.NODE else [None])
-    longest_s = min(settings.timeout_s, turn_s)
-    for target in islice(targets, trials):
-        fault = PlannedFault(
-            kind=name,
-            start_s=round(at, 3),
-            length_s=seconds_between((MOMENT_S, longest_s), random),
-            target=target,
-            seed=new_seed(random),
-            awaits_recovery=True if plan else UNSET,
-        )
-        plan.append(fault)
-        at = fault.end_s + MOMENT_S
-    return tuple(plan)
-
-
-REPEATED_OUTAGE: Final = Recipe(
-    name="repeated outage",
-    faults=_outages_of_called_roles,
-    draw=_draw_repeated_outage,
-    schedule=_repeat,
-    length_min_s=2 * _OUTAGES,
-)
-"""For a service that only sometimes survives a reconnection, or leaks something in each.
-
-Its other instances would do its work, and a restart would cure it. This drill therefore takes one role
-away again and again, and never restarts the callers, so that their damage adds up.
-"""
-
-
 def _long_outages(situation: Situation) -> list[str] | None:
     """A service may promise to be back before its work expires, but must outlast what it calls."""
-    layout = situation.draft.system.topology.layout(situation.options.replicas)
-    kills = [kind for kind in situation.allowed if is_basic(kind) and Need.KILL in kind.needs]
-    killed = [layout.role_of(kind.among[0]) for kind in kills if kind.among]
-    names = [f"kill-for-minutes:{role}" for role in killed if role in layout.dependencies]
+    kills = [kind for kind in _kills(situation) if _hits_dependency(kind, situation)]
+    names = [f"kill-for-minutes:{situation.layout.role_of(kind.among[0])}" for kind in kills]
     names = [name for name in names if f"-{name}" not in situation.options.nemesis]
     return names if names and situation.allows("kill-for-minutes") else None
 
 
-LONG_OUTAGE: Final = Recipe(
-    name="long outage",
-    faults=_long_outages,
-    # The load is short, because the outage goes on after it.
-    draw=lambda outages, each: lasting(8.0, [each.choices.pick(FAULT, outages)], each),
-)
-"""For a service that gives up on its database or its queue, and never connects again."""
+def _of_connections(situation: Situation, *, at_calls: bool) -> list[str] | None:
+    """Return the faults that ask for runs of their own, and have a link between two roles to hit."""
+    return [
+        kind.name
+        for kind in situation.allowed
+        if Placement.OWN_RUNS in kind.placement and (Need.CALLS in kind.needs) == at_calls
+        if any(CLIENTS not in link for link in (*kind.links, *kind.possible_links))
+    ] or None
 
-LOCK_RACES_IN_STACK: Final = replace(
-    LOCK_RACES,
-    draw=lambda faults, each: with_load(
-        Drawn(drawn_faults=tuple(faults)), each, rate=50.0, length_s=4.0
-    ),
+
+def _deploys(situation: Situation) -> list[str] | None:
+    """Restart all services, over slow links on which their work takes a while."""
+    restarts = [kind for kind in situation.allowed if Need.TERMINATE in kind.needs]
+    names = [kind.name for kind in restarts if not _hits_dependency(kind, situation)]
+    slow = [kind.name for kind in situation.allowed if Placement.BEFORE_FAILOVER in kind.placement]
+    return [*names, *slow] if names else None
+
+
+def _across_midnight(_: Sequence[str], situation: Situation) -> PartialOptions:
+    """Take crashes, no faults, all faults and outages in turn. Each third run is long."""
+    has_timing = any(getattr(situation.options, name) for name in TIMING)
+    is_short = situation.length_max_s < schedules.MIDNIGHT_MIN_S
+    if situation.names_all_faults or has_timing or is_short:
+        return without(schedules.AT_MIDNIGHT, ["fault_order"])
+    drawn = schedules.AT_MIDNIGHT | {"time_limit_s": 55.0, "rate": 2.0}
+    if situation.turn % 3 == 2 and "time_limit_s" not in situation.draft.given:
+        # This run is almost idle. It also reaches midnight if the services need over 30 s to start.
+        drawn |= {"start_time": "23:58:30", "time_limit_s": 165.0, "rate": 0.5}
+    stops = [kind for kind in situation.mix if kind.among and stops_a_node(kind)]
+    outages = tuple(kind.name for kind in stops if not _hits_dependency(kind, situation))
+    # A run has only one midnight, and a crash of all nodes cannot miss the one with the job.
+    crashes = situation.in_mix(lambda kind: is_crash(kind) and kind.role is Role.CLUSTER)
+    variants: list[PartialOptions] = [
+        {"drawn_faults": tuple(crashes or outages)},
+        {"nemesis": ()},  # faults may keep a job from racing with the requests
+        {},
+        {"drawn_faults": outages},
+    ]
+    return drawn | variants[situation.turn % len(variants)]
+
+
+_alone: Final = partial(Recipe, conflicts=("max_unavailable_s",))
+"""Among other faults, a later restart would cure a service that hangs or has mixed up its responses,
+and a request that gets no response would be excused."""
+
+# fmt: off
+_TABLE: Final = (
+    # Work that is lost or done twice. A stack takes long to start, so a run has every fault.
+    Recipe("all faults",            24, faults=lambda run: None if run.names_all_faults else [],
+           conflicts=(), named=added, named_max=6),
+    # Bugs that the user suspects. The faults are short, so a run has more than one of a cluster.
+    Recipe("named faults",          24, faults=lambda run: [] if run.named else None,
+           pick=only_required, conflicts=(), named=lambda run: run.named, named_max=6),
+    # A service that survives only most reconnections. The callers never restart, so their damage
+    # adds up. If one outage in four breaks a worker, twelve break each of a few in most runs.
+    Recipe("repeated outage",       22, faults=_outages_of_called_roles,
+           pick=_one_in_turn("repeated outage"), load=_load(rate=1.0, length_s=120.0),
+           schedule=schedules.repeated, options={"fault_order": "repeated outage", "trials": 12},
+           length_min_s=24),
+    # A periodic job that runs twice, overlaps requests, or is interrupted. These runs also test the
+    # first start, because the saved set-up is from a later time than theirs.
+    Recipe("midnight",              13, faults=only(), load=_across_midnight,
+           options={"start_from": "nothing"}, requires=lambda run: run.options.virtual_time,
+           conflicts=(), named=lambda run: added(run) if run.names_all_faults else (), named_max=3),
+    # A service that gives up on its database. The load is short, as the outage goes on after it.
+    Recipe("long outage",           12, faults=_long_outages,
+           pick=_one_in_turn(FAULT), options={"time_limit_s": 8.0}),
+    # Races between the threads of a service. The run has the usual requests within a few seconds.
+    Recipe("lock races",            12, faults=only("stall-locks"),
+           load=_load(rate=50.0, length_s=4.0)),
+    # A client library that loses its place among the responses, or takes a part for the whole.
+    _alone("cut responses",          5, faults=partial(_of_connections, at_calls=True),
+           pick=_one_in_turn(FAULT), options={"time_limit_s": 20.0}),
+    # A service that waits on a connection with neither a timeout nor keepalives.
+    _alone("half-open connections",  4, faults=partial(_of_connections, at_calls=False),
+           pick=_one_in_turn(FAULT), options={"time_limit_s": 10.0}),
+    # A service that drops or repeats the work in its hands when it is asked to shut down.
+    _alone("deploys",                4, faults=_deploys, options={"time_limit_s": 20.0}),
+    # Concurrent requests that hang. Only in virtual time does a busy machine delay none of them.
+    Recipe("no faults",              4, faults=only(), load=_load(rate=100.0, length_s=3.0),
+           options={"nemesis": ()}, conflicts=(),
+           requires=lambda run: run.options.virtual_time and run.options.mixes_faults),
 )
-"""For races between the threads of a service. The run has the usual requests within a few seconds."""
+# fmt: on
+
+FOR_STACKS: Final = Repertoire(
+    steps=(_draw_usual_load,),
+    table=_TABLE,
+    # One run with all faults reaches only some of the calls.
+    opening=("all faults", "repeated outage", "midnight", "all faults"),
+    mix=ALL,
+)

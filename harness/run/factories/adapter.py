@@ -26,7 +26,7 @@ from gong.harness.faults.selection import SWARM
 from gong.harness.planning.declarations import Declared, declared_by
 from gong.harness.planning.faults import NO_CALLS, NO_MESSAGES, best_network, lacks_of_network
 from gong.harness.planning.options import PartialOptions, RunOptions, partial_options, validate
-from gong.harness.planning.recipes.repertoires import FOR_DATABASES
+from gong.harness.planning.recipes.servers import FOR_DATABASES
 from gong.harness.run.checks.findings import IF_FAILED, EndedRun, Finding, Level, findings
 from gong.harness.run.checks.first_loss import long_value_hints
 from gong.harness.run.checks.leftovers import leftover_hint

@@ -13,7 +13,7 @@ from gong.harness.faults.fault import Lacks, Need
 from gong.harness.formatting.secret_values import Variable
 from gong.harness.planning.faults import OF_PACKETS
 from gong.harness.planning.options import PartialOptions, RunOptions, Stage
-from gong.harness.planning.recipes.repertoires import FOR_STACKS
+from gong.harness.planning.recipes.stacks import FOR_STACKS
 from gong.harness.run.checks.application import (
     check_calls,
     check_refusals,

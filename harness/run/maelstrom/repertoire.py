@@ -6,7 +6,7 @@ from typing import Final
 from gong.harness.errors import as_input_error
 from gong.harness.planning.draft import Draft, draw_mix, draw_size, fit_size
 from gong.harness.planning.options import PartialOptions, RunOptions
-from gong.harness.planning.recipes.repertoires import FOR_PROTOCOLS
+from gong.harness.planning.recipes.servers import FOR_PROTOCOLS
 from gong.harness.run.factories.configuration import settings_of
 from gong.harness.run.maelstrom.options import CLIENTS_PER_NODE
 

@@ -48,6 +48,8 @@ def restated(options: RunOptions, given: PartialOptions) -> PartialOptions:
         del stored["write_once_keys"]
     if given.keys() & {"nemesis", "replicas"}:
         stored["drawn_faults"], stored["fault_order"], stored["trials"] = (), None, None
+    if given.keys() & {"nemesis", "replicas", "workload", "settings", "system"}:
+        stored["handover"] = None
     if "workload" in given:
         del stored["workload_file"]
     is_own = given.get("system", options.system) == OWN

@@ -115,7 +115,7 @@ def test_pytest_shows_the_failure_and_stores_nothing_private(job):
     folder, output, run = job
     assert output.count("E   AssertionError: NOT LINEARIZABLE") == 2, output
     assert f"{run}/report.html" in output
-    assert f"gong run --replay {run}" in output
+    assert f"gong replay {run}" in output
     (stored,) = (folder / "failures").iterdir()
     assert "CI_JOB_ID" in (folder / run / "report.html").read_text()
     assert "/" not in stored.read_text()

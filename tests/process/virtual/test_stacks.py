@@ -9,8 +9,7 @@ import pytest
 
 import gong
 from gong.harness.cluster.calls.journal import read_calls
-from gong.harness.planning.recipes.repertoires import FOR_STACKS
-from gong.harness.planning.recipes.stacks import REPEATED_OUTAGE
+from gong.harness.planning.recipes.stacks import FOR_STACKS
 from gong.harness.timeline.faults import faults_of
 from gong.harness.virtual.supervisor import why_not
 from gong.history import load
@@ -76,7 +75,7 @@ def test_a_correct_shop_survives_its_faults_and_its_workers_are_restarted(run):
 
 
 def test_a_repeated_outage_waits_until_a_slow_worker_is_back(run, monkeypatch):
-    only = replace(FOR_STACKS, table={REPEATED_OUTAGE: FOR_STACKS.table[REPEATED_OUTAGE]})
+    only = replace(FOR_STACKS, table=[r for r in FOR_STACKS.table if r.name == "repeated outage"])
     monkeypatch.setattr("gong.harness.run.factories.stack.FOR_STACKS", only)
     worker = gong.Service(["sh", "-c", 'sleep 5; exec "$@"', "sh", *SHOP, "worker"])
     stack = shop(worker=worker, env={"LEASE_S": "2"}, settle_s=20)

@@ -2,9 +2,11 @@
 
 import json
 
+import msgspec
 import pytest
 
 from gong.harness.faults.coverage.crashes import POINT_FAULTS
+from gong.harness.faults.coverage.handover import Handover
 from gong.harness.run.launch import launch
 from gong.harness.run.preparation import prepare, prepare_replay
 from gong.harness.virtual.supervisor import why_not
@@ -96,6 +98,18 @@ def test_only_the_victim_is_on_both_sides(tmp_path):
     events = map(json.loads, (finished.path / "history.jsonl").read_text().splitlines())
     values = [each.get("value") or {} for each in events if each.get("process") == "nemesis"]
     writing, crash, *_, reading = (each for each in values if each.get("starts") == 2)
+    assert finished.result["injections"] == sum("starts" in each for each in values) > 4
     cut_in_both = {*writing["cut"]} & {*reading["cut"]}
     assert len(cut_in_both) == 2
     assert not any(crash["node"] in link for link in cut_in_both)
+
+
+def test_a_run_that_takes_over_a_survey_strikes_at_once_and_repeats(tmp_path):
+    first = run(tmp_path, "Maintained", "sole-witness", trials=3)
+    handover = msgspec.convert(first.result["handover"], Handover)
+    second = run(tmp_path, "Maintained", "sole-witness", trials=2, handover=handover)
+    second.assert_passed()
+    assert '"survey"' in (first.path / "plan.json").read_text()
+    assert '"survey"' not in (second.path / "plan.json").read_text()
+    assert injected(second.result) - injected(first.result)
+    assert launch(prepare_replay(second.path, {})).result["replay"] == "identical"

@@ -1,8 +1,10 @@
 """Searches whose runs are only planned. No server starts, and each run passes."""
 
+from collections import Counter
 from typing import NamedTuple
 
 import gong
+from gong.harness.faults.coverage.handover import Handover
 from gong.harness.planning import variation
 from gong.harness.planning.costs import Costs
 from gong.harness.planning.memory import RECIPE, recipe_of, with_injected
@@ -54,7 +56,7 @@ def planned_search(
 
 def _result_of(run, cpu_s, faults_max):
     options = run.options
-    faults = dict.fromkeys(kinds_in_time(run)[:faults_max], 1)
+    faults = dict(Counter(kinds_in_time(run)[:faults_max]))
     return RunResult(
         outcome="passed",
         faults=faults,
@@ -63,6 +65,7 @@ def _result_of(run, cpu_s, faults_max):
         seconds=_length_s(options),
         cluster_size=options.replicas,
         cpu_s=cpu_s,
+        handover=Handover(amounts={"seed": options.seed}) if options.trials else None,
     )
 
 
@@ -71,10 +74,11 @@ def kinds_in_time(run):
     return [fault.kind for fault in run.plan if fault.start_s <= run.options.time_limit_s]
 
 
-def run_of(chosen, monkeypatch, test, **given):
+def run_of(name, monkeypatch, test, **given):
     """Prepare a run of one recipe, or return None if that does not suit."""
 
-    def choose(_, situation):
+    def choose(repertoire, situation):
+        chosen = next(each for each in repertoire.table if each.name == name)
         if not chosen.suits(situation):
             raise LookupError
         situation.choices.note(RECIPE, [chosen.name], chosen.name)

@@ -41,6 +41,7 @@ MAY_NAME_FAULTS = (
     "faults/coverage/housekeeping.py",
     "faults/exclusions.py",  # these two know which kinds contain others
     "faults/selection.py",
+    "planning/groups.py",  # it ranks the faults for a short search
     "planning/recipes/",
     "faults/strategies/old_plans.py",  # it converts stored plans
     "report/declared.py",  # it interprets histories that have only names

@@ -2,13 +2,11 @@
 
 import ast
 from collections.abc import Sequence
-from dataclasses import fields
 from pathlib import Path
 from typing import get_type_hints
 
 import gong.harness
 from gong.harness.planning.options import TYPES, PartialOptions
-from gong.harness.planning.recipe import Drawn
 
 HARNESS = Path(gong.harness.__file__).parent
 USUAL_NAMES = {"given", "chosen", "recommended"}
@@ -17,11 +15,6 @@ USUAL_NAMES = {"given", "chosen", "recommended"}
 def test_a_job_can_ask_for_each_option_with_its_declared_type():
     with_commas = dict.fromkeys(("nemesis", "hosts"), str | Sequence[str])
     assert get_type_hints(PartialOptions) == {**TYPES, **with_commas}
-
-
-def test_a_recipe_draws_only_options():
-    for each in fields(Drawn):
-        assert each.type | None == TYPES[each.name] | None
 
 
 def looked_up_names(node):

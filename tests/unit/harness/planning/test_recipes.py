@@ -1,6 +1,7 @@
 """The chooser, with recipes that exist only here, so that no test depends on gong's tuning."""
 
 from collections import Counter
+from dataclasses import replace
 
 import pytest
 
@@ -8,7 +9,7 @@ import gong
 from gong.harness.faults.plan import PlannedFault
 from gong.harness.planning.costs import Costs
 from gong.harness.planning.memory import Experience, Spent, untried_note
-from gong.harness.planning.recipe import Drawn, Recipe, Repertoire, Weights, only
+from gong.harness.planning.recipe import Recipe, Repertoire, only
 from gong.harness.run.factories import adapter
 from gong.harness.run.job import Job
 from gong.harness.run.preparation import prepare, prepare_job
@@ -20,10 +21,7 @@ __all__ = ["capable_machine"]  # an automatic fixture
 
 
 def made(name, fault="pause", **more):
-    def draw(faults, _):
-        return Drawn(drawn_faults=tuple(faults), time_limit_s=3.0)
-
-    return Recipe(name=name, faults=only(fault), draw=draw, **more)
+    return Recipe(name, 0, only(fault), options={"time_limit_s": 3.0}, **more)
 
 
 LARGE, SMALL, RARE = map(made, ("large", "small", "rare"))
@@ -33,7 +31,7 @@ WEIGHTS = {LARGE: 6, SMALL: 3, RARE: 1}
 @pytest.fixture
 def use(monkeypatch):
     def use(weights, **more):
-        table = {each: Weights(*[weight] * 4) for each, weight in weights.items()}
+        table = [replace(each, weights=weight) for each, weight in weights.items()]
         repertoire = Repertoire(steps=(all_faults,), table=table, **more)
         monkeypatch.setattr(adapter, "FOR_DATABASES", repertoire)
 
@@ -67,7 +65,7 @@ def test_jobs_that_start_together_choose_as_one_job_would(use):
 @pytest.mark.parametrize("jobs", [1, 4])
 def test_a_search_begins_with_the_suitable_recipes_of_its_opening(use, jobs):
     a, b, c = made("a"), made("b", "upgrade"), made("c")
-    use(WEIGHTS | {a: 0, b: 0, c: 0}, opening=(a, b), opening_with_leader=(c, a))
+    use(WEIGHTS | {a: 0, b: 0, c: 0}, opening=("a", "b"), opening_with_leader=("c", "a"))
     names = search(8, jobs=jobs)
     assert names[:3] == ["a", "c", "a"]
     assert not {"a", "b", "c"} & set(names[3:])

@@ -10,9 +10,6 @@ import gong
 from gong.harness.errors import InputError
 from gong.harness.faults.execution.full_minutes import wait_for_full_minute_s
 from gong.harness.faults.kinds import KINDS
-from gong.harness.planning.recipes import calendar
-from gong.harness.planning.recipes.staggered import STAGGERED_OUTAGES
-from gong.harness.planning.recipes.storage_drills import HOUSEKEEPING, SOLE_WITNESS
 from gong.harness.run.job import Job
 from gong.harness.run.preparation import prepare
 from gong.harness.search.planning import try_out
@@ -37,7 +34,7 @@ def drawn(monkeypatch):
 ERRORS = {"disk-write-error", "disk-sync-error", "disk-read-error"}
 
 
-@pytest.mark.parametrize("recipe", [SOLE_WITNESS, HOUSEKEEPING], ids=lambda each: each.name)
+@pytest.mark.parametrize("recipe", ["sole witness", "housekeeping"])
 @pytest.mark.parametrize(
     ("nemesis", "faults"),
     [
@@ -53,7 +50,7 @@ ERRORS = {"disk-write-error", "disk-sync-error", "disk-read-error"}
     ],
 )
 def test_a_storage_drill_has_only_the_faults_that_the_test_allows(drawn, recipe, nemesis, faults):
-    run, drill = drawn(recipe, nemesis=nemesis), recipe.name.replace(" ", "-")
+    run, drill = drawn(recipe, nemesis=nemesis), recipe.replace(" ", "-")
     assert (run and {*run.kinds[drill].faults()}) == faults
     if run:
         assert [each.kind for each in run.plan] == [drill] * run.options.trials
@@ -61,7 +58,7 @@ def test_a_storage_drill_has_only_the_faults_that_the_test_allows(drawn, recipe,
 
 
 def test_a_storage_drill_keeps_the_options_that_the_test_has_given(drawn):
-    options = drawn(HOUSEKEEPING, replicas=5, keys=30, time_limit_s=20.0).options
+    options = drawn("housekeeping", replicas=5, keys=30, time_limit_s=20.0).options
     assert (options.replicas, options.time_limit_s) == (5, 20)
     assert options.keys + options.write_once_keys == 30
 
@@ -75,15 +72,15 @@ def test_a_drill_refuses_maintenance_that_the_adapter_lacks():
 
 
 def test_each_further_run_for_housekeeping_writes_more_and_waits_longer(drawn):
-    first = drawn(HOUSEKEEPING).options
-    later = drawn(HOUSEKEEPING, already_tried=("focus: housekeeping",) * 3).options
+    first = drawn("housekeeping").options
+    later = drawn("housekeeping", already_tried=("focus: housekeeping",) * 3).options
     assert later.drill_writes > 3 * first.drill_writes
     assert later.time_limit_s > first.time_limit_s
 
 
 @pytest.mark.parametrize("seed", range(3))
 def test_a_node_that_has_just_returned_is_favoured_while_another_is_still_behind(drawn, seed):
-    plan = drawn(STAGGERED_OUTAGES, seed, replicas=5).plan
+    plan = drawn("staggered outages", seed, replicas=5).plan
     assert len(plan) >= 6
     for first, second, star in zip(plan[::3], plan[1::3], plan[2::3], strict=True):
         favoured, other = (first, second) if star.target == first.target else (second, first)
@@ -93,22 +90,19 @@ def test_a_node_that_has_just_returned_is_favoured_while_another_is_still_behind
 
 
 def test_staggered_outages_need_five_nodes_and_respect_exclusions(drawn):
-    assert drawn(STAGGERED_OUTAGES) is None
-    run = drawn(STAGGERED_OUTAGES, replicas=5, nemesis="all,-partition")
+    assert drawn("staggered outages") is None
+    run = drawn("staggered outages", replicas=5, nemesis="all,-partition")
     assert [name for name, _ in groupby(f.kind for f in run.plan[:3])] == ["kill", "kill-leader"]
 
 
-@pytest.mark.parametrize(
-    ("recipe", "test"),
-    [(calendar.PERIODIC_JOBS, gong.Test(STACK, LOAD)), (calendar.DAILY_MAINTENANCE, None)],
-)
-def test_some_runs_cross_midnight_but_keep_a_given_start_time(drawn, recipe, test):
+@pytest.mark.parametrize("test", [gong.Test(STACK, LOAD), None])
+def test_some_runs_cross_midnight_but_keep_a_given_start_time(drawn, test):
     for seed in range(4):
-        options = drawn(recipe, seed, test).options
+        options = drawn("midnight", seed, test).options
         hours, minutes, seconds = map(int, options.start_time.split(":"))
         assert 0 < 86_400 - (hours * 3600 + minutes * 60 + seconds) < options.time_limit_s - 10
-    assert drawn(recipe, 0, test, start_time="02:59").options.start_time == "02:59"
-    assert drawn(recipe, 0, test, virtual_time=False) is None
+    assert drawn("midnight", 0, test, start_time="02:59").options.start_time == "02:59"
+    assert drawn("midnight", 0, test, virtual_time=False) is None
 
 
 def test_a_search_of_a_stack_crosses_midnight_with_and_without_faults():

@@ -30,7 +30,7 @@ def test_only_the_first_failing_run_is_kept(runs, gong):
     done = gong(*SEARCH, "--search=60", "--json")
     result = json.loads(done.out)
     assert (done.code, result["runs"], kept()) == (1, 3, ["kv-3", "latest"])
-    assert result["replay"] == "gong run --replay runs/kv-3"
+    assert result["replay"] == "gong replay runs/kv-3"
     assert result["tracebacks"] == "runs/kv-3/errors.txt"
     assert json.loads(Path("runs/latest/result.json").read_text()) == result
 

@@ -1,0 +1,22 @@
+"""What one run of a drill passes to the next, so that it continues instead of beginning again.
+
+It is an option of the next run, and only guides the choice of steps. A replay has the stored steps.
+"""
+
+from msgspec import Struct
+from msgspec.structs import replace
+
+
+class Handover(Struct, frozen=True, kw_only=True, omit_defaults=True):
+    """The fields have the meanings of those in `FaultStats` and in `Survey`."""
+
+    styles: dict[str, int] = {}
+    catch_ups_s: tuple[float, ...] = ()
+    turns: tuple[tuple[str, bool, int], ...] = ()
+    points: dict[str, dict[str, int]] = {}
+    amounts: dict[str, float] = {}
+    seen: dict[str, int] = {}
+
+    def without_survey(self) -> "Handover":
+        """Leave out the crash points, which depend on the workload and the settings."""
+        return replace(self, points={}, amounts={}, seen={})

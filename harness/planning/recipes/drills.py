@@ -1,0 +1,193 @@
+"""Decide when a search may perform a drill, and give it as many trials as a run can afford.
+
+The first run of a drill estimates the cost of a trial. Later runs take what the trials have really cost,
+which includes the set-up and gong's file system. Each continues where the last one of its size has ended.
+"""
+
+from collections.abc import Callable, Sequence
+from functools import partial
+from typing import Final
+
+from gong.harness.faults.drills.catching_up import WRITES
+from gong.harness.faults.drills.quorums import RESETS, STEPS
+from gong.harness.faults.drills.storage import GROUPS, SoleWitness
+from gong.harness.faults.drills.work import BATCH
+from gong.harness.faults.fault import Kind
+from gong.harness.planning.episodes.plans import FAILOVER_S
+from gong.harness.planning.named_faults import nemesis_with
+from gong.harness.planning.options import PartialOptions, without
+from gong.harness.planning.recipes.profile import Profile
+from gong.harness.planning.situation import Situation
+from gong.harness.workloads.write_once import WRITE_ONCE_WORKLOADS
+
+_TRIAL_S: Final = 10.0
+"""The length of a trial with elections that take about a second. A time limit allows for much slower
+ones, because the run ends with its last trial."""
+_STORAGE_TRIAL_S, _STORAGE_RUN_S = 15.0, 120.0
+"""The time limit for each trial, and for a run with few trials, a survey and a slow restart."""
+_LARGE: Final = 2
+"""On gong's file system, a request with a large value costs about as much as this many others."""
+_WRITES_MAX: Final = 8000
+"""That is about 60 MB. The history holds each value several times, and its check must load it."""
+_OWN_WRITES_MAX: Final = 500
+"""A longer history of a user's model might stay undecided."""
+_SIZES: Final = 8
+"""After so many runs of growing size, a search begins with a small one again."""
+_IDLE_MAX_S: Final = 330.0
+"""PostgreSQL's checkpoints and Redis's snapshots are five minutes apart."""
+_NEW_SURVEY_SHARE: Final = 1 / 3
+"""The share of the runs that give up a survey in order to try other settings."""
+_before_trials: Final = partial(Profile, rate=(30, 50), length_s=10, clients=(4,), maintenance=0)
+"""The load before the first trial. A drill calls the maintenance by itself."""
+
+
+def named(drill: str) -> Callable[[Situation], list[Kind]]:
+    """Return the `named` of the recipe that performs a drill."""
+    return lambda situation: [kind for kind in situation.named if kind.name == drill]
+
+
+def may_own_keys(situation: Situation) -> bool:
+    """Return whether gong may add keys to the workload, and make their values large."""
+    is_own = situation.draft.system.test.own_workload is not None
+    return situation.options.workload in WRITE_ONCE_WORKLOADS and not is_own
+
+
+def _trials(situation: Situation, operations: int, seconds: float, *, starts: int = 0) -> int:
+    """Return how many trials of this size a run can afford."""
+    costs, nodes = situation.choices.memory.costs, situation.options.replicas
+    trial_s = costs.of(operations=operations, starts=starts, node_seconds=nodes * seconds)
+    if last := situation.last_drill:
+        trial_s = last.trial_s or trial_s
+    # A trial may miss its aim, and the search is undecided if a named drill has had no effect.
+    return max(2 if situation.required else 1, round(costs.allowance_s(nodes) / trial_s))
+
+
+def _sized(
+    drawn: PartialOptions, situation: Situation, trials: int, *, length_s: float, keys: int
+) -> PartialOptions:
+    """Replace the length and the number of new keys, unless they are fixed and so were not drawn."""
+    options, last = situation.options, situation.last_drill
+    sizes = PartialOptions(time_limit_s=length_s, write_once_keys=keys)
+    common = PartialOptions(replicas=options.replicas, clients=options.clients, trials=trials)
+    common["handover"] = last.handover.without_survey() if last else None
+    return common | drawn | without(sizes, sizes.keys() - drawn.keys())
+
+
+def _standing_in(drill: str, left_out: Sequence[str], situation: Situation) -> PartialOptions:
+    """If the test has only named faults, limit the drill to their effects."""
+    if not situation.names_all_faults or situation.required:
+        return {}
+    names = nemesis_with([situation.registry[drill]], situation.options)
+    return {"nemesis": tuple(dict.fromkeys((*names, *(f"-{name}" for name in left_out))))}
+
+
+def of_quorums(situation: Situation) -> list[str] | None:
+    """Require that the test allows all partitions, or names them or the drill."""
+    drill = situation.registry["thin-quorums"]
+    has_partitions = situation.names_all_faults and "partition" in situation.options.named_faults
+    is_allowed = drill in (*situation.named, *situation.allowed)
+    return [drill.name] if is_allowed or (has_partitions and situation.available([drill])) else None
+
+
+def thin_quorums(faults: Sequence[str], situation: Situation) -> PartialOptions:
+    """Mostly take five nodes. Among three, one too few for a majority is the leader alone."""
+    situation = situation.with_nodes(3 if situation.turn % 4 == 2 else 5)
+    # Many requests hang, and each occupies a client.
+    profile = _before_trials(rate=(20, 30), clients=(12,), keys=(2, 3), fits_transactions=True)
+    resets = situation.available([situation.registry[RESETS]])
+    left_out = [kind.name for kind in resets if kind not in situation.named]
+    drawn = profile(faults, situation) | _standing_in(faults[0], left_out, situation)
+    trials = min(_trials(situation, 25 * STEPS, _TRIAL_S), 4)  # one of each style
+    keys = 2 * situation.options.replicas * STEPS * trials
+    return _sized(drawn, situation, trials, length_s=3 * _TRIAL_S * trials, keys=keys)
+
+
+def of_snapshots(situation: Situation) -> list[str] | None:
+    """Require keys that the drill may own, and an adapter that says how to get snapshots."""
+    drill, declared = situation.registry["catching-up"], situation.draft.declared
+    has_snapshots = declared is not None and (declared.maintenance or declared.settings)
+    is_useful = has_snapshots and may_own_keys(situation) and drill in situation.allowed
+    return [drill.name] if is_useful or drill in situation.named else None
+
+
+def catching_up(faults: Sequence[str], situation: Situation) -> PartialOptions:
+    """Take three nodes, and the settings with which they compact their logs."""
+    situation = situation.with_nodes(3)
+    drawn = _before_trials(rate=(10, 20), clients=(6,), has_all_settings=True)(faults, situation)
+    trials = min(_trials(situation, WRITES + 6 * BATCH, _TRIAL_S), 5)  # one of each style
+    return _sized(drawn, situation, trials, length_s=4 * _TRIAL_S * trials, keys=3 * BATCH * trials)
+
+
+def of_storage(name: str, situation: Situation) -> list[str] | None:
+    """Require that the test allows one of the drill's faults, or names one or the drill."""
+    drill = situation.registry[name]
+    assert isinstance(drill, type) and issubclass(drill, SoleWitness)  # noqa: PT018
+    if drill not in situation.named and situation.length_max_s < _STORAGE_TRIAL_S:
+        return None  # the run would end during the survey, which is no fault
+    if drill in situation.named or (drill in situation.allowed and drill.faults()):
+        return [name]
+    has_faults = {*drill.faults()} & {*_named_at_points(situation)}
+    return [name] if has_faults and situation.available([drill]) else None
+
+
+def sole_witness(faults: Sequence[str], situation: Situation) -> PartialOptions:
+    """Spend the allowance on trials. Most runs take over a survey, and the settings that it had."""
+    situation = _with_few_nodes(situation)
+    choices, last = situation.choices, situation.last_drill
+    drawn = _before_trials(has_main_workload=True)(faults, situation)
+    # An average trial has two starts, about six batches of requests, and a failover.
+    trials = min(_trials(situation, 6 * BATCH * _LARGE, FAILOVER_S, starts=2), 60)
+    if last and last.handover.amounts and choices.random.random() >= _NEW_SURVEY_SHARE:
+        drawn |= situation.draft.repeat(last.choices) | {"handover": last.handover}
+    else:
+        trials = max(3, round(trials * 3 / 4))  # the first is the survey
+    writes = min(2 * SoleWitness.writes, _writes(situation, 1 / 8) / _LARGE)
+    return _at_points(drawn, situation, max(2, trials), writes, idle_s=0)
+
+
+def housekeeping(faults: Sequence[str], situation: Situation) -> PartialOptions:
+    """Spend half of the allowance on writes and a quarter on waiting, and more in each further run."""
+    situation, growth = _with_few_nodes(situation), 1 + situation.turn % _SIZES
+    costs, nodes = situation.choices.memory.costs, situation.options.replicas
+    idle_s = min(_IDLE_MAX_S, growth / 4 * costs.allowance_s(nodes) / (nodes * costs.node_second_s))
+    trials = min(growth * _trials(situation, 24 * BATCH * _LARGE, 4 * FAILOVER_S, starts=8), 60)
+    drawn, writes = _before_trials()(faults, situation), _writes(situation, growth / 2) / _LARGE
+    return _at_points(drawn, situation, 1 + max(2, trials), writes, idle_s=idle_s)
+
+
+def bulk_data(faults: Sequence[str], situation: Situation) -> PartialOptions:
+    """Spend the allowance on writes, and more in each further run."""
+    situation = _with_few_nodes(situation)
+    writes = min(_WRITES_MAX, round(_writes(situation, 1 + situation.turn % _SIZES)))
+    drawn = _before_trials()(faults, situation) | {"drill_writes": writes}
+    return _sized(drawn, situation, 1, length_s=_STORAGE_RUN_S, keys=writes)
+
+
+def _writes(situation: Situation, allowances: float) -> float:
+    costs = situation.choices.memory.costs
+    return allowances * costs.allowance_s(situation.options.replicas) / costs.operation_s
+
+
+def _at_points(
+    drawn: PartialOptions, situation: Situation, trials: int, writes: float, *, idle_s: float
+) -> PartialOptions:
+    is_own = situation.draft.system.test.own_workload is not None
+    writes = max(BATCH, round(min(writes, _OWN_WRITES_MAX if is_own else _WRITES_MAX)))
+    wanted = {name for fault in _named_at_points(situation) for name in (fault, *GROUPS[fault])}
+    left_out = [name for name in SoleWitness.optional if name not in wanted]
+    drawn |= _standing_in(drawn["drawn_faults"][0], left_out, situation) | {"drill_writes": writes}
+    length_s = max(_STORAGE_RUN_S, _STORAGE_TRIAL_S * trials, float(round(3 * idle_s)))
+    return _sized(drawn, situation, trials, length_s=length_s, keys=writes + 3 * BATCH * trials)
+
+
+def _with_few_nodes(situation: Situation) -> Situation:
+    """A trial tests one node, so take three nodes and one in turn, if the system has these sizes."""
+    has_named = situation.names_all_faults or situation.required
+    may_be_alone = not has_named and "network" not in situation.draft.given
+    return situation.with_nodes(1 if situation.turn % 2 and may_be_alone else 3)
+
+
+def _named_at_points(situation: Situation) -> list[str]:
+    """Return the faults at crash points that the test is limited to. A plain `kill` needs no disk."""
+    names = {*situation.options.named_faults} - {"kill"} if situation.names_all_faults else set()
+    return [fault for fault, groups in GROUPS.items() if not names.isdisjoint((fault, *groups))]

@@ -1,0 +1,49 @@
+"""How a search sizes the runs of a drill, and what each passes to the next."""
+
+from itertools import pairwise
+
+import pytest
+
+from gong.harness.faults.drills.drill import handover_of, take_over
+from gong.harness.faults.interface import FaultStats
+from gong.harness.planning.costs import Costs
+from gong.harness.planning.memory import by_subject
+from tests.support.harness.planned_searches import planned_search
+from tests.support.harness.varied_systems import Cluster, Declaring, capable_machine
+
+__all__ = ["capable_machine"]  # an automatic fixture
+
+pytestmark = pytest.mark.slow
+
+
+@pytest.mark.parametrize(
+    ("drill", "trial_s"),
+    [("sole-witness", 0.4), ("sole-witness", 3), ("catching-up", 5), ("thin-quorums", 5)],
+)
+def test_the_trials_fill_the_allowance_of_a_run_whatever_they_cost(drill, trial_s):
+    def cpu_s(run):
+        return 2 + trial_s * run.options.trials
+
+    runs, _ = planned_search(Cluster, 7, cpu_s=cpu_s, nemesis=drill, replicas=3)
+    for run in runs[3:]:
+        assert 0.7 <= cpu_s(run) / Costs().allowance_s(3) <= 1.2
+
+
+def test_a_run_takes_over_a_survey_only_with_its_workload_and_its_settings():
+    runs, _ = planned_search(Declaring, 20, nemesis="sole-witness", replicas=3)
+    pairs = [(a.options, b.options) for a, b in pairwise(runs) if b.options.handover.amounts]
+    assert 6 < len(pairs) < 19
+    for earlier, later in pairs:
+        assert (later.workload, later.settings) == (earlier.workload, earlier.settings)
+        noted = by_subject(dict(later.choices))["setting"]
+        assert (*filter(noted.get, noted),) == later.settings
+    assert len({run.options.settings for run in runs}) > 1
+
+
+def test_the_next_run_continues_the_turns_but_gets_no_survey_that_has_led_nowhere():
+    first, second = FaultStats(styles=["install"], catch_ups_s=[0.5]), FaultStats()
+    first.survey.turns["kill", False] = first.survey.amounts["compact"] = 1
+    take_over(handover_of(first), second)
+    assert (second.styles, second.catch_ups_s) == (["install"], [0.5])
+    assert (second.survey.turns, second.survey.amounts) == (first.survey.turns, {})
+    assert handover_of(FaultStats()) is None
