@@ -1,17 +1,21 @@
 """Keep an `async with` block open in the Trio thread while the caller is in a block of its own.
 
-Cancellation crosses in both directions. An exception in the caller's block cancels the Trio block.
+Cancellation crosses in both directions. An exception in the caller's block ends the Trio block.
 If the context manager cancels the Trio block, the caller is cancelled too, and then gets the
 exception of the context manager, if there is one.
 """
 
-from contextlib import AbstractAsyncContextManager
+from contextlib import AbstractAsyncContextManager, suppress
 from typing import Any
 
 import trio
 
 from gong.node.bridge.callers import BlockingCaller, Disarm, Signal
 from gong.node.bridge.thread import Job, TrioThread
+
+
+class _CallerFailed(Exception):
+    """Stands in for the caller's exception, which stays in its own thread."""
 
 
 class Block:
@@ -25,17 +29,21 @@ class Block:
         self._entered_or_done = thread.caller.signal()
         self._cancelled = thread.caller.signal()
         self._leave = trio.Event()
+        self._has_failed = False
         self._job = Job(self._hold, thread.caller.signal(), self._entered_or_done)
 
     async def _hold(self) -> None:
-        async with self._manager as value:
-            self._values.append(value)
-            self._entered_or_done.set()
-            try:
-                await self._leave.wait()
-            except trio.Cancelled:
-                self._cancelled.set()
-                raise
+        with suppress(_CallerFailed):
+            async with self._manager as value:
+                self._values.append(value)
+                self._entered_or_done.set()
+                try:
+                    await self._leave.wait()
+                except trio.Cancelled:
+                    self._cancelled.set()
+                    raise
+                if self._has_failed:
+                    raise _CallerFailed
 
     async def enter(self) -> Any:  # noqa: ANN401
         """Return the value of the context manager."""
@@ -57,14 +65,16 @@ class Block:
     async def exit(self, error: BaseException | None) -> bool:
         """Wait until the Trio block has ended, and return whether to suppress `error`."""
         is_own = self._disarm(error)
-        if error is None or is_own:
+        self._has_failed = isinstance(error, Exception)
+        is_orderly = error is None or is_own or self._has_failed
+        if is_orderly:
             self._thread.post(self._leave.set)
         else:
             self._cancel()
         interruption = await self._wait_ended()
         if self._outranks(interruption or (None if is_own else error)):
             self._job.result()
-        if interruption is not None and (error is None or is_own or isinstance(error, Exception)):
+        if interruption is not None and is_orderly:
             raise interruption
         return is_own
 
