@@ -32,6 +32,8 @@ class Opening(Generic[T, BlockingT]):
     """The error of a call after the end of the block."""
     cut_short: type[Exception]
     """The error of a call that the end of the block has cancelled."""
+    proxy: type[Proxy] = Proxy
+    """The proxy for asyncio."""
     _block: OutermostBlock | None = field(default=None, init=False)
 
     async def __aenter__(self) -> T:
@@ -40,7 +42,7 @@ class Opening(Generic[T, BlockingT]):
         # Importing asyncio would slow down the start of all other programs.
         from gong.node.bridge.asyncio_caller import AsyncioCaller  # noqa: PLC0415
 
-        return cast("T", Proxy(*await self._enter(AsyncioCaller())))
+        return cast("T", self.proxy(*await self._enter(AsyncioCaller())))
 
     async def __aexit__(
         self,

@@ -19,7 +19,7 @@ T = TypeVar("T")
 
 
 class Owned:
-    """Marks a class whose methods must run in the Trio thread.
+    """Marks a class that needs a proxy when a block or an ordinary method returns it.
 
     Other threads read its attributes and properties directly, so those must not call Trio. If it is
     awaitable, it also needs `is_done` and `result()`.
@@ -43,15 +43,9 @@ class Proxy:
             if name.startswith("__"):
                 raise AttributeError(name)
             value = getattr(self._target, name)
-            if isroutine(value) or iscoroutinefunction(value):
+            if isroutine(value):
                 method = vars(self)[name] = _method(value, self._thread)
                 return method
-            if isinstance(value, Owned):
-                # Keep the proxy, and thereby its methods, for as long as the value is the same.
-                kept = vars(self).get(f"proxy of {name}")
-                if kept is None or kept._target is not value:  # noqa: SLF001
-                    kept = vars(self)[f"proxy of {name}"] = _exported(value, self._thread)
-                return kept
             return value
 
         def __setattr__(self, name: str, value: object) -> None:
@@ -105,18 +99,24 @@ async def _timeout(seconds: float) -> AsyncIterator[None]:
 
 def _method(function: Callable[..., Any], thread: TrioThread) -> Callable[..., Any]:
     async def awaiting(*arguments: object, **named: object) -> Any:
-        result = await thread.call(thread.job(partial(function, *arguments, **named)))
-        return _exported(result, thread) if isinstance(result, Owned) else result
-
-    def blocking(*arguments: object, **named: object) -> Any:
-        return finish(awaiting(*arguments, **named))
+        return await thread.call(thread.job(partial(function, *arguments, **named)))
 
     def plain(*arguments: object, **named: object) -> Any:
         return _exported(thread.call_plain(partial(function, *arguments, **named)), thread)
 
     if not iscoroutinefunction(function):
         return wraps(function)(plain)
-    return wraps(function)(blocking if isinstance(thread.caller, BlockingCaller) else awaiting)
+    return for_caller(wraps(function)(awaiting), thread)
+
+
+def for_caller(function: Callable[..., Any], thread: TrioThread) -> Callable[..., Any]:
+    """Return an async function that awaits only `thread`, in the form that the caller needs."""
+
+    @wraps(function)
+    def blocking(*arguments: object, **named: object) -> Any:
+        return finish(function(*arguments, **named))
+
+    return blocking if isinstance(thread.caller, BlockingCaller) else function
 
 
 def _exported(value: object, thread: TrioThread) -> Any:

@@ -420,9 +420,7 @@ async def open_log(
     name: str = "log",
     timing: Timing = Timing(),  # noqa: B008 - it is frozen
 ) -> AsyncIterator[ReplicatedLog]:
-    """Run one replica of a replicated log for the duration of a block.
-
-    Use `async with` under Trio or asyncio, and a plain `with` in blocking code.
+    """Run one replica of a replicated log during an `async with` or a plain `with` block.
 
     `members` maps each replica's id to its address as HOST:PORT, and must be the same in all
     processes. `me` is the id of this replica. Its durable state is stored under `directory`, which

@@ -1,6 +1,6 @@
 """`Member`: what an application holds of a replicated object."""
 
-from collections.abc import AsyncIterator, Awaitable, Callable
+from collections.abc import AsyncIterator, Awaitable, Callable, Coroutine
 from contextlib import asynccontextmanager, suppress
 from dataclasses import dataclass
 from typing import Any, NoReturn
@@ -8,6 +8,7 @@ from typing import Any, NoReturn
 import trio
 
 from gong.node.outcomes import Rejected
+from gong.node.replicated.calls import Calls
 from gong.node.replicated.host import Host
 
 
@@ -24,10 +25,10 @@ class Lead:
 class Methods:
     """Has an async function for each public method of the replicated class, and nothing else."""
 
-    def __init__(self, host: Host) -> None:
-        vars(self).update({name: _method(host, name) for name in host.calls.methods})
+    def __init__(self, calls: Calls, perform: Callable[..., Awaitable[bytes]]) -> None:
+        vars(self).update({name: _method(calls, perform, name) for name in calls.methods})
 
-    def __getattr__(self, name: str) -> Callable[..., Awaitable[Any]]:
+    def __getattr__(self, name: str) -> Callable[..., Coroutine[Any, Any, Any]]:
         raise AttributeError(
             f"the replicated object has no public method {name!r}; it has {', '.join(vars(self))}"
         )
@@ -38,12 +39,14 @@ class Methods:
         )
 
 
-def _method(host: Host, name: str) -> Callable[..., Awaitable[Any]]:
-    calls, is_read = host.calls, name in host.calls.read_only
+def _method(
+    calls: Calls, perform: Callable[..., Awaitable[bytes]], name: str
+) -> Callable[..., Awaitable[Any]]:
+    is_read = name in calls.read_only
 
     async def method(*arguments: object, **named: object) -> object:
         body = calls.encode(name, arguments, named)
-        return calls.result(await host.perform(body, is_read=is_read))
+        return calls.result(await perform(body, is_read=is_read))
 
     method.__name__, method.__qualname__ = name, f"{calls.name}.{name}"
     method.__doc__ = getattr(calls.kind, name).__doc__
@@ -57,7 +60,7 @@ class Member:
         self._host = host
         self.me = me
         """The id of this member."""
-        self.object = Methods(host)
+        self.object = Methods(host.calls, host.perform)
         """The shared object: `await replica.object.METHOD(…)` calls one of its public methods."""
 
     @property

@@ -16,6 +16,7 @@ from gong.node.embedded.arguments import check_name, member_addresses
 from gong.node.errors import ClassMismatch, ConfigError, Diverged, NodeError, NotEncodable
 from gong.node.outcomes import Rejected
 from gong.node.protocols.registry import OBJECT_PROTOCOL
+from gong.node.replicated.bridged import bridged_member
 from gong.node.replicated.calls import CREATE, Calls
 from gong.node.replicated.host import NOT_DETERMINISTIC, Host
 from gong.node.replicated.member import Member
@@ -32,6 +33,7 @@ from gong.node.types import Address, ReplicaId
 from gong.node.wire.messages import COMMAND_BYTES_MAX
 
 
+@bridged_member
 @asynccontextmanager
 async def open_replicated(
     kind: type,
@@ -49,7 +51,7 @@ async def open_replicated(
     metrics: str | None = None,
     types: Iterable[type] = (),
 ) -> AsyncIterator[Member]:
-    """Run one member of a replicated object for the duration of the block.
+    """Run one member of a replicated object during an `async with` or a plain `with` block.
 
     A member without data first asks all the others whether the object exists. The block runs during
     that time, and calls wait.

@@ -3,6 +3,10 @@
 # ruff: noqa: PT012, TID251 - these tests are about blocks outside Trio
 
 import asyncio
+import signal
+import subprocess
+import sys
+from contextlib import ExitStack, suppress
 from random import Random
 
 import pytest
@@ -14,8 +18,10 @@ from gong.harness.cluster.network.ports import free_ports
 from gong.node.embedded import LogClosed
 from gong.node.errors import StorageError
 from gong.node.runtime.persistence.journal import Journal
+from gong.node.settings import Timing
 from tests.support.node.loops import nothing_left, on_asyncio
-from tests.support.processes import TIMEOUT_S, running_cluster
+from tests.support.paths import ROOT
+from tests.support.processes import TIMEOUT_S, running_cluster, started
 
 pytestmark = pytest.mark.process
 
@@ -104,3 +110,119 @@ async def test_a_failing_disk_reaches_the_owner_of_a_log(tmp_path, monkeypatch):
         assert log.read(1) == entry
         break_disk(patch)
         log.propose(b"not safe")
+
+
+class Notes:
+    def __init__(self):
+        self.notes = []
+
+    def add(self, notes):
+        self.notes += notes
+        return len(self.notes)
+
+    @gong.read_only
+    def at(self, index):
+        return self.notes[index]
+
+
+def open_notes(members, me, directory, **options):
+    return gong.open_replicated(
+        Notes, members, me=me, directory=directory, timeout_s=TIMEOUT_S, **options
+    )
+
+
+@on_asyncio
+async def test_an_asyncio_member_and_a_blocking_one_share_an_object(tmp_path):
+    members = addresses(2)
+    async with open_notes(members, 1, tmp_path) as replica:
+        with open_notes(members, 2, tmp_path) as blocking:
+            change = asyncio.create_task(replica.changed(0))
+            assert blocking.object.add(["first"]) == await change == 1
+
+            notes = ["second"]
+            calls = asyncio.gather(*(replica.object.add(notes) for _ in range(50)))
+            await asyncio.sleep(0)
+            notes.clear()  # the calls have begun, so they do not see this
+            assert sorted(await calls) == [*range(2, 52)]
+            assert blocking.changed(50) == blocking.version == 51
+            assert blocking.call("at", index=1) == await replica.call("at", 1) == "second"
+            with pytest.raises(IndexError):
+                blocking.object.at(99)
+            with pytest.raises(AttributeError, match="it has add, at"):
+                blocking.object.remove()
+    with pytest.raises(gong.Rejected):
+        await replica.object.add(["late"])
+
+
+@on_asyncio
+async def test_a_task_is_cancelled_when_its_member_loses_the_lead(tmp_path):
+    members, leaders = addresses(2), asyncio.Queue()
+
+    async def work(me):
+        async with open_notes(members, me, tmp_path) as replica, replica.leading() as lead:
+            leaders.put_nowait(me)
+            await asyncio.Future()
+        return lead
+
+    async with asyncio.TaskGroup() as group:
+        tasks = {me: group.create_task(work(me)) for me in members}
+        leader = await leaders.get()
+        tasks[3 - leader].cancel()
+    assert tasks[leader].result().is_lost
+
+
+@nothing_left()
+def test_a_thread_is_cancelled_when_its_member_loses_the_lead(tmp_path):
+    members = addresses(2)
+    timing = Timing(election_timeout_ticks=100)  # so that the first leader stays
+    with ExitStack() as first, ExitStack() as second:
+        stacks = {1: first, 2: second}
+        replicas = {
+            me: stacks[me].enter_context(open_notes(members, me, tmp_path, timing=timing))
+            for me in members
+        }
+        replicas[1].object.add([])
+        leader = replicas[replicas[1].leader]
+        with leader.timeout(TIMEOUT_S), leader.leading() as lead:
+            stacks[3 - leader.me].close()
+            leader.sleep(2 * TIMEOUT_S)
+        assert lead.is_lost
+
+
+@on_asyncio
+async def test_a_failing_disk_ends_a_loop_that_retries_its_calls(tmp_path, monkeypatch):
+    members = addresses(1)
+    with pytest.raises(StorageError, match="broke"), monkeypatch.context() as patch:
+        async with open_notes(members, 1, tmp_path) as replica:
+            while True:
+                with suppress(gong.ClientError):
+                    async with replica.leading():
+                        await replica.object.add([1])
+                        break_disk(patch)
+    with (
+        pytest.raises(StorageError, match="broke"),
+        monkeypatch.context() as patch,
+        open_notes(members, 1, tmp_path) as replica,
+    ):
+        while True:
+            with suppress(gong.ClientError), replica.leading():
+                replica.object.add([1])
+                break_disk(patch)
+
+
+@pytest.mark.parametrize("library", ["trio", "asyncio", "uvloop", "blocking"])
+async def test_ctrl_c_leaves_nothing_behind(tmp_path, library):
+    if library == "uvloop":
+        pytest.importorskip(library)
+    program = [sys.executable, "-W", "error", "-m", "tests.support.programs.interrupted_member"]
+    command = [*program, library, tmp_path, *addresses(3).values()]
+    pipes = {"stdout": subprocess.PIPE, "stderr": subprocess.STDOUT}
+    with trio.fail_after(TIMEOUT_S):
+        async with started(command, cwd=ROOT, **pipes) as process:
+            said = b""
+            async for chunk in process.stdout:
+                said += chunk
+                if chunk.endswith(b"!"):
+                    process.send_signal(signal.SIGINT)
+            assert said.decode() == "interrupt me!" * 6
+            assert await process.wait() == 0
