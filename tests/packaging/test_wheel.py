@@ -13,12 +13,14 @@ import sys
 import sysconfig
 import textwrap
 import venv
+from importlib.util import find_spec
 from pathlib import Path, PurePosixPath
 from zipfile import ZipFile
 
 import pytest
 
 from tests.support.needed import is_missing
+from tests.support.node.web_example import sell_seats
 
 pytestmark = pytest.mark.slow
 
@@ -150,6 +152,12 @@ def test_a_cluster_runs_from_the_wheel(gong: Path, tmp_path: Path) -> None:
     result = json.loads(run(gong, "run", *options, cwd=tmp_path))
     assert result["verdict"] == "linearizable"
     assert (tmp_path / "runs" / "latest" / "report.html").exists()
+
+
+async def test_a_fastapi_application_replicates_an_object(gong: Path, tmp_path: Path) -> None:
+    if not (find_spec("fastapi") and find_spec("uvicorn")):
+        is_missing("pip install -r examples/shop/requirements.txt")
+    await sell_seats(gong.parent / "python", tmp_path)
 
 
 THEIRS = {
