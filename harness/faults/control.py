@@ -181,6 +181,11 @@ class ClusterControl(FaultRecord):
         """Return the node's wall clock."""
         return self._run.clocks[self._run.host_of(node)]
 
+    @property
+    def has_clocks(self) -> bool:
+        """Whether `clock` works even if the fault does not have `Need.CLOCK`."""
+        return bool(self._run.clocks)
+
     def running(self, *nodes: int) -> list[int]:
         """Return those of the nodes whose servers are running."""
         self._validate(nodes)

@@ -28,4 +28,6 @@ def effects_of(fault: PlannedFault) -> set[str]:
                 effects.add("kill-all" if how == "kill" else "power-cut-all")
         elif step.kind == "fail":
             effects.add(str(options.get("fault")))
+        elif options.get("stalls"):
+            effects |= {"stall-threads", "pause"}
     return effects | {each for name in effects for each in _WITHIN.get(name, ())}

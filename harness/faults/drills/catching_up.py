@@ -6,6 +6,7 @@ so that only that follower can win the next election.
 """
 
 from collections.abc import Iterator, Sequence
+from contextlib import ExitStack
 from functools import partial
 from itertools import product
 from random import Random
@@ -34,6 +35,9 @@ _RACING_MAX: Final = 10
 """The writes of each key while a snapshot is taken."""
 _SETTLE_SHARE: Final = 0.02
 """Within this share of the client's timeout, a healthy cluster has applied a write on all nodes."""
+_FOR_STALLS: Final = ("pause", "stall-threads")
+_STALL_ONE_IN, _STALL_MAX_S = 10, 0.01
+"""In virtual time, a small snapshot takes almost no time. Stalled threads let writes overtake it."""
 _STYLES: Final = {
     "install": (),
     "restart with retries": ("kill", "kill-all", "partition-clients"),
@@ -50,7 +54,7 @@ class CatchingUp(Drill):
     needs = (Need.REQUESTS, Need.KILL, Need.CLIENT_LINKS, Ability.CUT)
     nodes_min, variant_of, family = 3, "partition", "partition"
     affects = "reads from a node that had caught up"
-    optional = ("kill", "kill-all", "partition-clients", "break")
+    optional = ("kill", "kill-all", "partition-clients", "break", *_FOR_STALLS)
 
     @property
     def actions(self) -> Actions:
@@ -82,7 +86,8 @@ class CatchingUp(Drill):
             yield step("change", count=WRITES)
         else:
             yield step("change", count=0)
-        yield step("snapshot", withholds=withholds)
+        may_stall = cluster.has_clocks and {*_FOR_STALLS}.isdisjoint(self.left_out)
+        yield step("snapshot", withholds=withholds, stalls=may_stall and not withholds)
         if style.startswith("install"):
             usual_s = median(stats.catch_ups_s or [self.ledger.timeout_s])
             wait_s = round(usual_s * (random.random() if style.endswith("crash") else 1), 3)
@@ -157,7 +162,9 @@ class CatchingUp(Drill):
             for _ in range(_WRITERS):
                 filling.start_soon(fill)
 
-    async def _snapshot(self, cluster: ClusterControl, random: Random, *, withholds: bool) -> None:
+    async def _snapshot(
+        self, cluster: ClusterControl, random: Random, *, withholds: bool, stalls: bool = False
+    ) -> None:
         """Call the maintenance while writes go on, or while their responses are withheld."""
         keys, methods = self._keys[2::3], cluster.stats.survey.maintenance
         # gong cannot know which method takes a snapshot, and only the last snapshot counts.
@@ -168,12 +175,18 @@ class CatchingUp(Drill):
             for key in keys:
                 self._retries.start_soon(self.ledger.extend, self._server, key)
             await self._settle()
-        for name in names if withholds else names[:-1]:
-            await self._maintain(name, random)
-        if not withholds and await self._find_server(self._others(), random):
-            await self._race(keys, names[-1:], random)
+            for name in names:
+                await self._maintain(name, random)
+            return
+        with ExitStack() as stalling:
+            for node in cluster.nodes if stalls and cluster.has_clocks else ():
+                cluster.clock(node).starve(_STALL_ONE_IN, _STALL_MAX_S)
+                stalling.callback(cluster.clock(node).end_starvation)
+            for method in names or [""]:
+                if await self._find_server(self._others(), random):
+                    await self._race(keys, method, random)
 
-    async def _race(self, keys: Sequence[Any], names: Sequence[str], random: Random) -> None:
+    async def _race(self, keys: Sequence[Any], name: str, random: Random) -> None:
         """Call a method when the writes are in full flow. Without one, the server takes its own time."""
         is_flowing, is_over, began = trio.Event(), trio.Event(), trio.current_time()
 
@@ -188,7 +201,7 @@ class CatchingUp(Drill):
         async with trio.open_nursery() as writing:
             for key in keys:
                 writing.start_soon(write, key)
-            for name in names:
+            if name:
                 if keys:
                     await is_flowing.wait()
                 # Just after a response, the server would have no write that it is about to apply.

@@ -114,7 +114,7 @@ def catching_up(faults: Sequence[str], situation: Situation) -> PartialOptions:
     """Take three nodes, and the settings with which they compact their logs."""
     situation = situation.with_nodes(3)
     drawn = _before_trials(rate=(10, 20), clients=(6,), has_all_settings=True)(faults, situation)
-    trials = min(_trials(situation, WRITES + 6 * BATCH, _TRIAL_S), 5)  # one of each style
+    trials = min(_trials(situation, WRITES + 6 * BATCH, _TRIAL_S), 10)  # two of each style
     return _sized(drawn, situation, trials, length_s=4 * _TRIAL_S * trials, keys=3 * BATCH * trials)
 
 

@@ -52,8 +52,8 @@ async def open_testbed(system: SystemFactory, context: RunContext) -> AsyncItera
     options, run = context.options, context.directory.path.absolute()
     nodes = range(1, options.replicas + 1)
     with_clock = context.confined.get(Need.CLOCK, nodes if Need.CLOCK in context.needs else ())
-    if system.topology.advances_clocks and options.virtual_time:
-        with_clock = nodes  # the wait for an application's work may advance them
+    if options.virtual_time and (system.topology.advances_clocks or Need.REQUESTS in context.needs):
+        with_clock = nodes  # the wait for a stack's work advances them, and a drill stalls threads
     with_disk = system.node_names(options) if Need.DISK in context.needs else ()
     places = {node: run / "data" / name for node, name in enumerate(with_disk, start=1)}
     places = {node: places[node] for node in context.confined.get(Need.DISK, places)}

@@ -7,8 +7,10 @@ from pathlib import Path
 import pytest
 
 from benchmarks.scoreboard.hashicorp import adapter
+from gong.harness.faults.exclusions import effects_of
 from gong.harness.run.launch import launch
 from gong.harness.run.preparation import prepare, prepare_replay
+from gong.harness.run.stored.directory import RunDirectory
 from gong.harness.virtual.supervisor import why_not
 from tests.support.needed import is_missing
 
@@ -26,10 +28,10 @@ def _server():
     subprocess.run(["sh", Path(adapter.__file__).with_name("build.sh")], check=True)
 
 
-def run(out, name, trials, *left_out):
+def run(out, name, trials, *left_out, kept=10):
     options = {"system": f"{adapter.__file__}:{name}", "nemesis": ("catching-up", *left_out)}
     options |= {"virtual_time": True, "seed": 1, "rate": 15, "clients": 18, "time_limit_s": 200}
-    options |= {"settings": ("snapshot-count=10",), "trials": trials, "out": out}
+    options |= {"settings": (f"snapshot-count={kept}",), "trials": trials, "out": out}
     return launch(prepare(options))
 
 
@@ -41,14 +43,22 @@ def test_a_follower_that_has_installed_a_snapshot_serves_a_deleted_key(tmp_path)
 
 def test_a_retry_spans_a_snapshot_that_lacks_its_session(tmp_path):
     explanation = run(tmp_path, "no-sessions", 5).result["counterexample"]["explanation"]
-    assert "Duplicate write" in explanation
+    assert "append" in explanation
+    assert "catching-up" in explanation
+
+
+def test_writes_overtake_a_snapshot_that_shares_its_data(tmp_path):
+    finished = run(tmp_path, "snapshot-race", 8, "-partition-clients", kept=100)
+    assert finished.result["verdict"] == "not-linearizable"
 
 
 def test_the_correct_server_passes_without_a_crash_that_is_left_out_and_the_run_repeats(tmp_path):
-    finished = run(tmp_path, "hashicorp", 2, "-kill")
+    finished = run(tmp_path, "hashicorp", 2, "-kill", "-pause")
     finished.assert_passed()
     assert finished.result["bites"]["catching-up"] >= 1
     assert finished.result["restarts"] == 0
+    plan = RunDirectory(finished.path).read_plan()
+    assert not {"pause", "kill"} & {k for each in plan for k in effects_of(each)}
     logs = "".join(log.read_text() for log in finished.path.glob("logs/*.log"))
     assert logs.count("Installed remote snapshot") >= 2
     assert launch(prepare_replay(finished.path, {})).result["replay"] == "identical"
