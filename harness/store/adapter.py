@@ -10,9 +10,11 @@ from typing import ClassVar
 import trio
 
 from gong.clients import Client, KvClient, Rejected, open_client
+from gong.clients.connection import CannotConnect, ask_status
 from gong.harness.cluster.interface import MAIN, Node, System
 from gong.harness.cluster.network.interface import CLIENTS
 from gong.harness.store.cluster import LocalCluster
+from gong.node.protocols.registry import find_protocol
 from gong.node.types import Address, ReplicaId
 
 
@@ -61,6 +63,21 @@ class OwnStore(System):
         with trio.CancelScope(shield=True):  # the task sends the client in its first step
             client = await receive.receive()
         return _Client(client, nodes, lifetime)
+
+    async def leads(self, node: Node) -> bool:
+        """Return whether the replica reports that it is the leader."""
+        try:
+            status = await ask_status(Address(node.host, node.port()), node.run_id, timeout_s=2)
+        except CannotConnect:
+            return False
+        return status.role == "leader"
+
+    @classmethod
+    def implements(cls, method: str) -> bool:
+        """A protocol without a leader has no `leads`."""
+        if method == "leads":
+            return find_protocol(cls.protocol).has_leader
+        return super().implements(method)
 
     def _open_client(
         self, node: Node, replicas: list[Address]

@@ -18,6 +18,7 @@ from gong.harness.cluster.disk.mount import Disk
 from gong.harness.cluster.hooks import missing_hooks
 from gong.harness.cluster.hosts.network import NO_CLIENT_LINKS, HostNetwork
 from gong.harness.cluster.interface import Node
+from gong.harness.cluster.leadership import wait_leaders
 from gong.harness.cluster.network.interface import CLIENTS, Ability, hits_of
 from gong.harness.cluster.network.partitions import apart, cut_links
 from gong.harness.cluster.nodes import SystemCluster
@@ -32,7 +33,7 @@ from gong.harness.faults.interface import ActiveFault
 from gong.harness.faults.record import FaultRecord
 from gong.harness.planning.faults import select_faults
 from gong.harness.streams import stream
-from gong.harness.testing.errors import Misuse, NotJudged
+from gong.harness.testing.errors import Misuse, NoAnswer, NotJudged
 from gong.harness.testing.recording import Marks
 from gong.harness.testing.verdict import ManualRun
 from gong.harness.workloads import Gate
@@ -101,6 +102,21 @@ class ManualFaults:
     def node(self, node: int = 1) -> Node:
         """Return the node as clients reach it, with its address, ports and data directory."""
         return self.cluster.client_places[node - 1]
+
+    async def leader(self, *, timeout_s: float = 30.0) -> int:
+        """Wait until exactly one running, unpaused node claims to lead, and return its number.
+
+        A leader that has just been isolated may still be that node.
+
+        Raises:
+            NoAnswer: no node, or more than one, has claimed to lead for `timeout_s`.
+        """
+        if not self.cluster.system.implements("leads"):
+            raise Misuse("cannot tell which node leads: the adapter must implement `leads`")
+        with trio.move_on_after(timeout_s):
+            (node,) = await wait_leaders(self.cluster, lambda leaders: len(leaders) == 1)
+            return node
+        raise NoAnswer(f"no single node has claimed to lead within {timeout_s:g} s")
 
     @asynccontextmanager
     async def inject(

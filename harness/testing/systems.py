@@ -106,6 +106,12 @@ class BlockingSystem:
     inject = _held(RunningSystem.inject)
     load = _held(RunningSystem.load)
 
+    def leader(self, *, timeout_s: float = 30.0) -> int:
+        """Wait for a leader, and return its number. See `RunningSystem.leader`."""
+        __tracebackhide__ = True
+        node: int = self._loop.run(self._running.leader, timeout_s=timeout_s)
+        return node
+
     def client(self, node: int = 1, *, model: str | None = None) -> Any:  # noqa: ANN401
         """Return a client of the adapter whose calls are checked. See `RunningSystem.client`.
 

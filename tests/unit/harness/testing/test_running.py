@@ -12,7 +12,7 @@ import trio
 import gong
 from gong.harness.adapters import Node, System
 from gong.harness.cluster.nodes import SystemCluster, open_system
-from gong.harness.testing.errors import Misuse, NotJudged
+from gong.harness.testing.errors import Misuse, NoAnswer, NotJudged
 from gong.harness.testing.recording import SharedRecording
 from gong.harness.testing.running import numbered_from
 from gong.harness.timeline.bands import read_faults
@@ -204,6 +204,24 @@ async def test_an_impossible_fault_is_refused(tmp_path, mock_clock, fault, messa
     async with running(InMemory(), tmp_path, mock_clock) as store:
         with pytest.raises(Misuse, match=message):
             await store.inject(fault).__aenter__()
+
+
+async def test_the_leader_is_the_only_unpaused_node_that_claims_to_lead(tmp_path, mock_clock):
+    class BothLead(InMemory):
+        async def leads(self, _node):
+            return True
+
+    async with running(BothLead(), tmp_path, mock_clock) as store:
+        with pytest.raises(NoAnswer, match="within 2 s"):
+            await store.leader(timeout_s=2)
+        store.pause(1)
+        assert await store.leader() == 2
+
+
+async def test_the_leader_needs_the_help_of_the_adapter(tmp_path, mock_clock):
+    async with running(InMemory(), tmp_path, mock_clock) as store:
+        with pytest.raises(Misuse, match="implement `leads`"):
+            await store.leader()
 
 
 async def pause_all(store):
