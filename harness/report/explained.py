@@ -101,7 +101,7 @@ class Branching(Struct, kw_only=True):
             "budget": "The budget ran out, so the search is incomplete.",
             "interrupt": "The search was interrupted.",
             "divergence": "The search ended because branches did not repeat the run up to their "
-            "moment. `gong run --replay` says what has changed.",
+            "moment. `gong replay` says what has changed.",
         }
         return [*said, *([endings[self.stopped_by]] if self.stopped_by else [])]
 

@@ -103,6 +103,21 @@ def test_the_timeline_labels_faults_and_processes_and_fits_a_phone(hands: Hands)
     assert hands.look("document.documentElement.scrollWidth") <= 390
 
 
+def test_the_rows_of_the_counterexample_come_first(hands: Hands) -> None:
+    cited = hands.look(
+        "[...document.querySelectorAll('#operations td:nth-child(2)')].map(td => td.textContent)"
+    )
+    # A process has the row of the one that it replaces.
+    clients = sorted({int(process.split()[1]) % 20 for process in cited})
+    assert clients != list(range(len(clients)))
+    hands.look(
+        "(window.texts = [], CanvasRenderingContext2D.prototype.fillText = t => texts.push(t))"
+    )
+    hands.press("0")
+    rows = [int(text.split()[1]) for text in hands.look("texts") if text.startswith("process ")]
+    assert rows[: len(clients)] == clients
+
+
 def test_the_latency_of_an_operation_can_be_hidden(hands: Hands) -> None:
     chart = "document.getElementById('latency').toDataURL()"
     before = hands.look(chart)

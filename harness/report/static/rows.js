@@ -57,8 +57,9 @@ function arrange(grouping) {
       (i) => operations.end[i],
     ).sort(),
   );
+  const cited = new Set(counterexample.map(nameOf)); // these rows come first, so that they need no scrolling
   shown.rows = [...byName.entries()]
-    .sort(([a], [b]) => a.localeCompare(b, undefined, { numeric: true }))
+    .sort(([a], [b]) => cited.has(b) - cited.has(a) || a.localeCompare(b, undefined, { numeric: true }))
     .map(([name, members]) => ({ name, lanes: inLanes(members), top: 0 }));
   shown.lanes = 0;
   shown.laneOf = new Int32Array(operations.count).fill(-1); // counted over all rows
