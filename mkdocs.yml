@@ -39,14 +39,7 @@ plugins:
 
 nav:
   - Home: index.md
-  - Test an application:
-      - applications/tutorial.md
-      - applications/compose.md
-      - applications/images.md
-      - applications/test-templates.md
-      - applications/stacks.md
-      - applications/stand-ins.md
-      - applications/call-faults.md
+  - tutorial.md
   - Test a database:
       - databases/tutorial.md
       - Guides:
@@ -61,6 +54,14 @@ nav:
           - databases/adapters.md
           - databases/systems.md
           - databases/workloads.md
+  - Test an application:
+      - applications/tutorial.md
+      - applications/compose.md
+      - applications/images.md
+      - applications/test-templates.md
+      - applications/stacks.md
+      - applications/stand-ins.md
+      - applications/call-faults.md
   - Check a history:
       - histories/tutorial.md
       - Guides:
@@ -87,7 +88,6 @@ nav:
       - running/pytest.md
       - running/ci.md
       - running/suites.md
-      - running/dask.md
   - Faults:
       - faults/injecting.md
       - faults/drills.md
@@ -104,7 +104,6 @@ nav:
       - store/multi-dispatch.md
       - store/replicated-log.md
       - store/operating.md
-      - store/cluster-id.md
       - store/tls.md
       - store/backup.md
   - Reference:

@@ -1,35 +1,41 @@
 """Make the README's picture of a report: `python docs/tools/report_picture.py`.
 
-This performs the README's first run, in which the shop charges an order twice, and takes a screenshot
-of the report. It needs chromium, and what the README installs for the shop.
+This takes a screenshot of the timeline of `runs/latest`, so first perform the README's first run, and
+copy its output into the README. It needs chromium.
 """
 
 import os
+import re
 import subprocess
-import sys
 import tempfile
 from pathlib import Path
 
-README = Path(__file__).parents[2] / "README.md"
 PICTURE = Path(__file__).parents[1] / "figures" / "report.png"
 
 BROWSER = (
     "chromium", "--headless", "--disable-gpu", "--disable-quic", "--no-first-run",
     "--disable-background-networking", "--disable-component-update", "--disable-sync",
-    "--hide-scrollbars", "--window-size=1280,640",
+    "--hide-scrollbars", "--window-size=1100,500", "--force-device-scale-factor=1.5",
     *(["--no-sandbox"] if os.geteuid() == 0 else []),  # Chromium refuses to run as root otherwise
 )  # fmt: skip
 
 
+ONLY_THE_TIMELINE = """<style>
+header, main > :not(#timeline), #timeline h2, #count, #details, #charts, #panels, .legend, .note { display: none; }
+.workbench { display: block; }
+body { padding: 6px 12px; }
+</style>"""
+
+
 def main() -> None:
-    """Write the picture, and print the output of the run."""
+    """Write the picture."""
+    page = Path("runs/latest/report.html").read_text("utf-8")
+    # The page's security policy would refuse another style.
+    page = re.sub(r"<meta http-equiv.*>", "", page, count=1)
     with tempfile.TemporaryDirectory() as scratch:
-        Path(scratch, "examples").symlink_to(README.with_name("examples"))
-        shown = next(line for line in README.read_text().splitlines() if line.startswith("$ gong"))
-        run = [sys.executable, "-m", *shown.split()[1:]]
-        if subprocess.run(run, cwd=scratch, check=False).returncode != 1:  # noqa: S603 - a fixed command
-            sys.exit("the run found no violation; try again")
-        report = Path(scratch, "runs", "latest", "report.html").as_uri()
+        copy = Path(scratch, "report.html")
+        copy.write_text(page.replace("</head>", f"{ONLY_THE_TIMELINE}</head>", 1), "utf-8")
+        report = copy.as_uri()
         shot = [*BROWSER, f"--user-data-dir={scratch}/profile", f"--screenshot={PICTURE}", report]
         subprocess.run(shot, check=True, capture_output=True)  # noqa: S603 - a fixed command
 

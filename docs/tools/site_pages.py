@@ -39,6 +39,12 @@ def with_site_links(markdown: str, source: str) -> str:
     return LINK.sub(moved, markdown)
 
 
+def public_modules() -> list[str]:
+    """Return the modules that the API reference declares to be public."""
+    _, table = (ROOT / "docs/api.md").read_text("utf-8").split("## Public modules")
+    return re.findall(r"(?m)^\| `([\w.]+)`", table)
+
+
 def broken_links() -> list[str]:
     """List the links to files that the site lacks. Zensical checks only the links to pages."""
     return [
@@ -64,6 +70,8 @@ def main() -> None:
                 target.write_text(with_site_links(path.read_text("utf-8"), source), "utf-8")
             else:
                 shutil.copyfile(path, target)
+    with (PAGES / "api.md").open("a", encoding="utf-8") as page:  # mkdocstrings fills these in
+        page.writelines(f"\n## {module}\n\n::: {module}\n" for module in public_modules())
     if broken := broken_links():
         sys.exit("\n".join(broken))
 

@@ -18,6 +18,7 @@ from typing import Final, NamedTuple
 import msgspec
 
 from gong.harness import workloads
+from gong.harness.cli.listing import USUAL
 from gong.harness.containers.differences import DIFFERENCES
 from gong.harness.faults import KINDS, Need, Role
 
@@ -151,10 +152,11 @@ def arguments(reference: str) -> str:
     return _table(["Argument", "Default", "Meaning"], rows)
 
 
-def faults() -> str:
-    """List the built-in kinds of fault, with their needs other than kills and pauses."""
-    rows = []
-    for name, kind in KINDS.items():
+def faults(which: str) -> str:
+    """List the "usual" or the "other" kinds of fault, with their needs besides kills and pauses."""
+    rows, usual = [], USUAL["faults"]
+    for name in usual if which == "usual" else (name for name in KINDS if name not in usual):
+        kind = KINDS[name]
         needs = [Need.LEADER, *kind.needs] if kind.role is Role.LEADER else kind.needs
         named = {need.name for need in needs if need not in (Need.KILL, Need.PAUSE)}
         needed = ", ".join(sorted(named)).lower().replace("_", " ")
@@ -184,6 +186,26 @@ def functions(package: str, *modules: str) -> str:
     return _table(["Function", "Effect"], rows)
 
 
+def summaries(module: str, *names: str) -> str:
+    """List these classes and functions of a module, and the parameters that a function requires."""
+    rows = []
+    for name in names:
+        value, usage = getattr(resolve_name(module), name), name
+        if inspect.isfunction(value):
+            every = inspect.signature(value).parameters.values()
+            required = [
+                f"{each.name}=" if each.kind is each.KEYWORD_ONLY else each.name
+                for each in every
+                if each.default is each.empty
+                and each.kind not in (each.VAR_POSITIONAL, each.VAR_KEYWORD)
+            ]
+            if len(required) < len(every):
+                required.append("…")
+            usage += f"({', '.join(required)})"
+        rows.append([f"`{module}.{usage}`", _summary(value.__doc__)])
+    return _table(["Name", "Purpose"], rows)
+
+
 def container_differences() -> str:
     """List the known differences between gong's containers and Docker's."""
     return _table(["Subject", "Docker", "gong"], DIFFERENCES)
@@ -194,6 +216,7 @@ TABLES: Final[dict[str, Callable[..., str]]] = {
     "fields": fields,
     "arguments": arguments,
     "functions": functions,
+    "summaries": summaries,
     "faults": faults,
     "container-differences": container_differences,
     "workloads": built_in_workloads,

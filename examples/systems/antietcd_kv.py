@@ -2,9 +2,9 @@
 
 This needs `npm install --global antietcd@1.3.1`.
 
-gong run examples/systems/antietcd_kv.py --search 300                    reads of single keys
-gong run examples/systems/antietcd_kv.py:prefix_reads --search 300       reads of key prefixes
-gong run examples/systems/antietcd_kv.py:quiet_elections --search 300    elections without writes
+gong search examples/systems/antietcd_kv.py --time 300                    reads of single keys
+gong search examples/systems/antietcd_kv.py:prefix_reads --time 300       reads of key prefixes
+gong search examples/systems/antietcd_kv.py:quiet_elections --time 300    elections without writes
 """
 
 import json

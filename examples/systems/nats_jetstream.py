@@ -2,11 +2,11 @@
 
 This needs `nats-server` and `pip install nats-py==2.17.0`.
 
-gong run nats_jetstream.py --search 600            puts, and reads confirmed by conditional publishes
-gong run nats_jetstream.py:scaling --search 600    the same, while the number of replicas changes
-gong run nats_jetstream.py:purging --search 60     purges that keep the last message of a subject
-gong run nats_jetstream.py:racing --search 60      publishes that expect the last message's ID
-gong run nats_jetstream.py:chained --search 60     the same, but the ID is never wrong
+gong search nats_jetstream.py --time 600            puts, and reads confirmed by conditional publishes
+gong search nats_jetstream.py:scaling --time 600    the same, while the number of replicas changes
+gong search nats_jetstream.py:purging --time 60     purges that keep the last message of a subject
+gong search nats_jetstream.py:racing --time 60      publishes that expect the last message's ID
+gong search nats_jetstream.py:chained --time 60     the same, but the ID is never wrong
 """
 
 import json

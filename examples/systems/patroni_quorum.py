@@ -2,8 +2,8 @@
 
 This needs `etcd`, PostgreSQL's programs on PATH, and `pip install patroni[etcd3,psycopg3]==4.1.5`.
 
-gong run patroni_quorum.py --search 600                 `synchronous_mode: quorum`
-gong run patroni_quorum.py:synchronous --search 600     `synchronous_mode: on`
+gong search patroni_quorum.py --time 600                 `synchronous_mode: quorum`
+gong search patroni_quorum.py:synchronous --time 600     `synchronous_mode: on`
 
 PostgreSQL can show a commit before it is replicated, so each key is written once and read only
 after the last fault.

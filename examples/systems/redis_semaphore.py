@@ -3,8 +3,8 @@
 This needs `redis-server`, and `npm install redis-semaphore@5.8.0 ioredis@6` in this directory or
 in one above it.
 
-gong run examples/systems/redis_semaphore.py --search 300          RedlockSemaphore
-gong run examples/systems/redis_semaphore.py:mutex --search 300    RedlockMutex
+gong search examples/systems/redis_semaphore.py --time 300          RedlockSemaphore
+gong search examples/systems/redis_semaphore.py:mutex --time 300    RedlockMutex
 
 The servers sync every write and have correct clocks, as the Redlock algorithm requires.
 """

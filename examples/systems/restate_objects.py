@@ -3,7 +3,7 @@
 This needs `npm install --global @restatedev/restate-server@1.8.1` and
 `pip install restate-sdk==1.5.5 hypercorn`.
 
-gong run restate_objects.py --search 600
+gong search restate_objects.py --time 600
 
 Clients repeat a failed request on another node, with the same idempotency key. Appends pass through
 a second service, and therefore often from one partition to the other. The services run in gong's

@@ -3,8 +3,8 @@
 This needs Node.js 14, for which the binding of ZeroMQ is prebuilt, and
 `npm install zmq-raft@0.5.0 debug@4` in this directory or in one above it.
 
-gong run examples/systems/zmq_raft_lists.py --search 300
-gong run examples/systems/zmq_raft_lists.py:lost_responses --search 300
+gong search examples/systems/zmq_raft_lists.py --time 300
+gong search examples/systems/zmq_raft_lists.py:lost_responses --time 300
 """
 
 import json

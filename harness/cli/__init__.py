@@ -14,21 +14,11 @@ from typing import Final
 import click
 
 from gong.harness.cli.guesses import hint_for_command, hint_for_option
-from gong.harness.cli.short_help import add_short_help, is_short
+from gong.harness.cli.short_help import add_short_help, is_short, short_help
 from gong.harness.errors import InputError as InputError, as_input_error
 from gong.harness.exit_codes import ExitCode as ExitCode, exit_code_of
 from gong.harness.formatting.terminal import echo
 
-_OF_THE_STORE: Final = {
-    "node": "Run a replica in the foreground.",
-    "master": "Run the registry of replicas in the foreground.",
-    "kv": "Read or write a key in a running cluster.",
-    "admin": "Inspect, reconfigure, back up or restore a cluster.",
-    "simplesvr": "Run a replicated log with a line protocol in the foreground.",
-    "bench": "Measure the throughput and latency of a local cluster.",
-    "simulate": "Test a protocol by deterministic simulation.",
-    "mutants": "Show which injected bugs the simulator detects.",
-}
 _PACKAGES: Final = {
     **dict.fromkeys(("node", "master", "simplesvr"), "gong.node.commands"),
     **dict.fromkeys(("kv", "admin"), "gong.clients.commands"),
@@ -36,35 +26,42 @@ _PACKAGES: Final = {
 }
 """The package of each command that is not in this one."""
 
+_USUAL: Final = {
+    "run": "Test a cluster under load and faults, and check its history.",
+    "search": "Try one seed after another, until a run fails.",
+    "replay": "Repeat a stored run, or check a fix of its failure.",
+    "shrink": "Replay a failing run with fewer faults, clients and seconds.",
+    "check": "Check a recorded history against a model.",
+    "stats": "Show latency, rates and recoveries, and compare runs.",
+    "report": "Build the HTML report of a run, a history or many runs.",
+    "list": "List the built-in systems, workloads, faults or models.",
+    "doctor": "Say what this machine can do, and how to enable the rest.",
+}
+"""The commands that `gong -h` describes. It only names the others."""
 _SECTIONS: Final = {
-    "Test a system": {
-        "run": "Test a cluster under load and faults, and check its history.",
-        "search": "Try one seed after another, until a run fails.",
-        "replay": "Repeat a stored run, or check a fix of its failure.",
+    "Usual commands": _USUAL,
+    "More for tests and histories": {
         "suite": "Run a matrix of systems, workloads, faults and seeds.",
-        "shrink": "Replay a failing run with fewer faults, clients and seconds.",
+        "serve": "Browse runs and suites in a web browser.",
         "explain": "Find the moment at which the failure of a run became inevitable.",
         "inspect": "Replay a run up to a moment, and show the nodes' files.",
         "maelstrom": "Test a node for one of Maelstrom's workloads.",
-        "list": "List the built-in systems, workloads, faults or models.",
         "images": "List or empty the cache of unpacked container images.",
-        "doctor": "Say what this machine can do, and how to enable the rest.",
-    },
-    "Check a history": {
-        "check": "Check a recorded history against a model.",
         "verify": "Verify a certificate against its history.",
         "convert": "Convert a history to another format.",
     },
-    "Look at results": {
-        "report": "Build the HTML report of a run, a history or many runs.",
-        "stats": "Show latency, rates and recoveries, and compare runs.",
-        "serve": "Browse runs and suites in a web browser.",
+    "gong's own store": {
+        "node": "Run a replica in the foreground.",
+        "master": "Run the registry of replicas in the foreground.",
+        "kv": "Read or write a key in a running cluster.",
+        "admin": "Inspect, reconfigure, back up or restore a cluster.",
+        "simplesvr": "Run a replicated log with a line protocol in the foreground.",
+        "bench": "Measure the throughput and latency of a local cluster.",
+        "simulate": "Test a protocol by deterministic simulation.",
+        "mutants": "Show which injected bugs the simulator detects.",
     },
-    "Use gong's own store": _OF_THE_STORE,
 }
 _COMMANDS: Final = {name: line for each in _SECTIONS.values() for name, line in each.items()}
-_MAIN: Final = ("run", "search", "check", "report", "node")
-"""The commands that `gong -h` has room to describe."""
 _PLACES: Final = {
     "list": ("listing", "command"),  # a submodule called `list` would hide the built-in name
     "search": ("short_commands", "search"),
@@ -141,11 +138,10 @@ class _LazyGroup(click.Group):
         width = max(map(len, _COMMANDS))
         for title, commands in _SECTIONS.items():
             with formatter.section(title):
-                others = [name for name in commands if is_short(ctx) and name not in _MAIN]
-                rows = [(name, line) for name, line in commands.items() if name not in others]
-                formatter.write_dl([(name.ljust(width), line) for name, line in rows])
-                if others:
-                    formatter.write_text(f"Also: {', '.join(others)}")
+                if is_short(ctx) and commands is not _USUAL:
+                    formatter.write_text(", ".join(commands))
+                else:
+                    formatter.write_dl([(name.ljust(width), commands[name]) for name in commands])
 
 
 @click.group(
@@ -176,7 +172,7 @@ def _perform(arguments: list[str] | None) -> int:
     try:
         code: int | None = group.main(arguments, prog_name="gong", standalone_mode=False)
     except click.exceptions.NoArgsIsHelpError as question:
-        echo(question.format_message())
+        echo(short_help(question.ctx))
         return ExitCode.VALID
     except click.NoSuchOption as error:
         hint = hint_for_option(error.ctx.command.name if error.ctx else None, error.option_name)

@@ -1,5 +1,6 @@
 """Options that several commands have. Each command passes its own `help` to the partial ones."""
 
+from copy import copy
 from functools import partial
 from pathlib import Path
 from typing import TypeVar
@@ -9,6 +10,16 @@ import click
 from gong.harness.formatting.terminal import echo
 
 _T = TypeVar("_T")
+
+
+class OneSpelling(click.Option):
+    """An option whose help shows only its first flag. The command reference has the others."""
+
+    def get_help_record(self, ctx: click.Context) -> tuple[str, str] | None:
+        """Return the flag and its description."""
+        shown = copy(self)
+        shown.opts = self.opts[:1]
+        return click.Option.get_help_record(shown, ctx)
 
 
 def join_repeated(_: click.Context, __: click.Parameter, given: tuple[str, ...]) -> str | None:

@@ -4,6 +4,7 @@ import sys
 from collections.abc import Callable, Iterator
 from functools import partial
 from importlib import import_module
+from textwrap import wrap
 from typing import Final
 
 import click
@@ -19,6 +20,19 @@ _EPILOG = """\b
 Example:
   gong list faults
 """
+
+USUAL: Final = {
+    "workloads": (
+        *("kv", "register", "cas-register", "set", "counter", "fifo-queue", "mutex"),
+        "txn-list-append",
+    ),
+    "faults": (
+        *("kill-leader", "kill", "kill-all", "pause-leader", "pause", "partition-leader"),
+        *("partition", "slow", "power-cut", "disk-error", "calls", "clock-jump"),
+    ),
+}
+"""The names that a list describes first. Each usual workload has a model of the same name."""
+USUAL["models"] = USUAL["workloads"]
 
 
 def _summary(described: object) -> str:
@@ -72,7 +86,8 @@ _LISTS: Final[dict[str, tuple[str, Callable[[], Iterator[tuple[str, str]]]]]] = 
     required=False,
     metavar="[systems|workloads|faults|models]",
 )
-def command(subject: str | None) -> None:
+@click.option("-v", "--verbose", is_flag=True, help="Describe all names, not only the usual ones.")
+def command(*, subject: str | None, verbose: bool) -> None:
     """List the built-in systems, workloads, faults or models.
 
     Without an argument, the command prints all four lists.
@@ -80,6 +95,15 @@ def command(subject: str | None) -> None:
     formatter = click.get_current_context().make_formatter()
     for name in [subject] if subject else _LISTS:
         option, rows = _LISTS[name]
+        others = dict(rows())
+        usual = [(each, others.pop(each)) for each in USUAL.get(name, [*others])]
         with formatter.section(f"{name.capitalize()}, for `{option}`"):
-            formatter.write_dl(list(rows()))
+            formatter.write_dl(usual)
+        if others and verbose:
+            with formatter.section(f"Other {name}"):
+                formatter.write_dl(list(others.items()))
+        elif others:
+            with formatter.section(f"Other {name}, which --verbose describes"):
+                lines = wrap(", ".join(others), formatter.width - 2, break_on_hyphens=False)
+                formatter.write("".join(f"  {line}\n" for line in lines))
     echo(formatter.getvalue(), nl=False)

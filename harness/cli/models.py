@@ -97,7 +97,7 @@ def _recorded_model(name: object, source: str) -> str:
     if name == "<unnamed>":
         raise InputError(
             f"{source}: the run was checked with the invariants or the model of its test, which a "
-            "history does not contain; see its result.json, repeat it with gong run --replay, or "
+            "history does not contain; see its result.json, repeat it with gong replay, or "
             "pass --model"
         )
     # A history is data, so reading one must not run the code that its header names.

@@ -33,13 +33,9 @@ from gong.harness.run.supervised.inputs import import_path_of
 
 _EXAMPLES = """\b
 Examples:
-  gong run shop_test.py --time-limit 2m
-  gong run --nodes 5 --faults kill-leader --seed 7
-  gong run --system etcd --faults all
-  gong run --system postgres --isolation serializable
-  gong run --system my_adapter.py:System --conformance
-  gong run --system my_adapter.py:System --search 5m
-  gong run --replay runs/latest
+  gong run --system etcd --faults kill-leader
+  gong run my_test.py --nodes 5 --time-limit 2m
+  gong run --system my_adapter.py:System --faults all
 """
 _EPILOG = """\b
 Exit status: 0 passed, 1 the guarantee was violated or the cluster did not
@@ -77,7 +73,7 @@ def command(**parameters: Any) -> ExitCode:  # noqa: ANN401
 
     gong then heals the cluster, performs final reads and checks the history. The history, the
     verdict, the logs and an HTML report are saved in a run directory; `runs/latest` links to the
-    newest one.
+    newest one. `gong search` performs many varied runs, and `gong replay` repeats one.
 
     FILE.py defines a `gong.Test` in the variable NAME, by default `test`. Options override its
     fields. FILE.yaml is a Compose file whose images have test templates for Antithesis.

@@ -9,7 +9,7 @@ from typing import Any, Final, Literal, TypeVar, get_args, get_origin
 import click
 from click.core import ParameterSource
 
-from gong.harness.cli.common_options import list_option
+from gong.harness.cli.common_options import OneSpelling, list_option
 from gong.harness.cli.numbers import POSITIVE, SECONDS
 from gong.harness.errors import InputError
 from gong.harness.planning.options import (
@@ -25,7 +25,16 @@ from gong.harness.planning.options import (
 
 _Function = TypeVar("_Function", bound=Callable[..., Any])
 
-_FIRST: Final = ("system", "workload", "nemesis", "replicas", "clients", "time_limit_s", "seed")
+_FIRST: Final = (
+    *("system", "workload", "nemesis", "replicas", "clients", "time_limit_s", "seed"),
+    *("rate", "settings", "max_unavailable_s", "out"),
+)
+_COMMON: Final = (*_FIRST, "verbose", "as_json")
+_OF_OTHER_FORMS: Final = (
+    *("search", "cpu", "failures", "record", "keep_going", "jobs", "scheduler", "send"),
+    *("replay", "own_environment", "test"),
+)
+"""`gong run` accepts these, but the help offers `gong search`, `gong replay` and an argument."""
 ALL_OPTIONS: Final = tuple(dict.fromkeys((*_FIRST, *OPTIONS)))
 """The options of a run, in the order of the help."""
 _LISTS: Final = ("nemesis", "consistency", "hosts")
@@ -44,6 +53,9 @@ class SectionedCommand(click.Command):
     def __init__(self, *args: Any, examples: str, **named: Any) -> None:  # noqa: ANN401 - click's
         super().__init__(*args, **named)
         self.help = f"{cleandoc(self.help or '')}\n\n{examples}"
+        for parameter in self.params:
+            if isinstance(parameter, click.Option) and parameter.name in _OF_OTHER_FORMS:
+                parameter.hidden = True
 
     def format_options(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
         """List each section's options. Most of those that are not declared come last."""
@@ -51,8 +63,8 @@ class SectionedCommand(click.Command):
         for parameter in self.get_params(ctx):
             if isinstance(parameter, click.Option) and (record := parameter.get_help_record(ctx)):
                 declared = OPTIONS.get(str(parameter.name))
-                other = COMMON if parameter.name in ("search", "replay") else RUNS
-                sections[declared.section if declared else other].append(record)
+                section = declared.section if declared else RUNS
+                sections[COMMON if parameter.name in _COMMON else section].append(record)
         for title, records in sections.items():
             with formatter.section(title):
                 formatter.write_dl(records)
@@ -102,6 +114,7 @@ def _option(name: str) -> Callable[[_Function], _Function]:
     placeholder = "S" if name.endswith("_s") else "N" if kind is int else None
     more: dict[str, Any] = {
         "help": f"{declared.help}  [default: {shown}]" if shown else declared.help,
+        "cls": OneSpelling,
         "metavar": declared.metavar or placeholder,
     }
     if name in _LISTS:

@@ -8,12 +8,13 @@ from typing import Any, Final
 import click
 
 from gong.harness.cli import ExitCode, run
+from gong.harness.cli.common_options import OneSpelling
 from gong.harness.cli.numbers import SECONDS
 
 _SEARCH_EPILOG: Final = """\b
 Examples:
-  gong search shop_test.py --time 5m
-  gong search shop_test.py --failures tests/failures
+  gong search my_test.py --time 5m
+  gong search my_test.py --failures tests/failures
   gong search --system my_adapter.py:System --time 1h --keep-going
 """
 _REPLAY_EPILOG: Final = """\b
@@ -23,11 +24,11 @@ Examples:
 """
 
 
-def _options_of_run(*, without: str, shown: Collection[str]) -> list[click.Parameter]:
+def _options_of_run(*, without: Collection[str], shown: Collection[str]) -> list[click.Parameter]:
     """Return the options of `gong run`. The help lists only those that are `shown`."""
     options: list[click.Parameter] = []
     for option in map(copy, run.command.params):
-        if isinstance(option, click.Option) and option.name != without:
+        if isinstance(option, click.Option) and option.name not in without:
             option.hidden = option.name not in shown
             options.append(option)
     return options
@@ -37,7 +38,7 @@ def _options_of_run(*, without: str, shown: Collection[str]) -> list[click.Param
     "search",
     epilog=_SEARCH_EPILOG,
     params=_options_of_run(
-        without="search",
+        without=("search",),
         shown=("system", "cpu", "failures", "record", "keep_going", "jobs", "scheduler", "send"),
     ),
 )
@@ -46,6 +47,7 @@ def _options_of_run(*, without: str, shown: Collection[str]) -> list[click.Param
     "--time",
     "--search",
     "search",
+    cls=OneSpelling,
     type=SECONDS,
     default=120,
     show_default=True,
@@ -55,7 +57,8 @@ def _options_of_run(*, without: str, shown: Collection[str]) -> list[click.Param
 def search(**parameters: Any) -> ExitCode:  # noqa: ANN401 - those of `gong run`
     """Try one seed after another on all cores, until a run fails or the time is over.
 
-    This is `gong run --search`, and it takes the options of `gong run`.
+    It also takes the options of `gong run`, and each run chooses those that you do not give. The
+    runs are in virtual time if possible, and only those that the result names are kept.
     """
     return run.perform(**parameters)
 
@@ -63,14 +66,20 @@ def search(**parameters: Any) -> ExitCode:  # noqa: ANN401 - those of `gong run`
 @click.command(
     "replay",
     epilog=_REPLAY_EPILOG,
-    params=_options_of_run(without="replay", shown=("search", "cpu", "own_environment")),
+    params=_options_of_run(without=("replay", "search"), shown=("cpu", "own_environment")),
 )
 @click.argument(
     "replay", metavar="RUN", type=click.Path(exists=True, file_okay=False, path_type=Path)
 )
+@click.option(
+    "--search",
+    type=SECONDS,
+    metavar="S",
+    help="Check a fix: try the faults of the run under many schedules, for this much real time.",
+)
 def replay(**parameters: Any) -> ExitCode:  # noqa: ANN401 - those of `gong run`
     """Repeat a stored run, or check a fix of its failure.
 
-    This is `gong run --replay`, and the options of `gong run` replace the stored ones.
+    It also takes the options of `gong run`, which replace the stored ones.
     """
     return run.perform(file=None, **parameters)

@@ -32,10 +32,15 @@ def is_short(context: click.Context) -> bool:
     return _IS_SHORT in context.meta
 
 
+def short_help(context: click.Context) -> str:
+    """Return as much of a command's help as fits on one screen."""
+    whole = context.get_help()
+    return whole if _fits(whole) else _shortened(context)
+
+
 def _show(context: click.Context, _option: click.Parameter, is_given: bool) -> None:
     if is_given:
-        whole = context.get_help()
-        echo(whole if _fits(whole) else _shortened(context))
+        echo(short_help(context))
         context.exit()
 
 

@@ -11,7 +11,7 @@ import msgspec
 import trio
 
 from gong.harness.cli import ExitCode, InputError
-from gong.harness.cli.common_options import out_option
+from gong.harness.cli.common_options import OneSpelling, out_option
 from gong.harness.cli.numbers import SECONDS
 from gong.harness.cli.run_options import given_by, parser
 from gong.harness.cli.scheduler import connect, scheduler_options
@@ -75,6 +75,7 @@ class _SuiteCommand(click.Command):
 @click.option(
     *flags_of("nemesis"),
     "nemesis",
+    cls=OneSpelling,
     multiple=True,
     metavar="A,B,…",
     help="The faults of one cell. It may be repeated.",

@@ -150,7 +150,7 @@ def _ended_run(
 def _replay_command(directory: RunDirectory, *, is_named: bool) -> str:
     """Return what repeats a run. Only Python can pass a test that has no name."""
     if is_named:
-        return shlex.join(["gong", "run", "--replay", str(directory.path)])
+        return shlex.join(["gong", "replay", str(directory.path)])
     return f"gong.run(test, replay={str(directory.path)!r})"
 
 

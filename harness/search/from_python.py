@@ -41,7 +41,7 @@ def search(
     jobs: int | None = None,
     **changes: Any,  # noqa: ANN401 - as in `Test`
 ) -> FinishedRun:
-    """Search for a failure as `gong run --search` does, and return a result as `gong.run` does.
+    """Search for a failure as `gong search` does, and return a result as `gong.run` does.
 
     A failure raises no exception, so call `assert_passed()` in a test. If no run decides the search, the
     result's `path` is `out`.

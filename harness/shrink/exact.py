@@ -148,7 +148,7 @@ class ExactShrinking:
             "attempts": len(self._attempts),
             "outcomes": dict(Counter(each.summary for each in self._attempts)),
             "stopped_by": search.stopped_by if search else unstarted,
-            "replay": path and shlex.join(["gong", "run", "--replay", path]),
+            "replay": path and shlex.join(["gong", "replay", path]),
             "identical": sum(each.replay == "identical" for each in virtual),
             "difference": next(filter(None, differences), None),
             "injected": msgspec.to_builtins(best.coverage if best else []),

@@ -135,7 +135,7 @@ async def _until_interrupted(search: Search, budget_s: float) -> None:
 def result_of(search: Search, given: Candidate) -> dict[str, Any]:
     """Return the fields of `gong shrink --json` that describe the search."""
     measured, is_reproduced = len(search.measured), search.is_reproduced
-    replay = ["gong", "run", "--replay", str(search.failure.run)]
+    replay = ["gong", "replay", str(search.failure.run)]
     return {
         "reproduced": is_reproduced,
         "anomaly": search.failure.anomaly,

@@ -11,7 +11,7 @@ one of three states:
                    the id, or else the token, of the first peer of its shard that it meets.
 
 Each shard has its own id. Where shards coordinate, a replica also remembers the id of each other
-shard. See `docs/store/cluster-id.md`.
+shard. See `docs/store/operating.md`.
 """
 
 import time

@@ -6,6 +6,7 @@ To withdraw something that no release has had, first delete its line by hand.
 
 import inspect
 import re
+import runpy
 import sys
 from enum import Enum
 from importlib import import_module
@@ -20,7 +21,7 @@ from tests.support.paths import ROOT
 
 LIST = Path(__file__).with_suffix(".txt")
 REGENERATE = "python -m tests.compatibility.public_names"
-MODULES = re.findall(r"(?m)^::: (\S+)", (ROOT / "docs/api.md").read_text())
+MODULES = runpy.run_path(str(ROOT / "docs/tools/site_pages.py"))["public_modules"]()
 OTHER_NAMES = (
     "gong.checker.answers.Answer",
     "gong.checker.limits.watched",

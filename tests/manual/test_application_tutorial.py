@@ -14,9 +14,9 @@ FIX = 'headers = {"Idempotency-Key": f"order-{order_id}"}'
 NOT_RUN = {(PAGE, part): "It prepares the installation." for part in ("venv", "cp -r", "cd shop")}
 
 BRIEF = Step(
-    "--search",
+    "gong search",
     prints="gong tried 1 stored failure again",
-    replace={"--search 120": "--search 1"},
+    replace={"--time 120": "--time 1"},
     add="--jobs 1",
     seconds=6,
 )
@@ -32,8 +32,8 @@ BRIEF = Step(
         seconds=None,
         prints="The steps of the failure were reached",
     ),
-    Step("--search", seconds=None, tries=2, prints=r"stored +failures/"),
-    Step("--replay", seconds=None, prints="the replay is identical"),
+    Step("gong search", seconds=None, tries=2, prints=r"stored +failures/"),
+    Step("gong replay", seconds=None, prints="the replay is identical"),
     "sed ",
 )
 def test_the_tutorial_finds_and_fixes_a_double_charge(page):
@@ -41,17 +41,10 @@ def test_the_tutorial_finds_and_fixes_a_double_charge(page):
         pytest.importorskip(package)
     shutil.copytree(SHOP, page.folder, dirs_exist_ok=True)
     page.shell("unset PYTHONDONTWRITEBYTECODE")  # the first run must leave the bytecode cached
-    page.follow(until="--replay")
+    page.follow(until="gong replay")
     explanation = (page.folder / "runs/latest/result.json").read_text()
     assert "Duplicate effect" in explanation
     page.pending[-1] = page.pending[-1][0], BRIEF
-    page.follow()
-
-
-@follows("README.md", Step("shop_test.py", seconds=None, tries=2, prints="FAULT"))
-def test_the_first_example_of_the_readme_finds_the_double_charge(page):
-    for package in PACKAGES:
-        pytest.importorskip(package)
     page.follow()
 
 

@@ -29,7 +29,6 @@ PAGES += FINDINGS
 INSTALLATION = re.compile(r"(sudo )?(apt|apt-get|pip) install ")
 
 RUN_ELSEWHERE = {
-    ("README.md", "redis-sentinel"): "manual/test_runs.py",
     ("running/debugging.md", "gong explain"): "process/virtual/test_shrink_and_branch.py",
     ("running/debugging.md", "gong inspect"): "process/virtual/test_shrink_and_branch.py",
     ("databases/systems.md", "--faults power-cut"): "manual/test_runs.py",

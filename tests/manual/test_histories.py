@@ -15,8 +15,6 @@ def sequential(*operations, start=0):
 PUT = {"f": "put", "key": "k", "value": "new"}
 GET = {"f": "get", "key": "k", "output": "new"}
 
-NOT_RUN = {("histories/tutorial.md", "venv"): "It prepares the installation."}
-
 
 @follows("histories/tutorial.md", "gong ", "sed ", "python load.py")
 def test_the_tutorial_finds_and_fixes_a_stale_read(page):

@@ -186,7 +186,7 @@ def test_every_setting_is_listed_with_its_default(table):
     assert msgspec.structs.asdict(table()).items() <= listed.items()
 
 
-@follows("store/cluster-id.md")
+@follows("store/operating.md")
 def test_a_mistyped_data_directory_is_logged_and_can_be_corrected(page):
     start_cluster(page)
     page.shell(f"export GONG_ENDPOINTS={page.addresses['127.0.0.1:7412']}")
@@ -196,7 +196,7 @@ def test_a_mistyped_data_directory_is_logged_and_can_be_corrected(page):
     for n in (1, 2, 3):
         output_of(page, f"kill $pid{n} && wait $pid{n}")
         page.shell(f"gong node --config cluster.toml --id {n} 2> {n}.log &")
-        wait_logged(page, re.search("Both replicas log `(.+?)`", page.text)[1], "1.log")
+        wait_logged(page, re.search("both log `(.+?)`", page.text)[1], "1.log")
     wait_logged(page, "now leads", "?.log")
     assert output_of(page, f"gong kv get colour {PATIENT}") == "blue\n"
 

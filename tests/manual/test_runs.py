@@ -152,13 +152,13 @@ def on_loopback(text, **options):
 
 
 @follows(
-    "running/dask.md",
+    "running/suites.md",
     on_loopback("dask scheduler", add="--port $PORT --dashboard-address 127.0.0.1:0 2>dask.log &"),
     on_loopback(
         "dask worker", add="--nthreads 1 --host 127.0.0.1 --dashboard-address 127.0.0.1:0 &"
     ),
     on_loopback("gong simulate", add="--seeds 2"),
-    on_loopback("gong suite"),
+    on_loopback("gong suite nightly"),
     on_loopback("gong check"),
 )
 async def test_dask_workers_simulate_run_and_check(page):

@@ -16,7 +16,7 @@ from tests.support.harness.images import write_image
 PAGE = "applications/test-templates.md"
 EXAMPLE = Path(__file__).parents[2] / "examples/test-templates"
 _REPLACED = "It needs Docker. The test below runs the example with an archive and a fixed seed."
-NOT_RUN = {(PAGE, part): _REPLACED for part in ("cd examples", "docker", "gong run", "gong replay")}
+NOT_RUN = {(PAGE, part): _REPLACED for part in ("cd examples", "docker", "gong ")}
 
 
 @pytest.mark.process

@@ -7,8 +7,6 @@ from tests.support.pages import ROOT, Step, files, follows, read
 
 FILES = files(read("databases/tutorial.md"))
 
-NOT_RUN = {("databases/tutorial.md", "venv"): "It prepares the installation."}
-
 
 def save_server(page, *, cache_s):
     page.save("adapter.py", FILES["adapter.py"])
@@ -18,8 +16,7 @@ def save_server(page, *, cache_s):
 @follows(
     "databases/tutorial.md",
     Step("--faults all", seconds=15),
-    Step("--search", add="--seed 1 --jobs 1", seconds=None, prints="Faults active at that time"),
-    Step("--replay", seconds=None, prints="the replay is identical"),
+    Step("gong search", add="--seed 1 --jobs 1", seconds=None, prints="Faults active at that time"),
     Step("pytest -q", varies=True),
     "gong run",
     "sed ",
@@ -53,7 +50,7 @@ def test_the_adapter_conforms(page):
 @follows(
     "running/debugging.md",
     Step("--fail-fast", status=1, add="--clients 1 --keys 1 --rate 100"),
-    Step("gong shrink", status=1, add="--attempts 1 --measure 1", prints="gong run --replay"),
+    Step("gong shrink", status=1, add="--attempts 1 --measure 1", prints="gong replay"),
 )
 def test_a_failing_run_stops_early_and_is_shrunk(page):
     save_server(page, cache_s=5)
@@ -61,12 +58,12 @@ def test_a_failing_run_stops_early_and_is_shrunk(page):
 
 
 @follows(
-    "faults/injecting.md", Step("--replay", status=1, prints="Stale read", seconds=None, tries=2)
+    "faults/injecting.md", Step("gong replay", status=1, prints="Stale read", seconds=None, tries=2)
 )
 def test_a_failing_run_is_replayed(page):
     save_server(page, cache_s=5)
     page.shell("gong run --system adapter.py --clients 2 --rate 100 --time-limit 1")
-    (page.folder / re.search(r"--replay (runs/\S+)", page.text)[1]).symlink_to("latest")
+    (page.folder / re.search(r"gong replay (runs/\S+)", page.text)[1]).symlink_to("latest")
     page.follow()
 
 

@@ -6,7 +6,7 @@ from tests.support.pages import Step, follows
 @follows(
     "running/virtual-time.md",
     Step("--virtual-time", seconds=None, prints=r"virtual time \d+\.\d s, digest \w{16}\n"),
-    Step("--replay", seconds=None, prints="the replay is identical"),
+    Step("gong replay", seconds=None, prints="the replay is identical"),
 )
 def test_a_failure_repeats_exactly(page):
     page.follow()

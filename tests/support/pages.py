@@ -181,7 +181,9 @@ class Page:
                 is_missing(missing)
         if shown and re.fullmatch(r"cat [\w.-]+", line) and not (self.folder / line[4:]).exists():
             self.save(line[4:], shown)
-        is_run = bool(re.match(r"gong (run|search|suite|maelstrom test) (?!.*--conformance)", line))
+        is_run = bool(
+            re.match(r"gong (run|search|replay|suite|maelstrom test) (?!.*--conformance)", line)
+        )
         expected = (shown or "").upper().startswith("NOT ") if step.status is None else step.status
         seconds, misses = step.seconds if is_run else None, 0
         for attempt in range(1, _ATTEMPTS_MAX + 1):

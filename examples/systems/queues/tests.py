@@ -2,7 +2,7 @@
 
 pip install --requirement examples/systems/queues/requirements.txt
 npm install --prefix examples/systems/queues
-gong run examples/systems/queues/tests.py:docket --search 300
+gong search examples/systems/queues/tests.py:docket --time 300
 
 Each file named *_app.* is a worker whose jobs record their IDs in the server that holds the queue.
 Those in Python also have a function `submit`, with which gong's clients enqueue a job.

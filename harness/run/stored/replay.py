@@ -96,7 +96,7 @@ def why_no_fix(original: Path, result: RunResult) -> str | None:
     name = shlex.quote(str(original))
     return (
         "This pass shows no fix, because the replay took another course than the run that failed. "
-        f"To try its steps under many schedules:\ngong run --replay {name} --search 120"
+        f"To try its steps under many schedules:\ngong replay {name} --search 120"
     )
 
 

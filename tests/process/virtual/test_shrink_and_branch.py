@@ -125,7 +125,7 @@ def test_a_crash_shrinks_to_the_two_requests_that_it_needs(crashed, gong, tmp_pa
     assert done.out.startswith("REPRODUCED: server exited with 0 faults, 2 operations, 1 client")
     assert "in 1 of 1 replay; 1 identical" in done.out
     (shrunk,) = tmp_path.glob("shrink-*/unique-ids-*")
-    assert f"gong run --replay {shrunk}" in done.out
+    assert f"gong replay {shrunk}" in done.out
     kept, everything = (load(run / "history.jsonl").operations for run in (shrunk, crashed))
     for operation in kept:
         assert min(abs(operation.call_time - each.call_time) for each in everything) < 30e6

@@ -66,18 +66,6 @@ def test_a_page_keeps_no_diary(page: Path) -> None:
     assert _DIARY.findall(prose) == []
 
 
-def test_the_python_of_the_readme_explains_its_history(
-    monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
-) -> None:
-    readme = (ROOT / "README.md").read_text()
-    blocks = dict(re.findall(r"^```(\w+)\n(.*?)^```$", readme, re.MULTILINE | re.DOTALL))
-    monkeypatch.chdir(ROOT)
-    exec(blocks["python"], {})
-    explanation = capsys.readouterr().out.split()
-    assert explanation
-    assert " ".join(explanation) in " ".join(blocks["console"].split())
-
-
 @pytest.mark.slow
 def test_the_generated_tables_are_up_to_date() -> None:
     script = "docs/tools/source_tables.py"
@@ -99,7 +87,9 @@ def test_options_that_pages_show_exist() -> None:
     reference = (ROOT / "docs" / "commands.md").read_text()
     sections = re.findall(r"(?ms)^## `?gong (\w+)(.*?)(?=^## |\Z)", reference)
     options = {name: {"--help", *_OPTION.findall(text)} for name, text in sections}
-    options["suite"] |= options["run"]
+    of_a_run = {flag for option in group.get_command(None, "run").params for flag in option.opts}
+    for name in ("run", "search", "replay", "suite"):
+        options[name] |= of_a_run | options["run"]
     unknown = [
         f"{page.name}: gong {name} {option}"
         for page in PAGES

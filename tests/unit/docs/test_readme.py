@@ -1,4 +1,4 @@
-"""The README has a short history and real make targets. tests/manual runs its commands."""
+"""The README has a short test and real make targets. tests/manual runs its commands."""
 
 import re
 from typing import Final
@@ -14,8 +14,9 @@ def blocks(language: str) -> list[str]:
     return re.findall(rf"^```{language}\n(.*?)^```$", README, re.MULTILINE | re.DOTALL)
 
 
-def test_its_history_is_the_file_that_it_checks() -> None:
-    assert blocks("jsonl") == [(ROOT / "examples" / "paint.jsonl").read_text()]
+def test_its_test_is_the_file_that_it_runs() -> None:
+    _, code = (ROOT / "examples" / "etcd_leader_kills.py").read_text().split("\n\n", 1)
+    assert blocks("python")[0] == code
 
 
 @pytest.mark.parametrize("target", ["demo", "test"])

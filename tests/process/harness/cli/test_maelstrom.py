@@ -105,7 +105,7 @@ def test_nodes_have_maelstroms_names_and_their_messages_are_counted(run, tmp_pat
     assert (directory / "logs" / "n0.log").read_text() == "started as n0\n"
     assert 'href="messages.html"' in (directory / "report.html").read_text()
     assert '"hosts":["clients","n0","n1","lin-kv"]' in (directory / "messages.html").read_text()
-    assert shlex.split(result["replay"]) == ["gong", "run", "--replay", result["run"]]
+    assert shlex.split(result["replay"]) == ["gong", "replay", result["run"]]
     again = json.loads(caller(capsys)("run", "--replay", directory, "--json").out)
     assert again["messages"] == result["messages"]
     assert (tmp_path / "latest" / "logs" / "n1.log").read_text() == "started as n1\n"

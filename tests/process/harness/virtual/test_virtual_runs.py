@@ -87,7 +87,7 @@ def test_a_seed_decides_the_history_the_messages_and_the_logs(maelstrom):
     for name in ("history.jsonl", "messages.jsonl", "logs/n0.log"):
         assert Path(first["run"], name).read_bytes() == Path(again["run"], name).read_bytes() != b""
     assert "All times are virtual" in Path(first["run"], "report.html").read_text()
-    assert first["replay"] == first["replay_command"] == f"gong run --replay {first['run']}"
+    assert first["replay"] == first["replay_command"] == f"gong replay {first['run']}"
 
 
 def test_a_replay_says_whether_it_is_identical_or_else_where_and_why(maelstrom, command, tmp_path):
@@ -98,7 +98,7 @@ def test_a_replay_says_whether_it_is_identical_or_else_where_and_why(maelstrom, 
     (tmp_path / "node.py").write_text(NODE.replace("/ 10", "/ 11"))
     other = command("run", f"--replay={tmp_path}/runs/latest")
     assert (other["replay"], other["outcome"]) == ("diverged", first["outcome"])
-    assert other["replay_command"] == f"gong run --replay {other['run']}"
+    assert other["replay_command"] == f"gong replay {other['run']}"
     (warning,) = (each for each in other["warnings"] if "diverged" in each)
     assert "the schedule first differs after 0." in warning
     assert f"Known differences: {tmp_path}/node.py changed" in warning

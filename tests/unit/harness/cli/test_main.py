@@ -138,7 +138,22 @@ def test_the_help_of_a_run_begins_with_the_common_options(
     assert exit_code("run", "--help") == 0
     section = capsys.readouterr().out.partition("Common options:")[2].partition("\n\n")[0]
     common = ["system", "workload", "faults", "nodes", "clients", "time-limit", "seed"]
-    assert re.findall(r"(?m)^  --([\w-]+)", section) == [*common, "search", "replay"]
+    common += ["rate", "setting", "max-unavailable", "out", "verbose", "json"]
+    assert re.findall(r"(?m)^  (?:-v, )?--([\w-]+)", section) == common
+
+
+@pytest.mark.parametrize("command", ["run", "search", "suite"])
+def test_the_help_has_one_spelling_of_each_option(capsys, command):
+    assert exit_code(command, "--help") == 0
+    assert not re.findall(r"--(?:nemesis|replicas|search|replay|test)\b", capsys.readouterr().out)
+
+
+def test_a_list_describes_the_usual_names_and_only_names_the_others(capsys):
+    assert exit_code("list", "faults") == 0
+    usual, others = capsys.readouterr().out.split("Other faults, which --verbose describes:")
+    described = re.findall(r"(?m)^  (\S+) {2,}\S", usual)
+    assert described[0] == "kill-leader"
+    assert sorted([*described, *others.replace(",", "").split()]) == sorted(KINDS)
 
 
 @pytest.mark.parametrize(
@@ -151,7 +166,7 @@ def test_the_help_of_a_run_begins_with_the_common_options(
     ],
 )
 def test_a_list_describes_each_name_that_its_option_accepts(capsys, subject, find, names):
-    assert exit_code("list", subject) == 0
+    assert exit_code("list", subject, "--verbose") == 0
     text = capsys.readouterr().out
     listed = re.findall(r"(?m)^  (\S+) {2,}\S", text)
     assert listed == re.findall(r"(?m)^  (\S+)", text), "each needs a docstring"

@@ -2,7 +2,10 @@
 
 import re
 
-from gong.harness.cli.reference import REGENERATE, page
+import click
+
+from gong.harness.cli import group
+from gong.harness.cli.reference import REGENERATE, _subcommands, page
 from tests.support.paths import ROOT
 
 PAGE = ROOT / "docs" / "commands.md"
@@ -18,6 +21,17 @@ def test_the_page_covers_subcommands_and_their_options():
     section = page().partition("### gong admin restore\n")[2].partition("\n#")[0]
     assert "gong admin restore [OPTIONS] FILE" in section
     assert "| `--continue` | Resume an interrupted restore." in section
+
+
+def test_a_shared_option_links_to_its_description():
+    section = page().partition("### gong kv put\n")[2].partition("\n#")[0]
+    assert "`--timeout` (see [`gong kv`](#gong-kv))" in section
+
+
+def test_the_page_has_the_flags_that_the_help_of_a_run_leaves_out():
+    run = next(_subcommands(click.Context(group, info_name="gong"))).command
+    flags = {flag for option in run.params for flag in option.opts if flag.startswith("--")}
+    assert {"--nemesis", "--test"} <= flags <= set(re.findall(r"--[\w-]+", page()))
 
 
 def test_every_option_has_a_description():

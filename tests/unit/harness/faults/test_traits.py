@@ -1,8 +1,9 @@
-"""A user's fault can do and declare whatever a built-in one can, and the manual says how."""
+"""A user's fault can do and declare whatever a built-in one can, and all of that is documented."""
 
 import ast
 import inspect
 import re
+import runpy
 from random import Random
 from typing import get_args
 from unittest.mock import MagicMock
@@ -13,7 +14,8 @@ from msgspec.structs import replace
 import gong
 from gong.harness.faults import KINDS, Ability, ClusterControl, Need, Placement, Role
 from gong.harness.faults.interface import FaultStats, Target
-from gong.harness.faults.plan import ACTIONS as CALL_ACTIONS
+from gong.harness.faults.moments.events import Events
+from gong.harness.faults.plan import ACTIONS as CALL_ACTIONS, PlannedFault
 from gong.harness.faults.record import _RECORDED
 from gong.harness.faults.selection import requested
 from gong.harness.faults.traits import Family, Traits
@@ -29,6 +31,9 @@ from tests.support.paths import ROOT
 
 PAGE = read("faults/custom-faults.md") + read("faults/fault-reference.md")
 DOCUMENTED = {word for code in re.findall(r"`(.+?)`", PAGE) for word in re.findall(r"\w+", code)}
+with_docstrings = runpy.run_path(str(ROOT / "docs/tools/source_tables.py"))["_members"]
+for owner in (gong.Fault, ClusterControl, Events, FaultStats, PlannedFault, Placement):
+    DOCUMENTED |= set(with_docstrings(owner))
 OF_FAULTS = {inspect.getmodule(kind) for kind in KINDS.values()}
 TRAITS = [name for name in Traits.__annotations__ if name != "name"]
 
@@ -86,7 +91,7 @@ OLD_KINDS = (
 """The kinds that existed before faults recorded their traits. Later kinds always record them."""
 
 
-def test_the_manual_names_all_that_a_fault_can_use():
+def test_the_manual_or_a_docstring_describes_all_that_a_fault_can_use():
     target = Target(
         cluster=MagicMock(), recorder=MagicMock(), barrier=MagicMock(), clients=1, interval_s=1,
         random=Random(0), fault_stats=FaultStats(),
@@ -127,13 +132,14 @@ def given_the_cluster(module):
 
 
 @pytest.mark.parametrize("module", with_helpers(OF_FAULTS), ids=lambda module: module.__name__)
-def test_built_in_faults_use_only_what_the_manual_names(module):
+def test_built_in_faults_use_only_what_is_documented(module):
     source = inspect.getsource(module)
     assert not re.search(r"cluster\._|SLF001", source)
     used = re.findall(r"(?<!harness\.)cluster\.(?:stats|events|network|planned)\.(\w+)", source)
     used += re.findall(r"\b(?:leadership|network)\.(\w+)\(", source)
     called = given_the_cluster(module)
-    used += [name for name in called if not is_part_of_a_fault(inspect.getmodule(called[name]))]
+    helpers = (name for name in called if not is_part_of_a_fault(inspect.getmodule(called[name])))
+    used += [name for name in helpers if name.startswith("_") or not called[name].__doc__]
     assert set(used) - DOCUMENTED == set()
 
 

@@ -80,6 +80,6 @@ def test_a_failed_run_prints_the_command_that_repeats_it(monkeypatch, tmp_path):
     first, again = FakeRun(read_finally="v1"), FakeRun()
     result, _ = run(monkeypatch, first, "--nemesis", "all", "--out", tmp_path / "two words")
     label, *command = shlex.split(result.stdout.splitlines()[-1])
-    assert [label, *command[:3]] == ["replay", "gong", "run", "--replay"]
-    run(monkeypatch, again, *command[2:])
+    assert [label, *command[:2]] == ["replay", "gong", "replay"]
+    run(monkeypatch, again, "--replay", *command[2:])
     assert again.options == first.options
