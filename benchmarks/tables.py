@@ -45,11 +45,14 @@ def add_write_option(parser: argparse.ArgumentParser, *titles: str) -> None:
 
 
 def write_table(page: Path, table: str) -> None:
-    """Replace the page's older version of a table, and say below it on which machine it was measured."""
+    """Replace the page's older version of a table. Name the machine, unless the introduction does."""
     title = table.split("|")[1].strip()
     old = re.compile(rf"{_pattern(title).pattern}(?:\n\nMeasured on .*)?", re.MULTILINE)
     machine = f"{_processor()}, with {os.cpu_count()} cores and Python {platform.python_version()}"
-    page.write_text(old.sub(lambda _: f"{table}\n\nMeasured on {machine}.", page.read_text()))
+    text = page.read_text()
+    if machine not in text.partition("\n|")[0]:
+        table += f"\n\nMeasured on {machine}."
+    page.write_text(old.sub(lambda _: table, text))
 
 
 def _processor() -> str:
