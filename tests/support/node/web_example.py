@@ -28,7 +28,7 @@ def ask(port, method, path):
 async def sell_seats(python, directory):
     """Book seats while each member in turn is down, and then stop all members with Ctrl-C."""
     ports = free_ports(6, Random())
-    members = ",".join(f"127.0.0.1:{port}" for port in ports[3:])
+    members = ",".join(f"127.0.0.1:{ports.pop()}" for _ in range(3))
     uvicorn = [python, "-B", "-m", "uvicorn", "--app-dir", ROOT / "examples/replicated", "web:app"]
 
     async def start(index):
