@@ -7,6 +7,7 @@ Each line of its input describes a `Load` in JSON. It performs that, and prints 
 
 import asyncio
 import json
+import logging
 import sys
 import threading
 import time
@@ -163,6 +164,7 @@ PYSYNCOBJ: Final[dict[str, dict[str, object]]] = {
 
 
 def main(system: str, me: str, directory: str, *members: str) -> None:
+    logging.getLogger("gong.node.cluster").setLevel(logging.ERROR)  # every cluster is new
     if system in PYSYNCOBJ:
         on_pysyncobj([*members], int(me), directory, **PYSYNCOBJ[system])
     else:

@@ -3,9 +3,9 @@
 # ruff: noqa: D102, TID251 - the protocols document the methods, and the callers use asyncio
 
 import asyncio
-from collections import deque
 from collections.abc import Callable
 from contextlib import suppress
+from typing import Any
 
 from gong.node.bridge.callers import Caller, Disarm, Signal
 
@@ -15,8 +15,6 @@ class AsyncioCaller(Caller):
 
     def __init__(self) -> None:
         self.loop = asyncio.get_running_loop()
-        self._due: deque[Callable[[], None]] = deque()
-        self._is_woken = False
 
     def signal(self) -> Signal:
         return _AsyncioSignal(self)
@@ -28,18 +26,16 @@ class AsyncioCaller(Caller):
                 "use asyncio.run_coroutine_threadsafe to call it there"
             )
 
-    def post(self, callback: Callable[[], None]) -> None:
-        """Call `callback` in the loop. A batch of results costs only one system call."""
-        self._due.append(callback)
-        if not self._is_woken:
-            self._is_woken = True
-            with suppress(RuntimeError):  # the loop is closed, so no task waits
-                self.loop.call_soon_threadsafe(self._call_due)
+    def soon(self, callback: Callable[[], None]) -> None:
+        self.loop.call_soon(callback)
 
-    def _call_due(self) -> None:
-        self._is_woken = False
-        while self._due:
-            self._due.popleft()()
+    def set_all(self, signals: list[Any]) -> None:
+        def wake() -> None:
+            for signal in signals:
+                signal.wake()
+
+        with suppress(RuntimeError):  # the loop is closed, so no task waits
+            self.loop.call_soon_threadsafe(wake)
 
 
 class _AsyncioSignal(Signal):
@@ -49,10 +45,10 @@ class _AsyncioSignal(Signal):
         self._future: asyncio.Future[None] = caller.loop.create_future()
 
     def set(self) -> None:
-        self._is_set = True
-        self._caller.post(self._wake)
+        self._caller.set_all([self])
 
-    def _wake(self) -> None:
+    def wake(self) -> None:
+        self._is_set = True
         if not self._future.done():
             self._future.set_result(None)
 

@@ -42,6 +42,12 @@ class Caller(Protocol):
     def check(self) -> None:
         """Raise an exception if the current task or thread must not start a call."""
 
+    def soon(self, callback: Callable[[], None]) -> None:
+        """Call `callback` once the other tasks that are ready have had their turn."""
+
+    def set_all(self, signals: list[Signal]) -> None:
+        """Set signals of this caller together."""
+
 
 class Cancelled(BaseException):
     """Unwinds blocking code up to the `with` block that was cancelled. Do not catch it."""
@@ -116,6 +122,13 @@ class BlockingCaller(Caller):
 
     def check(self) -> None:
         _this_thread.raise_if_cancelled()
+
+    def soon(self, callback: Callable[[], None]) -> None:
+        callback()
+
+    def set_all(self, signals: list[Signal]) -> None:
+        for signal in signals:
+            signal.set()
 
     def disarm_all(self, _error: BaseException | None) -> bool:
         """Forget the inner blocks, because Ctrl-C can strike just before an `__exit__` runs."""

@@ -1,9 +1,14 @@
-"""A thread that runs Trio for as long as its first job lasts, and other jobs during that time."""
+"""A thread that runs Trio for as long as its first job lasts, and other jobs during that time.
+
+Jobs and results cross in batches. Each wake-up hands over the GIL, so calls that crossed one by one
+would reach the replica one by one, and each would cost a slot and a sync of its own.
+"""
 
 # ruff: noqa: ANN401, TID251 - any value may cross between the threads
 
 import os
 import threading
+from collections import deque
 from collections.abc import Awaitable, Callable
 from contextlib import suppress
 from types import TracebackType
@@ -21,7 +26,7 @@ class Job:
     def __init__(self, function: Callable[[], Awaitable[Any]], done: Signal, *also: Signal) -> None:
         self._function = function
         self.done = done
-        self._also = also
+        self.signals = [done, *also]
         self.scope = trio.CancelScope()
         self.is_cancelled = False
         self.value: Any = None
@@ -36,12 +41,6 @@ class Job:
                 self.value = await self._function()
         except BaseException as error:
             self.error = error
-
-    def announce(self) -> None:
-        """Set all signals of the job."""
-        self.done.set()
-        for signal in self._also:
-            signal.set()
 
     def result(self) -> Any:
         """Return the function's result, or raise its exception."""
@@ -66,6 +65,9 @@ class TrioThread:
         self._token: trio.lowlevel.TrioToken | None = None
         self._nursery: trio.Nursery | None = None
         self._jobs: dict[Job, None] = {}
+        self._submitted: deque[Job] = deque()
+        self._is_woken = False
+        self._finished: list[Signal] = []
         self._failure: BaseException | None = None
         self._traceback: TracebackType | None = None
 
@@ -84,13 +86,17 @@ class TrioThread:
 
     def submit(self, job: Job) -> None:
         """Start another job."""
-        if not self.post(self._spawn, job):
-            self._spawn(job)
+        self._check_process()
+        self._submitted.append(job)
+        if not self._is_woken:
+            self._is_woken = True
+            self.caller.soon(self._wake)
 
     def cancel(self, job: Job) -> None:
         """Cancel a job, without waiting for it."""
         job.is_cancelled = True
         self.post(job.scope.cancel)
+        self._wake()  # Ctrl-C may have interrupted `submit`
 
     async def call(self, job: Job) -> Any:
         """Return the result of a new job, which is cancelled together with its caller."""
@@ -121,22 +127,35 @@ class TrioThread:
         done.block()
         return outcomes[0].unwrap()
 
-    def post(self, function: Callable[..., object], *arguments: object) -> bool:
+    def post(self, function: Callable[[], object]) -> bool:
         """Call a function in the thread soon. Return False if Trio is not running there."""
-        if os.getpid() != self._process:
-            raise RuntimeError(f"the {self._name} was opened before a fork; open it afterwards")
+        self._check_process()
         if self._token is not None:
             with suppress(trio.RunFinishedError):
-                self._token.run_sync_soon(function, *arguments)
+                self._token.run_sync_soon(function)
                 return True
         return False
+
+    def _check_process(self) -> None:
+        if os.getpid() != self._process:
+            raise RuntimeError(f"the {self._name} was opened before a fork; open it afterwards")
+
+    def _wake(self) -> None:
+        if not self.post(self._spawn_submitted):
+            self._spawn_submitted()
+
+    def _spawn_submitted(self) -> None:
+        self._is_woken = False
+        with suppress(IndexError):  # after the end, several threads may empty the queue
+            while True:
+                self._spawn(self._submitted.popleft())
 
     def _run(self, first: Job) -> None:
         try:
             trio.run(self._main, first)
         except BaseException as error:  # for example, Trio got no file descriptor
             first.error = error
-        first.announce()
+        self.caller.set_all(first.signals)
 
     async def _main(self, first: Job) -> None:
         self._token = trio.lowlevel.current_trio_token()
@@ -152,7 +171,7 @@ class TrioThread:
     def _spawn(self, job: Job) -> None:
         if self._nursery is None:
             job.error = self._why_ended(self._closed(f"the {self._name} is closed"))
-            job.announce()
+            self.caller.set_all(job.signals)
         else:
             self._jobs[job] = None
             self._nursery.start_soon(self._perform, job, name=self._name)
@@ -163,7 +182,13 @@ class TrioThread:
         if job.scope.cancelled_caught and not job.is_cancelled:
             why = f"the {self._name} was closed during the call"
             job.error = self._why_ended(self._cut_short(why))
-        job.announce()
+        is_first = not self._finished
+        self._finished += job.signals
+        if is_first:
+            if self._jobs:
+                await trio.lowlevel.checkpoint()  # others may end in the same turn
+            finished, self._finished = self._finished, []
+            self.caller.set_all(finished)
 
     def _why_ended(self, usual: Exception) -> BaseException:
         # Each raise would lengthen the traceback of the shared exception.

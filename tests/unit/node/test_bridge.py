@@ -125,7 +125,8 @@ async def test_a_late_cancellation_loses_no_item():
     async with open_toy() as toy:
         numbers = toy.numbers()
         first = asyncio.create_task(anext(numbers))
-        await asyncio.sleep(0)
+        await asyncio.sleep(0)  # the task submits its call
+        await asyncio.sleep(0)  # the loop passes it on
         assert toy.has_counted.wait(TIMEOUT_S)
         assert first.cancel()
         await asyncio.wait([first])
