@@ -16,6 +16,10 @@ from gong.harness.planning.system import PlannedSystem
 _SETTING_SHARES: Final = (0.0, 0.5, 0.5)
 """The shares of the declared settings that a run may change. A setting that reveals one bug can hide
 another, so a third of the runs keep all defaults, and the others keep half of them."""
+_OPENING_RUNS: Final = 6
+"""The longest opening, with a run for named faults before it."""
+_USUAL_SIZE_RUNS: Final = 10
+"""A short search has only one run of each important recipe, which should be cheap and typical."""
 _RECOMMENDED_SHARE: Final = 0.25
 """The share of the runs that inject the faults which the adapter recommends, if it names some."""
 
@@ -92,7 +96,7 @@ def draw_size(draft: Draft) -> PartialOptions:
     if not sizes or draft.given.get("hosts"):
         return {}
     usual = min((size for size in sizes if size > 1), default=1)
-    if memory.is_opening:
+    if memory.is_among_first(_USUAL_SIZE_RUNS):
         return draft.unless_chosen(replicas=usual)
     spent = memory.costs.shares_of_sizes
     affordable = [
@@ -110,7 +114,7 @@ def draw_mix(draft: Draft) -> PartialOptions:
     if "nemesis" in draft.recommended:
         # An adapter that recommends a mix thereby says what the system survives.
         is_mix = draft.system.configure(draft.chosen).mixes_faults
-        share = 0.0 if draft.choices.memory.is_opening else _RECOMMENDED_SHARE
+        share = 0.0 if draft.choices.memory.is_among_first(_OPENING_RUNS) else _RECOMMENDED_SHARE
         if is_mix or draft.choices.random.random() < share:
             if "time_limit_s" in draft.recommended:  # it was chosen for these faults
                 return draft.unless_chosen(time_limit_s=draft.recommended["time_limit_s"])

@@ -27,8 +27,6 @@ _FATIGUE: Final = 1 / 30
 would give the same value to all runs that start at the same time."""
 _ROUNDS_MAX: Final = 10
 """A value that is further ahead loses no more weight, so that no weight underflows to zero."""
-_OPENING_RUNS: Final = 6
-"""The longest opening, with a run for named faults before it."""
 
 _T = TypeVar("_T")
 
@@ -105,10 +103,9 @@ class Memory:
         """The number of earlier runs whose choices are not known yet."""
         return max(0, (self.number or 0) - sum(each.runs for each in self.spent.values()))
 
-    @property
-    def is_opening(self) -> bool:
-        """Whether this is one of the first runs of a search, which should be cheap and typical."""
-        return self.number is not None and self.number < _OPENING_RUNS
+    def is_among_first(self, runs: int) -> bool:
+        """Return whether this is one of the first runs of a search."""
+        return self.number is not None and self.number < runs
 
     @property
     def has_idle_links(self) -> bool:

@@ -100,6 +100,11 @@ class Situation:
             clients = clients // options.replicas * size
         return replace(self, options=replace(options, replicas=size, clients=clients))
 
+    def with_workload(self, name: str) -> "Situation":
+        """Replace the drawn workload with another of the declared ones."""
+        self.choices.overrule("workload", self.draft.workloads, name)
+        return replace(self, options=replace(self.options, workload=name))
+
     def in_mix(self, belongs: Callable[[Kind], bool]) -> list[str]:
         """Return the names of the kinds of the mix that belong to a group."""
         return [kind.name for kind in self.mix if belongs(kind)]

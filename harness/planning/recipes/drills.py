@@ -46,10 +46,11 @@ def named(drill: str) -> Callable[[Situation], list[Kind]]:
     return lambda situation: [kind for kind in situation.named if kind.name == drill]
 
 
-def may_own_keys(situation: Situation) -> bool:
-    """Return whether gong may add keys to the workload, and make their values large."""
+def with_keys(situation: Situation) -> list[str]:
+    """Return the possible workloads to which gong may add keys, beginning with the drawn one."""
+    names = (situation.options.workload, *situation.draft.workloads)
     is_own = situation.draft.system.test.own_workload is not None
-    return situation.options.workload in WRITE_ONCE_WORKLOADS and not is_own
+    return [] if is_own else [name for name in names if name in WRITE_ONCE_WORKLOADS]
 
 
 def _trials(situation: Situation, operations: int, seconds: float, *, starts: int = 0) -> int:
@@ -106,14 +107,18 @@ def of_snapshots(situation: Situation) -> list[str] | None:
     """Require keys that the drill may own, and an adapter that says how to get snapshots."""
     drill, declared = situation.registry["catching-up"], situation.draft.declared
     has_snapshots = declared is not None and (declared.maintenance or declared.settings)
-    is_useful = has_snapshots and may_own_keys(situation) and drill in situation.allowed
+    is_useful = has_snapshots and with_keys(situation) and drill in situation.allowed
     return [drill.name] if is_useful or drill in situation.named else None
 
 
 def catching_up(faults: Sequence[str], situation: Situation) -> PartialOptions:
     """Take three nodes, and the settings with which they compact their logs."""
     situation = situation.with_nodes(3)
+    if situation.draft.workloads and (workloads := with_keys(situation)):
+        situation = situation.with_workload(workloads[0])
     drawn = _before_trials(rate=(10, 20), clients=(6,), has_all_settings=True)(faults, situation)
+    if situation.draft.workloads:
+        drawn["workload"] = situation.options.workload
     trials = min(_trials(situation, WRITES + 6 * BATCH, _TRIAL_S), 10)  # two of each style
     return _sized(drawn, situation, trials, length_s=4 * _TRIAL_S * trials, keys=3 * BATCH * trials)
 
@@ -132,7 +137,10 @@ def of_storage(name: str, situation: Situation) -> list[str] | None:
 
 def sole_witness(faults: Sequence[str], situation: Situation) -> PartialOptions:
     """Spend the allowance on trials. Most runs take over a survey, and the settings that it had."""
-    situation = _with_few_nodes(situation)
+    has_named = situation.names_all_faults or situation.required
+    may_be_alone = not has_named and "network" not in situation.draft.given
+    # A trial tests one node, and is cheapest without the others.
+    situation = situation.with_nodes(1 if may_be_alone and situation.turn % 2 == 0 else 3)
     choices, last = situation.choices, situation.last_drill
     drawn = _before_trials(has_main_workload=True)(faults, situation)
     # An average trial has two starts, about six batches of requests, and a failover.
@@ -181,10 +189,8 @@ def _at_points(
 
 
 def _with_few_nodes(situation: Situation) -> Situation:
-    """A trial tests one node, so take three nodes and one in turn, if the system has these sizes."""
-    has_named = situation.names_all_faults or situation.required
-    may_be_alone = not has_named and "network" not in situation.draft.given
-    return situation.with_nodes(1 if situation.turn % 2 and may_be_alone else 3)
+    """Keep a single node, for which the recipe has its weight. A trial needs no more than three."""
+    return situation.with_nodes(min(situation.options.replicas, 3))
 
 
 def _named_at_points(situation: Situation) -> list[str]:

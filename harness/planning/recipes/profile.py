@@ -54,9 +54,7 @@ class Profile:
         if self.has_main_workload and len(set(listed.values())) > 1:
             # Among equally frequent workloads, the run keeps the one whose turn it is.
             main = max((situation.options.workload, *listed), key=listed.__getitem__)
-            drawn["workload"] = main
-            choices.overrule("workload", draft.workloads, main)
-            situation = replace(situation, options=replace(situation.options, workload=main))
+            drawn["workload"], situation = main, situation.with_workload(main)
         if self.has_all_settings:
             drawn |= draft.settings_with(1.0)
         drawn |= self._load(kinds, situation)

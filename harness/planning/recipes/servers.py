@@ -36,6 +36,13 @@ _FREQUENT_TURNS: Final = 5
 _USUAL: Final = Profile(rate=(10, 40), length_s=(15, 30), fits_transactions=True)
 _FEW_REQUESTS: Final = Profile(rate=(1, 6), length_s=(25, 45), clients=(12, 24), keys=(1, 2, 3))
 _MANY_REQUESTS: Final = Profile(rate=(30, 100), length_s=(10, 25))
+_HEAVY: Final = Profile(
+    rate=(300, 600),
+    length_s=2,
+    clients=(4, 8),
+    keys=(2, 3, 3, 5),
+    writes_per_key=(2, 2, 2, 4, 1000),
+)
 _plain: Final = partial(Profile, has_main_workload=True, maintenance=0)
 _light: Final = partial(_plain, clients=(4,), keys=(2, 3), fits_transactions=True)
 _with_housekeeping: Final = partial(Profile, has_main_workload=True, has_all_settings=True)
@@ -147,14 +154,9 @@ def _stalls_if_allowed(situation: Situation) -> Sequence[str] | None:
 
 
 def _contention(stalls: Sequence[str], situation: Situation) -> PartialOptions:
-    """Draw a heavy load, which has no stalls in a quarter of the runs. Another quarter is light."""
-    chance, length_s = situation.choices.random.random(), 4 if situation.has_transactions else 2
-    profile = Profile(rate=(300, 600), length_s=length_s, writes_per_key=(2, 2, 2, 4, 1000))
-    if stalls and situation.maintenance and chance < 1 / 4:
-        # Stalls saturate a busy server, and some maintenance finishes only when it is idle.
-        profile = _with_housekeeping(rate=(30, 50), length_s=10, maintenance=0.8)
-    profile = replace(profile, clients=(4, 8), keys=(2, 3, 3, 5))
-    return profile(stalls if chance < 3 / 4 else (), situation)
+    """Draw a heavy load, which has no stalls in a third of the runs."""
+    profile = replace(_HEAVY, length_s=4) if situation.has_transactions else _HEAVY
+    return profile(stalls if situation.choices.random.random() < 2 / 3 else (), situation)
 
 
 def _kill_of_all_nodes(situation: Situation) -> str:
@@ -215,7 +217,7 @@ _OF_ALL_SERVERS: Final[Sequence[Recipe]] = (
     _swarm("mixed faults",            Weights( 7,  8,  4,  2),
            faults=_ordinary_or_none, pick=partial(_a_few, 4), load=_USUAL),
     # Bugs in recovery. The load makes a store roll its log.
-    _swarm("disk faults",             Weights( 6,  8,  4,  2),
+    _swarm("disk faults",             Weights( 4,  8,  4,  2),
            faults=any_that(hits_disks), pick=partial(_a_few, 2), load=_MANY_REQUESTS),
     # A node that has just caught up, and must then lead a node that is still behind.
     Recipe("staggered outages",       Weights( 6,  6,  0,  2),
@@ -233,20 +235,30 @@ _OF_ADAPTERS: Final = (
            faults=_stalls_if_allowed, conflicts=(*TIMING, "rate"),
            load=_plain(rate=200, length_s=1, clients=(8,), keys=(2, 3), writes_per_key=(2,))),
     # A race that stores a wrong state. The next write repairs it, so only a crash reveals it.
-    Recipe("kills during stalls",     Weights( 8,  8,  4,  2),
+    Recipe("kills during stalls",     Weights(12,  8,  4,  2),
            faults=lambda run: only("stall-threads", _kill_of_all_nodes(run))(run),
            load=_plain(rate=(80, 150), length_s=(12, 16)), schedule=schedules.first_before_each),
     # Maintenance that leaves a state from which a server cannot recover until the next write.
-    Recipe("kills after maintenance", Weights( 8,  8,  4,  2),
+    Recipe("kills after maintenance", Weights( 6,  6,  4,  2),
            faults=only("kill-after-maintenance"),
            load=_with_housekeeping(rate=(10, 30), length_s=(12, 16), fits_transactions=True,
                                    maintenance="kill after"),
            requires=lambda run: run.allows(_kill_of_all_nodes(run))),
+    # Maintenance that stores a part of what is in memory, or replaces a file in several steps.
+    Recipe("crashes in maintenance",  Weights( 9,  8,  4,  3),
+           faults=only("crash-points"), requires=lambda run: bool(run.maintenance),
+           load=_plain(rate=(20, 40), length_s=12, fits_transactions=True,
+                       maintenance=1, maintenance_interval_s=0.25)),
+    # Maintenance that races with requests. Some of it finishes only under a light load.
+    Recipe("stalls in maintenance",   Weights( 3,  3,  5, 10),
+           faults=only("stall-threads"), requires=lambda run: bool(run.maintenance),
+           load=_with_housekeeping(rate=(30, 50), length_s=10, clients=(4,), keys=(2, 3, 5),
+                                   maintenance="stalls in", maintenance_interval_s=0.1)),
     # A race between two locks. Requests cost CPU time and stalls do not, so the rate is moderate.
     Recipe("lock races",              Weights( 7,  7, 10, 23),
            faults=only("stall-locks"), load=_for_stalls(rate=(80, 160), length_s=10)),
     # Races between requests, and anomalies of isolation. Many clients use few keys at once.
-    Recipe("contention",              Weights( 6,  6,  8, 32),
+    Recipe("contention",              Weights( 5,  5,  7, 26),
            faults=_stalls_if_allowed, load=_contention, conflicts=(*TIMING, "rate")),
     # Code that presumes that a thread runs in time, such as one that renews a lease.
     Recipe("starvation",              Weights( 3,  3,  5,  2),
@@ -258,7 +270,7 @@ _OF_ADAPTERS: Final = (
     # A compaction that loses data or brings old values back, even without a fault.
     Recipe("bulk data",               Weights( 3,  3, 12,  2),
            faults=only("kill-after-bulk"), load=drills.bulk_data,
-           requires=drills.may_own_keys, length_min_s=15),
+           requires=lambda run: run.options.workload in drills.with_keys(run), length_min_s=15),
     # Races in a driver or its cache, and between the statements of different transactions.
     Recipe("slow clients",            Weights( 2,  2,  3, 14),
            faults=only("stall-clients"), load=_for_stalls(rate=(80, 160), length_s=6),

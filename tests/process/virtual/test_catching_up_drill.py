@@ -1,5 +1,6 @@
 """The drill `catching-up` against the scoreboard's server on hashicorp/raft in virtual time."""
 
+import re
 import shutil
 import subprocess
 from pathlib import Path
@@ -43,8 +44,7 @@ def test_a_follower_that_has_installed_a_snapshot_serves_a_deleted_key(tmp_path)
 
 def test_a_retry_spans_a_snapshot_that_lacks_its_session(tmp_path):
     explanation = run(tmp_path, "no-sessions", 5).result["counterexample"]["explanation"]
-    assert "append" in explanation
-    assert "catching-up" in explanation
+    assert re.search(r"(v\d+)\1", explanation)  # the value has one append twice
 
 
 def test_writes_overtake_a_snapshot_that_shares_its_data(tmp_path):

@@ -70,7 +70,7 @@ def test_the_opening_respects_the_faults_of_the_test():
 @pytest.mark.parametrize("jobs", [1, 2])
 @pytest.mark.parametrize("workload", ["kv", "txn-list-append"])
 def test_each_recipe_gets_an_early_run(jobs, workload):
-    runs = search(Declaring, 32, jobs=jobs, replicas=3, workload=workload)
+    runs = search(Declaring, 36, jobs=jobs, replicas=3, workload=workload)
     possible = set().union(*(recipes(run, chosen=(True, False)) for run in runs))
     assert set().union(*map(recipes, runs)) == possible
 

@@ -8,7 +8,7 @@ from gong.harness.faults.drills.drill import handover_of, take_over
 from gong.harness.faults.interface import FaultStats
 from gong.harness.planning.costs import Costs
 from gong.harness.planning.memory import by_subject
-from tests.support.harness.planned_searches import planned_search
+from tests.support.harness.planned_searches import planned_search, recipe
 from tests.support.harness.varied_systems import Cluster, Declaring, capable_machine
 
 __all__ = ["capable_machine"]  # an automatic fixture
@@ -47,3 +47,12 @@ def test_the_next_run_continues_the_turns_but_gets_no_survey_that_has_led_nowher
     assert (second.styles, second.catch_ups_s) == (["install"], [0.5])
     assert (second.survey.turns, second.survey.amounts) == (first.survey.turns, {})
     assert handover_of(FaultStats()) is None
+
+
+@pytest.mark.parametrize("seed", [0, 100, 200])
+def test_the_drill_for_snapshots_does_not_wait_for_the_turn_of_its_workload(seed):
+    class Versatile(Cluster):
+        varied_workloads = ("kv", *["set", "counter"] * 4)
+
+    *_, last = planned_search(Versatile, 6, first_seed=seed).runs
+    assert (recipe(last), last.options.workload) == ("catching up", "kv")
