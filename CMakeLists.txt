@@ -3,6 +3,7 @@
 #
 # This is a unity build: the .cpp files of a folder are compiled together, so the standard library is parsed and
 # instantiated once for each folder. A name in an anonymous namespace must therefore be unique within its folder.
+# Ninja starts the targets in the order of their definitions. The longest come first, so that none is left to run alone.
 cmake_minimum_required(VERSION 3.18...4.0)
 project(gong LANGUAGES CXX)
 
@@ -49,6 +50,21 @@ function(gong_leave_out part reason)
   install(CODE "gong_note_failure(${part} [[${reason}]])")
 endfunction()
 
+include(CheckCXXSymbolExists)
+check_cxx_symbol_exists(__GLIBC__ threads.h GONG_HAS_GLIBC)
+
+# The supervisor of runs in virtual time, an executable that is also installed beside gong.node._native. It spends its
+# time in the kernel, so it needs little optimisation.
+if(CMAKE_SYSTEM_NAME STREQUAL "Linux" AND CMAKE_SYSTEM_PROCESSOR MATCHES "^(x86_64|aarch64)$" AND GONG_HAS_GLIBC)
+  file(GLOB_RECURSE sources CONFIGURE_DEPENDS harness/virtual/native/*.cpp)
+  add_executable(supervisor ${sources})
+  target_include_directories(supervisor PRIVATE harness/virtual/native)
+  set_target_properties(supervisor PROPERTIES
+    OUTPUT_NAME gong-supervisor RUNTIME_OUTPUT_DIRECTORY ${CMAKE_CURRENT_BINARY_DIR}/node)
+  gong_options(supervisor -O1)
+  gong_install(supervisor node)
+endif()
+
 if(Python_FOUND)
   include(cmake/modules.cmake)
 else()
@@ -80,8 +96,6 @@ endif()
 
 # Servers preload this library for clock faults. It is installed beside gong.node._native, under a name that is not a
 # module's. It links no C++ runtime, because it runs inside other people's programs.
-include(CheckCXXSymbolExists)
-check_cxx_symbol_exists(__GLIBC__ threads.h GONG_HAS_GLIBC)
 if(GONG_HAS_GLIBC)
   file(GLOB sources CONFIGURE_DEPENDS harness/native/*.cpp)
   add_library(clock_shim MODULE ${sources})
@@ -97,16 +111,4 @@ elseif(CMAKE_SYSTEM_NAME STREQUAL "Linux")
   foreach(part clock_shim supervisor)
     gong_leave_out(${part} "it needs glibc 2.28 or newer")
   endforeach()
-endif()
-
-# The supervisor of runs in virtual time, an executable that is also installed beside gong.node._native. It spends its
-# time in the kernel, so it needs little optimisation.
-if(CMAKE_SYSTEM_NAME STREQUAL "Linux" AND CMAKE_SYSTEM_PROCESSOR MATCHES "^(x86_64|aarch64)$" AND GONG_HAS_GLIBC)
-  file(GLOB_RECURSE sources CONFIGURE_DEPENDS harness/virtual/native/*.cpp)
-  add_executable(supervisor ${sources})
-  target_include_directories(supervisor PRIVATE harness/virtual/native)
-  set_target_properties(supervisor PROPERTIES
-    OUTPUT_NAME gong-supervisor RUNTIME_OUTPUT_DIRECTORY ${CMAKE_CURRENT_BINARY_DIR}/node)
-  gong_options(supervisor -O1)
-  gong_install(supervisor node)
 endif()

@@ -114,16 +114,17 @@ $(BIN)/python:
 	@$(PYTHON) -m venv $(VENV)
 
 # pip shows the compiler's progress only in its verbose output, so that goes to a log and the loop prints the steps.
+# pip begins on one core, which leaves another to compile gong's bytecode.
 # The folders are prerequisites too, so that removing a source file also causes a rebuild.
 $(GONG): pyproject.toml CMakeLists.txt $(shell find cmake $(NATIVE)) | $(BIN)/python stubs
 	@echo "Installing gong and compiling its C++ modules (two to three minutes on two cores; log: build/install.log)"
 	@mkdir -p build && rm -f $@
 	@{ $(PIP) install --verbose --editable . 2>&1 && touch $@; } | tee build/install.log | \
-	  while read -r first rest; do case "$$first $$rest" in \
+	  { $(BIN)/python -m compileall -q src/gong/*/; while read -r first rest; do case "$$first $$rest" in \
 	    \[*\]\ Building*) unit=$${rest#*CMakeFiles/}; echo "  $$first compiled $${unit%%.dir/*}";; \
 	    \[*\]\ Linking*) echo "  $$first linked $${rest##* }";; \
 	    "Installing collected"*) echo "  installing Python packages";; \
-	  esac; done
+	  esac; done; }
 	@test -e $@ || { tail -n 40 build/install.log; exit 1; }
 	@$(BIN)/python -m gong.native_parts || echo "gong runs without these parts, but is slower or lacks features. See build/install.log."
 

@@ -17,10 +17,18 @@ set(searches exact search sequential transactions versioned mvcc)
 # GCC stops inlining when a large unit has grown by 40 %, which in a unity build leaves even `push_back` as a call.
 set(keep_inlining $<$<CXX_COMPILER_ID:GNU>:--param=inline-unit-growth=300>)
 
+foreach(package history node)
+  file(GLOB sources CONFIGURE_DEPENDS ${package}/native/*.cpp)
+  gong_module(${package} ${sources})
+endforeach()
+gong_options(history_native -O3 ${keep_inlining})
+gong_options(node_native -O2)
+target_link_libraries(node_native PRIVATE Threads::Threads)
+
 # The checker's engines do not include Python's headers, so ccache shares them between Python versions.
 set(engines)
 set(bindings checker/native/bindings.cpp checker/native/common/watch.cpp)
-foreach(folder sweeps exact search sequential zones transactions versioned mvcc common)
+foreach(folder sweeps exact search sequential transactions mvcc versioned zones common)
   file(GLOB sources CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} checker/native/${folder}/*.cpp)
   if(checker/native/${folder}/bindings.cpp IN_LIST sources)
     list(APPEND bindings checker/native/${folder}/bindings.cpp)
@@ -51,14 +59,6 @@ if(GONG_LINKER_WRAPS AND CMAKE_SIZEOF_VOID_P EQUAL 8)
   target_link_options(checker_native PRIVATE "${wrap_new}")
   target_compile_definitions(checker_native PRIVATE GONG_WRAP_NEW)
 endif()
-
-foreach(package history node)
-  file(GLOB sources CONFIGURE_DEPENDS ${package}/native/*.cpp)
-  gong_module(${package} ${sources})
-endforeach()
-gong_options(history_native -O3 ${keep_inlining})
-gong_options(node_native -O2)
-target_link_libraries(node_native PRIVATE Threads::Threads)
 
 # nanobind's own library, which the modules share. It has another name on free-threaded Python.
 if(TARGET nanobind-static)
