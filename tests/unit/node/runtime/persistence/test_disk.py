@@ -3,7 +3,8 @@
 import errno
 import os
 import resource
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
+from contextlib import contextmanager
 from pathlib import Path
 
 import pytest
@@ -131,33 +132,34 @@ def test_preallocated_space_grows_before_it_runs_out(tmp_path: Path) -> None:
     assert (tmp_path / "file").read_bytes() == written
 
 
-@pytest.fixture
-def length_max() -> Iterator[Callable[[int], None]]:
-    """Lets no file become longer: for who writes, a full disk."""
+@contextmanager
+def length_max(length: int) -> Iterator[None]:
+    """Imitate a full disk. The limit must end before pytest reports, perhaps into a file."""
     before = resource.getrlimit(resource.RLIMIT_FSIZE)
-    yield lambda length: resource.setrlimit(resource.RLIMIT_FSIZE, (length, before[1]))
-    resource.setrlimit(resource.RLIMIT_FSIZE, before)
+    resource.setrlimit(resource.RLIMIT_FSIZE, (length, before[1]))
+    try:
+        yield
+    finally:
+        resource.setrlimit(resource.RLIMIT_FSIZE, before)
 
 
-def test_a_full_disk_is_noticed_while_there_is_still_room(
-    tmp_path: Path, length_max: Callable[[int], None]
-) -> None:
+def test_a_full_disk_is_noticed_while_there_is_still_room(tmp_path: Path) -> None:
     path = tmp_path / "file"
     file = OsDisk().open(path)
     file.sync()
     piece = bytes(range(1, 101)) * 1000
     file.append(piece)
     assert not file.is_short
-    length_max(path.stat().st_size)
-    for _ in range(100):
-        file.append(piece)
-    assert (file.is_short, file.read()) == (True, 101 * piece)
+    with length_max(path.stat().st_size):
+        for _ in range(100):
+            file.append(piece)
+        assert (file.is_short, file.read()) == (True, 101 * piece)
 
-    file.make_room()
-    assert (file.is_short, file.read()) == (True, 101 * piece)
-    length_max(2 * path.stat().st_size)
-    file.make_room()
-    assert (file.is_short, file.read()) == (False, 101 * piece)
+        file.make_room()
+        assert (file.is_short, file.read()) == (True, 101 * piece)
+    with length_max(2 * path.stat().st_size):
+        file.make_room()
+        assert (file.is_short, file.read()) == (False, 101 * piece)
     file.close()
     assert path.read_bytes() == 101 * piece
 
@@ -181,17 +183,15 @@ def test_a_full_disk_counts_as_full_also_while_space_is_looked_for(
     file.close()
 
 
-def test_an_append_to_a_full_disk_fails_and_the_next_uses_the_same_offset(
-    tmp_path: Path, length_max: Callable[[int], None]
-) -> None:
+def test_an_append_to_a_full_disk_fails_and_the_next_uses_the_same_offset(tmp_path: Path) -> None:
     file = OsDisk().open(tmp_path / "file")
     file.append(b"one")
     file.sync()
-    length_max(10)
-    with pytest.raises(OSError, match="too large"):
-        file.append(b"much too long")
-    file.append(b"two")
-    assert file.read() == b"onetwo"
+    with length_max(10):
+        with pytest.raises(OSError, match="too large"):
+            file.append(b"much too long")
+        file.append(b"two")
+        assert file.read() == b"onetwo"
     file.close()
     assert (tmp_path / "file").read_bytes() == b"onetwo"
 
