@@ -22,6 +22,8 @@ PROTOCOLS ?= multipaxos mdl epaxos spaxos
 
 PROCESS_GROUPS := harness store virtual manual browser
 SLOW_GROUPS := slow-checker slow-other wheel
+# These tests are rules of lint that read every source file, so `make check` runs them instead of `make test`.
+TIDY := tests/unit/test_tidy.py
 
 # Tests start a thousand processes, and without cached bytecode each would compile gong again.
 unexport PYTHONDONTWRITEBYTECODE
@@ -51,9 +53,10 @@ demo: $(GONG)
 	@$(BIN)/gong run --nodes 5 --clients 20 --rate 400 --time-limit 25 --faults kill-leader --fault-interval 3 --verbose
 
 test: $(GONG) $(TEST)
-	@$(BIN)/pytest -q -n auto --dist loadfile
+	@$(BIN)/pytest -q -n auto --dist loadfile --ignore $(TIDY)
 
 test-all: test test-slow
+	@$(BIN)/pytest -q $(TIDY)
 
 # Tests that start processes of their own mostly wait for them, so there are more workers than CPUs.
 test-slow: $(GONG) $(TEST) $(PACKAGE)
@@ -83,6 +86,7 @@ check: $(GONG) $(LINT) $(TEST) $(DOCS)
 	@$(BIN)/ruff check .
 	@$(BIN)/mypy
 	@$(BIN)/lint-imports
+	@$(BIN)/pytest -q $(TIDY)
 	@! command -v c++ >/dev/null || $(BIN)/python -m gong.native_parts
 
 format: $(LINT)

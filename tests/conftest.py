@@ -1,5 +1,6 @@
 """Options and Hypothesis settings of all tests."""
 
+import gc
 import os
 import signal
 from importlib import import_module
@@ -31,6 +32,9 @@ settings.register_profile(
 )
 settings.register_profile("explore", settings.get_profile("gong"), derandomize=False)
 settings.load_profile("gong")
+
+# pytest keeps many objects for each test, and with Python's default the collector would walk them again and again.
+gc.set_threshold(20_000)
 
 if signal.getsignal(signal.SIGINT) is signal.SIG_IGN:
     # A shell's background jobs ignore Ctrl-C, and so would all processes that tests start and interrupt.

@@ -108,6 +108,7 @@ def test_three_replicas_tolerate_every_set_of_cut_links(first: int) -> None:
         play(cuts, first=first, replicas=3)
 
 
+@pytest.mark.slow
 def test_five_replicas_tolerate_cut_links() -> None:
     for number, cuts in enumerate(some_cuts(5, seed=0, count=12)):
         play(cuts, first=number % 5 + 1, replicas=5)

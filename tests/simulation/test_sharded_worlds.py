@@ -117,6 +117,7 @@ def test_every_request_is_answered_in_a_scenario_without_faults() -> None:
     assert outcome.completed == outcome.operations > 60, "all of them, and the last reads"
 
 
+@pytest.mark.slow
 def test_both_leaders_are_lost_in_the_same_instant() -> None:
     crash = Fault(
         number=1, kind=Kind.CRASH_LEADER, at=SECOND, target=1, until=1200 * MS, shard=ALL_SHARDS
@@ -139,6 +140,7 @@ def test_a_cut_between_shards_spares_links_within_each_shard() -> None:
     assert set(links_between(structs.replace(fault, amount=0), shards)) < set(cut)
 
 
+@pytest.mark.slow
 def test_clients_make_progress_after_a_partition_between_shards_heals() -> None:
     cut = Fault(
         number=1, kind=Kind.CUT_SHARDS, at=300 * MS, target=1, until=1300 * MS, shard=0, amount=1
@@ -149,6 +151,7 @@ def test_clients_make_progress_after_a_partition_between_shards_heals() -> None:
     assert outcome.completed == outcome.operations
 
 
+@pytest.mark.slow
 def test_a_hidden_leader_is_replaced_and_goes_on_talking_to_other_shards() -> None:
     world = quiet(
         3, Fault(number=1, kind=Kind.HIDE_LEADER, at=400 * MS, target=1, until=800 * MS, amount=1)
@@ -175,6 +178,7 @@ def test_no_leader_is_hidden_any_more_when_the_faults_are_over(
     assert cluster.links.is_cut(first, second) is None
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("manner", "seed", "mark"),
     [
@@ -218,6 +222,7 @@ def test_disks_of_a_minority_of_each_shard_may_be_damaged() -> None:
     ] * 2
 
 
+@pytest.mark.slow
 def test_a_shard_without_a_quorum_is_not_reported_as_a_failure() -> None:
     faults = tuple(
         Fault(number=10 * target + n, kind=kind, at=at, target=target, until=at + 50 * MS)

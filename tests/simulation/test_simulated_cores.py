@@ -137,6 +137,7 @@ def test_a_scenario_reports_when_no_fault_took_effect() -> None:
     assert (outcome.failure, outcome.effects, outcome.crashes) == (None, {}, 0)
 
 
+@pytest.mark.slow
 def test_a_fault_that_is_taken_out_changes_nothing_before_it() -> None:
     world = draw_world(11, Size())
     assert len(world.faults) > 2
@@ -150,6 +151,7 @@ def test_a_fault_that_is_taken_out_changes_nothing_before_it() -> None:
     assert before[0]
 
 
+@pytest.mark.slow
 def test_reseeding_changes_only_later_events() -> None:
     world, moment = draw_world(5, Size()), 500_000_000
     traces = {}
@@ -161,6 +163,7 @@ def test_reseeding_changes_only_later_events() -> None:
     assert len({trace.digest() for trace in traces.values()}) == 3
 
 
+@pytest.mark.slow
 def test_a_cluster_that_elects_no_leader_is_stuck(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(MultiPaxos, "_on_tick", lambda _: None)
     outcome = run(quiet(4))

@@ -212,6 +212,7 @@ def test_a_stream_chunk_is_described_by_its_messages() -> None:
         assert describe(PEER_CODEC, piece) == repr(piece)
 
 
+@pytest.mark.slow
 def test_the_last_phase_is_healthy(monkeypatch: pytest.MonkeyPatch) -> None:
     """It was not: with slow disks and short elections a cluster was called stuck (seed 512)."""
     seen = []

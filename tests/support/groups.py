@@ -24,7 +24,7 @@ def group_of(file, markers):
         return "fast"
     if file == "packaging/test_wheel.py":
         return "wheel"
-    is_checker = file.startswith(("property/", "unit/checker/", "unit/history/"))
+    is_checker = file.partition("/")[2].startswith(("checker/", "history/"))
     return "slow-checker" if is_checker else "slow-other"
 
 

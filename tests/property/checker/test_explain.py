@@ -300,6 +300,7 @@ def after_writing_nothing(history: Sequence[Operation]) -> list[Operation]:
     return [operation(0, "write", None, call=0, return_=1, process=99), *later]
 
 
+@pytest.mark.slow
 @pytest.mark.skipif(not columnar.IS_NATIVE, reason="no native engine in this build")
 def test_results_that_the_columnar_engine_calls_incompatible_have_no_order() -> None:
     """Whatever other reads returned: without these there is no order either."""

@@ -107,6 +107,7 @@ class It:
 MACHINES = (SessionedStateMachine, OrderedStateMachine, PartialOrderStateMachine)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("kind", MACHINES)
 @given(data=st.data())
 def test_a_digest_does_not_depend_on_earlier_digest_calls_or_snapshot_restores(

@@ -9,6 +9,8 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
 from random import Random
 
+import pytest
+
 from gong.harness.store.mutants.founding import blind_to_directory_ids, content_with_a_majority
 from gong.harness.store.mutants.mutant import Judge
 from gong.node.runtime.identity import Founder, Identity, LostItsDisk, judge
@@ -141,6 +143,7 @@ def forgets(seed: int, judge: Judge) -> bool:
     return False
 
 
+@pytest.mark.slow
 def test_no_majority_forgets_what_was_chosen() -> None:
     assert [seed for seed in range(300) if forgets(seed, judge)] == []
 
@@ -183,6 +186,7 @@ def waits_for_good(judge: Judge) -> tuple[int, int]:
     return stuck, served
 
 
+@pytest.mark.slow
 def test_a_new_replica_does_not_mistake_a_peers_lost_disk_for_its_own() -> None:
     stuck, served = waits_for_good(judge)
     assert stuck == 0

@@ -34,6 +34,7 @@ def test_a_stale_read_is_found_and_shown() -> None:
     assert "at least ten times as fast in 1, and slower in 1" in summary(beside)
 
 
+@pytest.mark.slow
 def test_brief_times_are_medians_and_no_other_verdict_is_lost_among_them() -> None:
     cell = Cell("register", 5, 1_000, "distinct", 0.0, "valid")
 

@@ -2,6 +2,8 @@
 
 import gc
 
+import pytest
+
 from benchmarks.models import history_of
 from benchmarks.transactions import lines_of
 from gong.checker import check, find_model
@@ -29,5 +31,6 @@ def test_the_search_for_a_schedule_is_freed(tmp_path):
     assert left_behind(ScheduleSearch, load(path), "txn-rw-register") == 0
 
 
+@pytest.mark.slow
 def test_the_log_of_changes_is_freed():
     assert left_behind(Replay, history_of("watch", 3000, loses_write=False), "watch") == 0

@@ -106,6 +106,7 @@ INVALID: Final = {
 }
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("case", INVALID)
 async def test_an_invalid_operation_is_rejected_at_once(autojump_clock, way, case):
     operation, message = INVALID[case]
@@ -164,6 +165,7 @@ OUTAGES: Final = {
 }
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("case", OUTAGES)
 async def test_a_write_in_an_outage_ends_at_its_deadline(autojump_clock, way, case, monkeypatch):
     begin, error = OUTAGES[case]
@@ -206,6 +208,7 @@ async def test_a_get_works_on_a_full_disk_and_is_never_indeterminate(
         assert await outcomes(perform, [Get(A)]) == [Rejected]
 
 
+@pytest.mark.slow
 async def test_a_redirect_does_not_hide_that_the_leader_has_too_many_connections(autojump_clock):
     async with memory_cluster("multipaxos", replicas=3) as cluster, open_client("client:1") as user:
         await KvClient(user).delete(A)
@@ -280,6 +283,7 @@ async def test_a_rejected_call_does_not_affect_concurrent_calls(autojump_clock, 
         assert await read(cluster, other) == "1" * 20
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("later", [key_in(0, "later"), B], ids=["same shard", "other shard"])
 @pytest.mark.parametrize("replicas", [1, 3])
 async def test_no_operation_of_a_session_takes_effect_after_a_rejected_one(

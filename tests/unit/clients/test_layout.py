@@ -67,6 +67,7 @@ async def test_a_replica_that_is_too_old_to_describe_its_cluster_is_used_as_give
         assert client.responder("k") == A
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("protocol", ["multipaxos", "mdl"])
 @pytest.mark.parametrize("name", ["test", "remote"])
 async def test_a_reported_address_does_not_lead_into_another_cluster(

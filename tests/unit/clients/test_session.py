@@ -143,6 +143,7 @@ async def test_answers_that_take_longer_than_usual_are_waited_for(
         assert client.retries <= 1, "the first one told how long it takes"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("protocol", ["multipaxos", "mdl"])
 async def test_time_without_a_leader_does_not_count_as_response_time(
     network: FakeNetwork, autojump_clock: MockClock, protocol: str

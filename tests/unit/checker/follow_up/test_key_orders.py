@@ -67,11 +67,13 @@ def verified_orders(history, model, *, engine="auto", is_short=True):
     return orders
 
 
+@pytest.mark.slow
 @given(any_history(CAS_LETTERS, keys=("a", "a", "b")))
 def test_each_key_has_a_longest_valid_order(operations):
     verified_orders(History(operations=operations), find_model("cas-register"))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("engine", ["auto", "reference"])
 @pytest.mark.parametrize("seed", range(12))
 def test_a_model_of_a_user_has_orders_too(seed, engine):

@@ -214,6 +214,7 @@ def test_the_plain_model_of_the_page_is_short() -> None:
     assert len(examples()["Bank"].splitlines()) < 20
 
 
+@pytest.mark.slow
 @pytest.mark.skipif(not IS_NATIVE, reason="only the native search uses growth")
 def test_the_declarations_of_the_page_prove_a_violation_among_forty_concurrent_adds() -> None:
     history = [operation(n, "add", n, None, call=n, return_=200 + n) for n in range(40)]

@@ -112,6 +112,7 @@ def test_a_value_that_may_have_been_rewritten_is_not_used_as_evidence() -> None:
         assert validate_order(operations, CAS, found.order, order) is None
 
 
+@pytest.mark.slow
 def test_failed_cas_operations_on_long_overwritten_values_take_no_space() -> None:
     """Each of them is known to come after all the writes but the last ones: nothing to remember."""
     operations = one_after_the_other(

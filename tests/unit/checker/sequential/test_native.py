@@ -178,6 +178,7 @@ def test_twenty_sessions_and_few_values_are_decided(values: int) -> None:
         assert isinstance(verdict, Linearizable)
 
 
+@pytest.mark.slow
 def test_a_late_change_in_a_long_history_is_refuted() -> None:
     rng = random.Random(4)
     operations = lagging_history(
@@ -206,6 +207,7 @@ def test_the_time_limit_is_honoured() -> None:
     assert time.process_time() - started < 0.5 + SLACK_S
 
 
+@pytest.mark.slow
 def test_the_memory_limit_is_honoured() -> None:
     gc.collect()
     limit = peak_resident_mb() + 60

@@ -79,6 +79,7 @@ def test_an_unknown_write_may_take_effect_after_the_next_operation_of_its_proces
     assert check(history, REGISTER, consistency="sequential").kind is VerdictKind.LINEARIZABLE
 
 
+@pytest.mark.slow
 def test_the_limits_are_honoured() -> None:
     """Twelve appends of twelve processes, and a read that no order of them explains."""
     history = [

@@ -130,6 +130,7 @@ def test_a_model_that_fails_is_named(stamp: Stamp | None) -> None:
         check(history, Narrow(), consistency="mdl")
 
 
+@pytest.mark.slow
 def test_half_of_the_time_is_left_for_the_search(monkeypatch: pytest.MonkeyPatch) -> None:
     def for_ever(*_: object) -> None:
         while True:

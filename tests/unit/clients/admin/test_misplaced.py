@@ -33,6 +33,7 @@ async def write_as_older_versions_allowed(cluster):
     port.screen = screen
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("protocol", PROTOCOLS)
 @pytest.mark.parametrize(
     ("keep", "kept"), [(None, "second"), ("owner", "second"), ("misplaced", "first")]

@@ -97,6 +97,7 @@ def connected():
         client.close()
 
 
+@pytest.mark.slow
 async def test_an_exchange_on_trio_carries_lines_that_are_larger_than_the_buffers(connected):
     client, server = connected
     line = b"x" * 8_000_000

@@ -128,6 +128,7 @@ def test_json_of_a_linearizable_history_has_neither_reason_nor_counterexample(
     assert found["reason"] is None
 
 
+@pytest.mark.slow
 @pytest.mark.skipif(not columnar.IS_NATIVE, reason="no native engine in this build")
 @pytest.mark.parametrize("is_broken", [False, True])
 def test_a_large_history_is_checked_without_an_object_per_operation(

@@ -95,6 +95,7 @@ async def test_a_client_in_pytest_records_the_node_too(tmp_path):
     assert [operation.node for operation in recording.operations] == ["n3", "db7"]
 
 
+@pytest.mark.slow
 async def test_a_node_that_stops_redirecting_is_stuck(tmp_path, mock_clock):
     """Only n1 ever serves, but the clients of n2 succeeded too, so n2 may not refuse later."""
     refusing = set()

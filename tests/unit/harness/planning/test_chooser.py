@@ -42,6 +42,7 @@ def test_the_first_run_of_the_own_store_kills_the_leader_and_cuts_it_off(seed):
     assert run.options.replicas == 3
 
 
+@pytest.mark.slow
 def test_a_kind_of_run_that_costs_more_becomes_rarer():
     def elections(cost_s):
         runs = search(None, 40, cpu_s=lambda run: cost_s if is_aimed_at_elections(run) else 1)
@@ -102,6 +103,7 @@ def test_runs_with_stalls_at_locks_or_in_clients_have_transactions_that_read_all
     assert {kind for run in reading_all for kind in run.kinds} == {"stall-locks", "stall-clients"}
 
 
+@pytest.mark.slow
 def test_large_clusters_get_no_more_than_their_share_of_the_cpu_time():
     class Scalable(Server):
         cluster_sizes = (3, 5)
@@ -114,6 +116,7 @@ def test_large_clusters_get_no_more_than_their_share_of_the_cpu_time():
     assert sum(map(cpu_s, large)) / sum(map(cpu_s, runs)) == pytest.approx(1 / 2, abs=0.1)
 
 
+@pytest.mark.slow
 def test_runs_that_need_the_main_workload_do_not_take_it_away_from_the_others():
     class Weighted(Declaring):
         varied_workloads = ("kv", "set", "set", "counter")

@@ -71,6 +71,7 @@ def test_a_search_begins_with_the_suitable_recipes_of_its_opening(use, jobs):
     assert not {"a", "b", "c"} & set(names[3:])
 
 
+@pytest.mark.slow
 def test_a_very_rare_recipe_gets_one_early_run_and_then_waits(use):
     use(WEIGHTS | {made("very rare"): 0.2})
     names = search(40)

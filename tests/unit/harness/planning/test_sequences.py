@@ -105,6 +105,7 @@ def test_some_runs_cross_midnight_but_keep_a_given_start_time(drawn, test):
     assert drawn("midnight", 0, test, virtual_time=False) is None
 
 
+@pytest.mark.slow
 def test_a_search_of_a_stack_crosses_midnight_with_and_without_faults():
     fault_counts = []
     for run in planned_search(gong.Test(STACK, LOAD), 24).runs:

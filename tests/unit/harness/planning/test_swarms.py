@@ -50,6 +50,7 @@ def test_leaving_out_power_cuts_also_removes_them_from_crash_points(name, monkey
     assert not prepare({"nemesis": f"{name},-power-cut"}).kinds["crash-points"].cuts_power
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("restart_s", [0.5, 3, 8, 13, 20])
 async def test_a_system_serves_for_half_of_the_run_however_slowly_it_starts(
     restart_s, autojump_clock
@@ -66,6 +67,7 @@ async def test_a_system_serves_for_half_of_the_run_however_slowly_it_starts(
     assert 300 <= served < 380
 
 
+@pytest.mark.slow
 async def test_a_restart_that_takes_most_of_the_run_comes_in_its_second_half(autojump_clock):
     plan = fault("pause", 1, 3, 2), *(fault("kill", at, 1, 1) for at in (2, 10, 35))
     run = Run(Cluster(restart_s=40), *plan, successes=trio.current_time)

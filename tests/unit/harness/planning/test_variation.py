@@ -121,6 +121,7 @@ def test_a_replay_draws_nothing_again():
         assert asdict(again.options) == asdict(run.options) | {"seed": 99}
 
 
+@pytest.mark.slow
 def test_maelstrom_nodes_are_not_killed_and_get_no_duplicates(monkeypatch):
     prepared = maelstrom_runs(monkeypatch)
     assert values(prepared, "replicas") == {3, 5}
@@ -131,6 +132,7 @@ def test_maelstrom_nodes_are_not_killed_and_get_no_duplicates(monkeypatch):
         assert "duplicate" not in run.kinds
 
 
+@pytest.mark.slow
 def test_maelstrom_options_that_equal_their_defaults_count_as_given(monkeypatch):
     words = ["--latency", "0", "--rate", "5", "--concurrency", "2n", "--time-limit", "60"]
     for run in maelstrom_runs(monkeypatch, *words):

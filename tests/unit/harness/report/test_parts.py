@@ -67,6 +67,7 @@ def test_the_operations_around_faults_outages_and_violations_are_kept(tmp_path, 
     assert states(data)[400] == ("397", "400")  # this key is valid in either history
 
 
+@pytest.mark.slow
 def test_a_key_and_a_period_choose_the_operations(tmp_path):
     history = long_history(tmp_path)
     page, data = report(history, "--from", 0.2, "--to", 0.3)

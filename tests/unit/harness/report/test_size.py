@@ -37,6 +37,7 @@ def page_of(path, loaded):
     return page, page.split('id="data">')[1].split("</script>")[0]
 
 
+@pytest.mark.slow
 def test_the_violation_and_its_neighbours_are_embedded(tmp_path):
     loaded = history(tmp_path, read=0)
     page, block = page_of(tmp_path, loaded)

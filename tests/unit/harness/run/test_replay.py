@@ -76,6 +76,7 @@ def test_a_directory_without_a_run_is_refused(tmp_path):
         prepare_replay(tmp_path, {})
 
 
+@pytest.mark.slow
 def test_a_failed_run_prints_the_command_that_repeats_it(monkeypatch, tmp_path):
     first, again = FakeRun(read_finally="v1"), FakeRun()
     result, _ = run(monkeypatch, first, "--nemesis", "all", "--out", tmp_path / "two words")

@@ -181,6 +181,7 @@ async def test_an_error_without_a_message_is_a_problem_too(weather, autojump_clo
     assert "StartError" in observed.problem
 
 
+@pytest.mark.slow
 async def test_a_cluster_that_elects_no_leader_gets_no_load(
     weather: Weather, autojump_clock: MockClock, tmp_path: Path
 ) -> None:

@@ -7,6 +7,7 @@ import pytest
 import trio
 from trio.testing import MockClock
 
+from gong.harness.concurrency import shared_cache
 from gong.harness.run.result import RunResult
 from tests.support.command_line import caller
 
@@ -36,6 +37,18 @@ class Runs:
         result = {"outcome": "passed", "verdict": "linearizable", "run": str(run), "ok": 10}
         result |= {"faults": {"kill": 2}, "leader_changes": 1, "tracebacks": f"{run}/errors.txt"}
         return RunResult.of(result | self.fields(seed))
+
+
+@pytest.fixture(scope="session")
+def probes():
+    with shared_cache.open_cache() as cache:
+        yield cache
+
+
+@pytest.fixture(autouse=True)
+def _probe_the_machine_once(monkeypatch, probes):
+    """Each search would otherwise start processes to learn which faults this machine allows."""
+    monkeypatch.setattr(shared_cache, "_joined", list(probes))
 
 
 @pytest.fixture

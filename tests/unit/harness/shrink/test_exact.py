@@ -115,6 +115,7 @@ async def test_only_the_needed_faults_requests_and_clients_remain(autojump_clock
     assert not best.changes.branches
 
 
+@pytest.mark.slow
 async def test_another_schedule_brings_back_a_failure_that_a_removal_has_hidden(autojump_clock):
     def fails(parts):
         return has_the_cause(parts) and bool(parts.changes.branches)

@@ -53,6 +53,7 @@ def backlog(seconds):
 OTHER_SOURCES = gong.exactly_once("order", "charges", other_sources=True)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("invariant", "rows", "expected"),
     [
@@ -99,6 +100,7 @@ def each_order_has_a_charge(history):
 AT_MOST_ONCE = gong.at_most_once("order", "charges", other_sources=True)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("invariant", "rows", "expected", "waits_s"),
     [

@@ -132,6 +132,7 @@ def test_a_file_has_several_matrices_and_options_replace_its_entries(runs, gong)
     ]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("text", "arguments"),
     [

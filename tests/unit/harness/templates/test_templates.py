@@ -94,6 +94,7 @@ async def overlaps_in(*names, faults=0):
     return seen
 
 
+@pytest.mark.slow
 async def test_only_anytime_commands_overlap_a_serial_driver(autojump_clock):
     seen = await overlaps_in("t/parallel_driver_a", "t/serial_driver_a", "t/anytime_a")
     assert {each[Kind.PARALLEL] for each in seen} == {0, 1, 2, 3, 4}

@@ -113,6 +113,7 @@ async def test_the_block_of_each_load_begins_when_every_operation_has_been_answe
                 assert trio.current_time() - started < 10
 
 
+@pytest.mark.slow
 async def test_a_load_is_inconclusive_if_an_operation_is_never_answered(tmp_path, mock_clock):
     async with running(InMemory("delete"), tmp_path, mock_clock) as store:
         async with store.load(rate=100):
@@ -123,6 +124,7 @@ async def test_a_load_is_inconclusive_if_an_operation_is_never_answered(tmp_path
     assert [each["subject"] for each in findings if each["kind"] == "no success"] == ["delete"]
 
 
+@pytest.mark.slow
 async def test_a_block_begins_at_once_during_a_fault(tmp_path, mock_clock):
     async with running(InMemory(), tmp_path, mock_clock) as store:
         store.pause(1)

@@ -67,6 +67,7 @@ class Forgetful(Memory):
         return super().__call__(request)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", sorted(set(WORKLOADS) - {"mutex", "bank"}))
 def test_a_system_that_loses_writes_is_found(name: str) -> None:
     workload = find_workload(name)
@@ -89,6 +90,7 @@ def test_a_lock_that_two_clients_get_is_found() -> None:
     assert isinstance(gong.check(simulated.history, gong.find_model("mutex")), gong.NotLinearizable)
 
 
+@pytest.mark.slow
 def test_an_abandoned_lock_does_not_block_everything() -> None:
     workload = find_workload("mutex", keys=1)
     simulated = simulate(workload, operations=3000, served=SimulatedService(unknown=0.02))

@@ -3,6 +3,7 @@
 from collections import defaultdict
 from random import Random
 
+import pytest
 import trio
 
 from gong.harness.workloads import play
@@ -26,6 +27,7 @@ async def requests_of(load, clients, latency_s):
     return sent
 
 
+@pytest.mark.slow
 async def test_a_clients_requests_do_not_depend_on_timing(autojump_clock):
     async def first_requests(seed, timing):
         sent = await requests_of(

@@ -2,6 +2,7 @@
 
 from collections.abc import Sequence
 
+import pytest
 from hypothesis import given, strategies as st
 
 from gong.node.dispatch import (
@@ -274,6 +275,7 @@ _entries: st.SearchStrategy[Entry] = st.one_of(
 )
 
 
+@pytest.mark.slow
 @given(
     st.lists(
         st.tuples(_numbers, _numbers, _numbers, st.binary(max_size=20) | _entries), max_size=30

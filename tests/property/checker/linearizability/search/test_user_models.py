@@ -147,6 +147,7 @@ def test_proven_declarations_change_no_verdict(name, seeds):
             assert brute_force(history, model) is NotLinearizable.kind, seed
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seeds", SEEDS)
 def test_a_violation_in_a_window_is_one_in_the_history_up_to_its_culprit(seeds):
     def draw(rng, state, number):
@@ -220,6 +221,7 @@ def test_a_stale_read_after_bursts_is_proved_with_or_without_declarations():
         assert check(history, model, budget=BUDGET, shrink=False).counterexample.operation == 119
 
 
+@pytest.mark.slow
 def test_a_stale_read_shrinks_to_one_burst_even_if_each_recheck_uses_up_its_time(monkeypatch):
     def slow_recheck(work, facts, meter):
         found = find_violation(work, facts, meter)

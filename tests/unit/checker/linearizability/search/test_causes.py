@@ -1,5 +1,7 @@
 """The general search explains why a history is not linearizable."""
 
+import pytest
+
 from gong.checker import Counterexample, Model, NotLinearizable, check, find_model
 from gong.checker.linearizability.search.causes import explain
 from gong.checker.linearizability.search.lowering import native_search
@@ -98,6 +100,7 @@ def test_contradictory_results_are_reported_with_the_nearby_operations() -> None
     assert set(found.operations) == {0, 1, 2, 3, 4}
 
 
+@pytest.mark.slow
 def test_many_possible_states_are_cut_short() -> None:
     writes = [("write", number, None, number, 100 + number) for number in range(12)]
     found = explanation(timeline(*writes, ("read", None, 77, 50, 60)))

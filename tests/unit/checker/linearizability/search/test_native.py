@@ -245,6 +245,7 @@ def test_far_more_than_64_operations_may_be_live() -> None:
     assert verdict.counterexample.operation == len(rows) + len(reads) + 1
 
 
+@pytest.mark.slow
 def test_thousands_of_crashed_operations_do_not_slow_the_search_down() -> None:
     rng = random.Random(5)
     crashed = [("write", rng.randrange(3000), None, number, None) for number in range(3000)]

@@ -113,6 +113,7 @@ def test_reads_that_overlap_may_be_in_either_order() -> None:
     assert kind(COUNTER, *adds, ("read", None, 3, 2, 4), ("read", None, 1, 5, 9)) is NO
 
 
+@pytest.mark.slow
 def test_sets_that_contradict_each_other_are_found_without_trying_all() -> None:
     """Forty adds make 2^40 sets; each of the two readers could have seen what it says."""
     adds = [("add", number, None, number, 1000 + number) for number in range(40)]

@@ -396,6 +396,7 @@ def test_thousands_of_removals_with_unknown_outcome_may_have_to_go_first() -> No
     assert accepts(part, QUEUE)
 
 
+@pytest.mark.slow
 def test_a_sum_may_consist_of_thousands_of_different_amounts() -> None:
     amounts = range(2, 2_402, 2)
     part = [
@@ -551,6 +552,7 @@ def sentences() -> Iterator[tuple[str, list[Operation], str]]:
                 yield name, part, answer.counterexample.explanation
 
 
+@pytest.mark.slow
 def test_every_precedence_that_a_sentence_states_holds() -> None:
     """The sentences are for people; what they say about time can be checked all the same."""
     count = 0

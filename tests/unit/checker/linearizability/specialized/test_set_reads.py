@@ -170,6 +170,7 @@ def test_reads_that_disagree_on_the_order_of_two_adds_are_reported_with_both_ele
     assert "a result with 2 but without 1" in words
 
 
+@pytest.mark.slow
 def test_hundreds_of_reads_that_linearize_in_reverse_order_are_accepted() -> None:
     """Whoever asked last saw least. Another element comes and goes twice, so that an order has to be tried."""
     count = 600

@@ -287,6 +287,7 @@ def test_a_seed_that_fails_without_the_mutant_does_not_count(
     assert found["survivors"] == ["local-reads"]
 
 
+@pytest.mark.slow
 def test_the_scoreboard_is_a_table_for_people() -> None:
     result = CliRunner().invoke(
         mutants_command, ["--jobs", "1", "--budget", "30"], standalone_mode=False

@@ -80,6 +80,7 @@ def test_all_seeds_are_added_up() -> None:
     assert tally.too_quiet == ""
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("keep_going", [True, False])
 @pytest.mark.parametrize("seed", range(5))
 def test_the_order_in_which_seeds_are_finished_changes_nothing(seed: int, keep_going: bool) -> None:
@@ -184,6 +185,7 @@ def is_running(pid: int) -> bool:
 # The file of finished seeds
 
 
+@pytest.mark.slow
 def test_a_resumed_batch_ends_like_an_uninterrupted_batch(tmp_path: Path) -> None:
     path = tmp_path / "seeds.jsonl"
     whole = figures(tally_of(plan(60), path=path))
@@ -207,6 +209,7 @@ def test_nothing_is_run_again(tmp_path: Path) -> None:
         assert Campaign(plan(61), file=file).next_batch() == range(60, 61)
 
 
+@pytest.mark.slow
 def test_a_torn_last_line_is_dropped(tmp_path: Path) -> None:
     path = tmp_path / "seeds.jsonl"
     whole = figures(tally_of(plan(20), path=path))

@@ -263,6 +263,7 @@ _messages: st.SearchStrategy[Any] = st.one_of(
 )
 
 
+@pytest.mark.slow
 @settings(max_examples=60, deadline=None)
 @given(st.lists(st.tuples(st.sampled_from([1, 2, 4, 5]), _small, _messages), max_size=25))
 def test_no_message_of_another_shard_stops_a_replica(

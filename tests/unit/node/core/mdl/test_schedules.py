@@ -10,6 +10,7 @@ _FAILED_ONCE = [1445]
 """1445: an operation was answered for that stood right behind one that nobody would remember."""
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("coordination", list(Coordination))
 @pytest.mark.parametrize("seed", [*_SEEDS, *_FAILED_ONCE])
 def test_the_executions_of_all_shards_form_one_history(

@@ -82,6 +82,7 @@ def who_has_begun(
     return answer
 
 
+@pytest.mark.slow
 async def test_members_that_never_served_begin_together(
     network: FakeNetwork, autojump_clock: MockClock
 ) -> None:
@@ -141,6 +142,7 @@ async def test_a_replica_that_runs_elsewhere_is_not_started_twice(network: FakeN
     await check_runs_nowhere_else(config(1, 2, 3), TWO, addresses, None)
 
 
+@pytest.mark.slow
 async def test_a_wrong_lost_disk_flag_in_a_new_cluster_does_not_affect_other_replicas(
     network: FakeNetwork, autojump_clock: MockClock
 ) -> None:

@@ -186,6 +186,7 @@ async def test_a_link_of_a_replica_that_was_removed_ends_it(
             await link.run()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("nonsense", [Dismissed(TWO), Fetch(1)], ids=["another", "a message"])
 async def test_nonsense_from_a_peer_port_ends_a_connection_and_nothing_else(
     nonsense: object, network: FakeNetwork, autojump_clock: MockClock
