@@ -177,11 +177,9 @@ def built_in_workloads() -> str:
     return _table(["Workload", "Client methods", "Model"], rows)
 
 
-def functions(package: str, *modules: str) -> str:
-    """List the functions that a package exports from some of its modules."""
-    exported = vars(resolve_name(package)).values()
-    sources = {f"{package}.{module}" for module in modules}
-    listed = [each for each in exported if inspect.isfunction(each) and each.__module__ in sources]
+def functions(package: str, *names: str) -> str:
+    """List these functions of a package."""
+    listed = [getattr(resolve_name(package), name) for name in names]
     rows = ([f"`{_usage(each)}`", _summary(each.__doc__)] for each in listed)
     return _table(["Function", "Effect"], rows)
 

@@ -16,7 +16,6 @@ from gong.checker import (
     VerdictKind,
 )
 from gong.checker.budget import default_memory_limit_mb
-from gong.checker.models.by_name import BUILT_IN_NAMES
 from gong.harness.cli import ExitCode, InputError
 from gong.harness.cli.common_options import list_option, single_option
 from gong.harness.cli.file_check import Checked, check_files
@@ -65,9 +64,9 @@ _MODEL: Final = single_option(
     "--model",
     "model_name",
     metavar="M",
-    help=f"The model to check against: {', '.join(BUILT_IN_NAMES)}, or your own as FILE.py:NAME "
-    "or package.module:NAME. Without it, the model, the initial state and the consistency come "
-    "from the history's header.",
+    help="The model to check against: a name from `gong list models`, such as register or kv, or "
+    "your own as FILE.py:NAME or package.module:NAME. Without it, the model, the initial state and "
+    "the consistency come from the history's header.",
 )
 _INITIAL: Final = click.option(
     "--initial", metavar="JSON", help="The initial state, if it differs from the model's default."
@@ -99,7 +98,7 @@ _TIME_LIMIT: Final = click.option(
 
 def history_options(function: _Command) -> _Command:
     """Add the options that say how to read a history, and what to check it against."""
-    reading = format_option("the history files"), keyed_option, KEY_FIELDS
+    reading = format_option(), keyed_option, KEY_FIELDS
     for option in reversed((_MODEL, _INITIAL, _CONSISTENCY, _TIME_LIMIT, *reading)):
         function = option(function)
     return function

@@ -61,7 +61,7 @@ Exit status: 0 success, 254 invalid arguments or input (nothing is written).
 @click.argument(
     "target", metavar="OUT", type=click.Path(dir_okay=False, allow_dash=True, path_type=Path)
 )
-@format_option("IN")
+@format_option()
 @click.option("--to", "target_name", type=click.Choice(_TARGETS), help="The format of OUT.")
 @keyed_option
 @KEY_FIELDS

@@ -178,7 +178,7 @@ def _place(name: str) -> tuple[object, ...] | None:
     return (status.st_dev, status.st_ino) if stat.S_ISREG(status.st_mode) else None
 
 
-def format_option(subject: str) -> Callable[[_Command], _Command]:
+def format_option() -> Callable[[_Command], _Command]:
     """Return the option `--format`. Its choices are in its help, where they can wrap."""
     return click.option(
         "--format",
@@ -187,7 +187,7 @@ def format_option(subject: str) -> Callable[[_Command], _Command]:
         metavar="NAME",
         default="auto",
         show_default=True,
-        help=f"The format of {subject}: {', '.join(FORMAT_NAMES)}.",
+        help=f"The format of the input: {', '.join(FORMAT_NAMES)}.",
     )
 
 

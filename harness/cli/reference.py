@@ -30,8 +30,8 @@ def page() -> str:
     """Return the reference page as Markdown."""
     root = click.Context(group, info_name="gong")
     commands = list(_subcommands(root))
-    contents = [f"| {_link(c)} | {_summary(c)} |" for c in commands if c.parent is root]
-    blocks = [_INTRODUCTION.strip(), "\n".join(["| Command | Purpose |", "|---|---|", *contents])]
+    contents = ", ".join(_link(context) for context in commands if context.parent is root)
+    blocks = [_INTRODUCTION.strip(), f"The usual commands come first: {contents}."]
     described: dict[str, str] = {}
     for context in commands:
         blocks += _section(context, described)
@@ -52,10 +52,6 @@ def _subcommands(parent: click.Context) -> Iterator[click.Context]:
 
 def _link(context: click.Context) -> str:
     return f"[`{context.command_path}`](#{context.command_path.replace(' ', '-')})"
-
-
-def _summary(context: click.Context) -> str:
-    return next(_paragraphs(context.command.help), "").replace("\n", " ")
 
 
 def _section(context: click.Context, described: dict[str, str]) -> Iterator[str]:

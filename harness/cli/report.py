@@ -67,9 +67,7 @@ def command(
     the header names a model, the report shows the operations without a verdict. If another program
     has written a page of that name, gong's ends in .gong.html.
 
-    The timeline of a large history has the operations around its violation, faults and outages.
-    --key, --from and --to choose others, for a second page whose name ends in -part.html. The verdict
-    and the figures always cover the whole history.
+    --key, --from and --to choose the operations for a second page, whose name ends in -part.html.
     """
     declared = Declarations.taken_from(given)
     options, excerpt = CheckOptions(**given), _excerpt(key, from_s, to_s)

@@ -77,8 +77,7 @@ def command(
     gong reports the smallest schedule that still fails in the same way, how often it does, and the
     command that replays it. RUN is never changed. Ctrl-C prints the best result so far.
 
-    For a run in virtual time, gong also removes single operations and uses all CPUs. The result
-    then fails on every replay, and its report shows what led to the failure.
+    For a run in virtual time, gong also removes single operations.
     """
     result = shrink(
         run,

@@ -74,7 +74,7 @@ def _limit_option(flag: str, name: str, text: str) -> Callable[[Any], Any]:
     "--max-recovery", "recovery_s", "Fail if an outage goes on for longer after a fault has ended."
 )
 @timeline_options
-@format_option("the history files")
+@format_option()
 @keyed_option
 @KEY_FIELDS
 @click.option("--json", "as_json", is_flag=True, help="Print the result as one JSON object.")

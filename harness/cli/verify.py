@@ -50,7 +50,7 @@ of --configurations was reached, 254 invalid arguments or input.
     metavar="CERTIFICATE",
     type=click.Path(exists=True, dir_okay=False, path_type=Path),
 )
-@format_option("the history file")
+@format_option()
 @keyed_option
 @single_option(
     "--model",
@@ -80,14 +80,9 @@ def command(
 ) -> ExitCode:
     """Verify a certificate from `gong check --certificate` against its history.
 
-    For a linearizable history, the certificate contains an order of the operations, which gong
-    replays. For a violation, it contains a few operations that no order explains, and the steps
-    that reduce the history to those operations. gong checks each step and then tries every order.
-    If the verdict rests on --trust-stamps or --effect-within, the certificate names that, and gong
-    tries every order that those facts allow.
-
-    For transactions, it contains a schedule, which gong replays, or an anomaly, for which gong
-    checks each read and each edge.
+    gong replays the order or the schedule of a valid history, and checks each step of the proof of
+    a violation. If the verdict rests on --trust-stamps or --effect-within, the certificate names
+    that, and gong tries every order that those facts allow.
     """
     keep_apart([file, certificate_path], {})
     try:

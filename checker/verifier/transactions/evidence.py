@@ -37,7 +37,18 @@ class BadReads(Struct, frozen=True, kw_only=True, tag="reads", forbid_unknown_fi
 
 
 class Dependency(Struct, frozen=True, kw_only=True, omit_defaults=True, forbid_unknown_fields=True):
-    """One edge of a cycle."""
+    """One edge of a cycle, whose justification is local.
+
+    - `wr`: a read of the target contains a value of the source.
+    - `rw`: a read of the source lacks an element that the target appended, or returned nil from a
+      register that the target wrote.
+    - `ww` with `reader`: a read has an element of the source, and one of the target later or not at all.
+    - `wr` or `rw` with `scan`: only the source's write explains the absent row, or only a version
+      before the target's matching write.
+    - `ww` without a key: the source is the `init`.
+    - `process`, `realtime`: the source is `ok`, and precedes the target in their process, or
+      completed before the target started.
+    """
 
     source: int
     target: int
@@ -94,7 +105,8 @@ class Cycles(Struct, frozen=True, kw_only=True, tag="cycles", forbid_unknown_fie
     """The evidence that every possible order of the writes leads to a cycle.
 
     Usually there is one cycle, which assumes nothing. Otherwise each cycle rules out the combination
-    of its assumptions, and no combination remains.
+    of its assumptions, and no combination remains. For a visibility anomaly, each cycle has either
+    no `rw` edge, or one whose target the rest of the cycle makes visible.
     """
 
     anomaly: str
