@@ -4,6 +4,7 @@ from typing import Final
 
 _COMMANDS: Final = {
     "init": "a test needs no project, so try `gong run --system etcd --faults kill-leader`",
+    "version": "did you mean --version?",
     "test": "did you mean run, or search?",
     **dict.fromkeys(("compare", "diff"), "`gong stats RUN RUN` compares runs"),
     **dict.fromkeys(("show", "open", "view"), "`gong report --open` shows the latest run"),
@@ -16,6 +17,7 @@ _OPTIONS: Final = {
         for command in ("run", "replay", "suite", "bench")
         for flag in ("--duration", "--time", "--seconds")
     },
+    ("gong", "-v"): "did you mean --version, or `gong run -v`?",
     ("search", "--duration"): "did you mean --time?",
     **{("stats", flag): _OF_A_PART for flag in ("--key", "--from", "--to")},
     **{("stats", flag): "--json has every figure" for flag in ("--verbose", "-v")},

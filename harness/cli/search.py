@@ -88,9 +88,11 @@ def is_search(context: click.Context) -> bool:
         if context.get_parameter_source(name) is click.core.ParameterSource.DEFAULT:
             continue
         if is_asked and name in _NOT_FOR_A_SEARCH:
-            raise click.UsageError(f"--search cannot be combined with {flag}")
+            raise click.UsageError(f"a search cannot be combined with {flag}")
         if not is_asked and name in _ONLY_FOR_A_SEARCH:
-            raise click.UsageError(f"{flag} applies to the runs of a search, so it needs --search")
+            raise click.UsageError(
+                f"{flag} applies to the runs of a search, so it needs --search or `gong search`"
+            )
     return is_asked
 
 
@@ -106,7 +108,7 @@ def perform_search(
     if replay is None:
         options.setdefault("vary", True)
     elif params["failures"]:
-        raise click.UsageError("--replay tries only its own steps, so it takes no --failures")
+        raise click.UsageError("a replay tries only its own steps, so it takes no --failures")
     else:
         checked, options = _to_check(replay, options, is_local=params["scheduler"] is None)
         if not params["own_environment"]:
@@ -169,7 +171,7 @@ def _to_check(run: Path, given: dict[str, Any], *, is_local: bool) -> tuple[Retr
     for name in _OF_THE_PLAN:
         if name in given:
             flag = flags_of(name)[0]
-            raise click.UsageError(f"--replay with --search keeps the steps, so it takes no {flag}")
+            raise click.UsageError(f"a replay with --search keeps the steps, so it takes no {flag}")
     seed = given.pop("seed", None)
     scenario = scenario_of(run, given)
     named = {name: scenario.options.pop(name) for name in ("system", "test")}

@@ -64,6 +64,11 @@ def load_reference(reference: str, kind: type[_T]) -> _T:
             f"{file} defines adapters, but no gong.Test; run one with --system {file}:NAME, where "
             f"NAME is one of {', '.join(adapters)}"
         )
+    if kind.__name__ == "Test" and name in adapters_in(module):
+        raise InputError(
+            f"{name} is an adapter; run it with --system {file}:{name}, or run the test "
+            f"{file}:{next(iter(defined))}"
+        )
     if name not in defined:
         raise InputError(
             f"{file} has no gong.{kind.__name__} called {name}; it defines "

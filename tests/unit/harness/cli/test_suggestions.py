@@ -31,6 +31,8 @@ def test_a_time_may_have_units(text, seconds):
         ("xyzzy", "`gong -h` lists the commands"),
         ("compare a b", "`gong stats RUN RUN` compares runs"),
         ("test", "did you mean run, or search?"),
+        ("version", "did you mean --version?"),
+        ("-v", "did you mean --version"),
         ("run --duration 5", "did you mean --time-limit?"),
         ("search --duration 5", "did you mean --time?"),
         ("stats --key k1", "`gong report` can show a part"),
@@ -76,6 +78,9 @@ def test_a_file_in_the_wrong_place_names_the_right_one(tmp_path, capsys):
     (test := tmp_path / "a_test.py").write_text("import gong\ntest = gong.Test('etcd')")
     assert gong("run", adapter) == ExitCode.WRONG_INPUT
     assert f"run it with --system {adapter}:System" in capsys.readouterr().err
+    (both := tmp_path / "both.py").write_text(f"{adapter.read_text()}\n{test.read_text()}")
+    assert gong("run", f"{both}:System") == ExitCode.WRONG_INPUT
+    assert f"run it with --system {both}:System" in capsys.readouterr().err
     for name in test, f"{test}:test":
         assert gong("run", "--system", name) == ExitCode.WRONG_INPUT
         assert "run it without --system" in capsys.readouterr().err
