@@ -25,14 +25,17 @@ gong_options(history_native -O3 ${keep_inlining})
 gong_options(node_native -O2)
 target_link_libraries(node_native PRIVATE Threads::Threads)
 
+# The bindings run once for each call from Python, so they need little optimisation.
+file(GLOB bindings CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} checker/native/*/bindings.cpp)
+list(PREPEND bindings checker/native/bindings.cpp checker/native/common/watch.cpp)
+gong_module(checker ${bindings})
+target_include_directories(checker_native PRIVATE checker/native)
+gong_options(checker_native -O1)
+
 # The checker's engines do not include Python's headers, so ccache shares them between Python versions.
-set(engines)
-set(bindings checker/native/bindings.cpp checker/native/common/watch.cpp)
-foreach(folder sweeps exact search sequential transactions mvcc versioned zones common)
+# Of the copies of a template, the linker keeps the first, so the order of the folders can affect their speed.
+foreach(folder sweeps exact search sequential zones transactions versioned mvcc common)
   file(GLOB sources CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} checker/native/${folder}/*.cpp)
-  if(checker/native/${folder}/bindings.cpp IN_LIST sources)
-    list(APPEND bindings checker/native/${folder}/bindings.cpp)
-  endif()
   list(REMOVE_ITEM sources ${bindings})
   add_library(checker_${folder} OBJECT ${sources})
   target_include_directories(checker_${folder} PRIVATE checker/native)
@@ -42,13 +45,8 @@ foreach(folder sweeps exact search sequential transactions mvcc versioned zones 
   else()
     gong_options(checker_${folder} -O3 ${keep_inlining})
   endif()
-  list(APPEND engines $<TARGET_OBJECTS:checker_${folder}>)
+  target_sources(checker_native PRIVATE $<TARGET_OBJECTS:checker_${folder}>)
 endforeach()
-
-# The bindings run once for each call from Python, so they need little optimisation.
-gong_module(checker ${engines} ${bindings})
-target_include_directories(checker_native PRIVATE checker/native)
-gong_options(checker_native -O1)
 
 # The checker counts its allocations before it makes them (checker/native/common/watch.cpp). Where the linker cannot
 # redirect `operator new`, as on macOS, the memory limit is only polled.
