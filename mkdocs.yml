@@ -102,6 +102,7 @@ nav:
       - store/protocols.md
       - store/kv.md
       - store/multi-dispatch.md
+      - store/replicated-object.md
       - store/replicated-log.md
       - store/operating.md
       - store/tls.md

@@ -18,7 +18,7 @@ from operator import attrgetter
 from pathlib import PosixPath, PurePosixPath
 from random import Random
 from types import MemberDescriptorType, ModuleType, SimpleNamespace
-from typing import Any, Final
+from typing import Any, Final, NoReturn
 from uuid import UUID
 from zoneinfo import ZoneInfo
 
@@ -48,7 +48,7 @@ _CONVERSIONS: Final[dict[type, Conversion]] = {
     ),
     timedelta: (attrgetter("days", "seconds", "microseconds"), lambda parts: timedelta(*parts)),
     timezone: (lambda zone: zone.__getinitargs__(), lambda parts: timezone(*parts)),
-    ZoneInfo: (attrgetter("key"), ZoneInfo),
+    ZoneInfo: (lambda zone: zone.key or _nameless(zone), ZoneInfo),
 }
 
 _BASES: Final[tuple[type, ...]] = (
@@ -156,7 +156,8 @@ class Classes:
         elif issubclass(kind, Flag):
             conversion = attrgetter("_value_"), kind
         elif issubclass(kind, Enum):
-            conversion = attrgetter("_name_"), kind.__members__.__getitem__
+            names = {id(member): member.name for member in kind}
+            conversion = lambda it: names.get(id(it)) or _nameless(it), kind.__members__.__getitem__
         shape = Shape(kind, name, conversion) if conversion else _composite(kind, name)
         if shape is not None:
             self._shapes[kind] = shape
@@ -192,6 +193,10 @@ def _composite(kind: Any, name: str) -> Shape | None:  # noqa: ANN401 - any clas
         has_hooks=has_hooks,
         is_delicate=_is_own(kind) and (has_hooks or has_own_hash),
     )
+
+
+def _nameless(value: object) -> NoReturn:
+    raise UnsupportedError(value, f"a {type(value).__name__} that cannot be looked up by its name")
 
 
 def _name_of(kind: type) -> str:

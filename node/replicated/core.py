@@ -15,7 +15,7 @@ from typing import Any, Final
 
 from gong.node.core.ballot import Ballot
 from gong.node.core.batching import Batching
-from gong.node.core.interface import LeaderHint, Propose, Ready
+from gong.node.core.interface import LeaderHint, Propose, Ready, Tick
 from gong.node.core.multipaxos.leader import Leadership
 from gong.node.core.multipaxos.replica import MultiPaxos, Parts
 from gong.node.protocols import Protocol
@@ -34,7 +34,7 @@ class Forward:
 class Commit:
     """Announces chosen slots without waiting for the next heartbeat.
 
-    It leaves before the leader executes them. A slow method or checkpoint therefore pauses all members
+    It leaves before the leader executes them. A slow method therefore pauses all members
     at once, and none of them mistakes the pause for a failure of the leader.
     """
 
@@ -57,6 +57,16 @@ class Confirmed:
     client: ClientId
     number: RequestNumber
     chosen_upto: int
+
+
+@dataclass(frozen=True, slots=True)
+class Busy:
+    """Announces that the sender may be silent for this long, because it is encoding a large object.
+
+    Otherwise each snapshot could cause an election. The sender's next message ends the allowance.
+    """
+
+    milliseconds: int
 
 
 class _Leadership(Leadership):
@@ -85,6 +95,8 @@ class ObjectCore(MultiPaxos):
         self.on_leader: Callable[[LeaderHint], None] = lambda _hint: None
         """Called when the leader or its ballot has changed."""
         self._forwarded = Batching(0)
+        self._excused: dict[ReplicaId | None, int] = {}
+        """The ticks that do not count towards the election timeout, if that member leads."""
         self._query: Query | None = None
         self._query_slot: int | None = None
         """The slot that `_query` must see, once the leader has named it."""
@@ -93,6 +105,8 @@ class ObjectCore(MultiPaxos):
         """Process one event."""
         if self.leadership is None and type(event) is Propose:
             self._forwarded.add(event.command, 0)
+        elif type(event) is Tick and self._excused.get(self.leader):
+            self._excused[self.leader] -= 1
         else:
             super().step(event)
 
@@ -132,7 +146,10 @@ class ObjectCore(MultiPaxos):
 
     def _on_message(self, sender: ReplicaId, message: Any) -> None:  # noqa: ANN401 - of either kind
         kind, leadership = type(message), self.leadership
-        if kind is Commit:
+        self._excused.pop(sender, None)
+        if kind is Busy:
+            self._on_busy(sender, message.milliseconds * 1_000_000 // self.settings.tick_ns)
+        elif kind is Commit:
             if self._follow(sender, message.ballot):
                 self._on_chosen_upto(sender, message.ballot, message.chosen_upto)
         elif kind is Forward:
@@ -149,11 +166,17 @@ class ObjectCore(MultiPaxos):
         else:
             super()._on_message(sender, message)
 
+    def _on_busy(self, sender: ReplicaId, ticks: int) -> None:
+        if self.leadership is None:
+            self._excused[sender] = ticks
+        else:
+            self.leadership.followers.record_contact(sender, self.clock.now + ticks)
+
 
 PARTS: Final = replace(
     MULTIPAXOS,
     core=ObjectCore,
-    messages={**MULTIPAXOS.messages, 60: Forward, 61: Commit, 62: Confirm, 63: Confirmed},
+    messages={**MULTIPAXOS.messages, 59: Busy, 60: Forward, 61: Commit, 62: Confirm, 63: Confirmed},
     filling=replace(MULTIPAXOS.filling, lost=(*MULTIPAXOS.filling.lost, Forward)),
     starting_over="read the data through a method, and pass it to a new object in new directories",
 )

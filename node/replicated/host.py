@@ -13,7 +13,7 @@ from gong.node.errors import Diverged
 from gong.node.outcomes import Rejected
 from gong.node.replicated.caller import Call, Caller
 from gong.node.replicated.calls import Calls
-from gong.node.replicated.core import ObjectCore
+from gong.node.replicated.core import Busy, ObjectCore
 from gong.node.replicated.machine import CHECKPOINT, ObjectMachine
 from gong.node.replicated.state import ObjectState
 from gong.node.runtime.logs import Sparingly, logger
@@ -24,8 +24,14 @@ from gong.node.types import Role
 _log = logger("object")
 
 CHECKPOINT_S: Final = 1.0
-CHECKPOINT_BYTES_PER_S: Final = 100_000
-"""A larger object is compared less often, so that comparisons take about 1% of the time."""
+CHECKPOINT_SHARE: Final = 0.02
+"""A large object is compared less often, so that comparisons take only this share of the time."""
+
+BUSY_MARGIN: Final = 10
+BUSY_S_MAX: Final = 10.0
+"""The next encoding may take much longer than the last, because the object grows or the machine is
+loaded. If the leader crashes while it encodes, the election is delayed by the announced time.
+"""
 
 NOT_DETERMINISTIC: Final = (
     "A method is probably not deterministic: it may use a clock, random numbers, a global variable"
@@ -74,6 +80,7 @@ class Host:
         self._replica = replica
         self._caller.has_space = replica.client_port.has_space
         self.state.on_pause = self._on_pause
+        self.state.before_encoding = self._announce_pause
         self.machine.is_recent = self._core.is_recent
         self.machine.on_executed = self._on_executed
         self._on_executed()
@@ -131,8 +138,9 @@ class Host:
             if self._doubt():
                 self.executions.unpark_all()
             if self._replica is None or self.token is None:
+                compared_at = now  # a checkpoint must not prolong a failover
                 continue
-            pause_s = max(CHECKPOINT_S, self.state.size / CHECKPOINT_BYTES_PER_S)
+            pause_s = max(CHECKPOINT_S, self.state.encoding_s / CHECKPOINT_SHARE)
             if not self._caller.has_space():
                 self._replica.client_port.let_another_lead()
             elif now >= compared_at + pause_s and not self.machine.point(1):
@@ -163,11 +171,16 @@ class Host:
         self.elections.unpark_all()
         self._caller.route(None if self.leader is None else self._replica.inbox.post)
 
+    def _announce_pause(self) -> None:
+        seconds = BUSY_MARGIN * self.state.encoding_s
+        if self._replica is not None and seconds > self._heartbeat_s:
+            self._replica.send_to_shard(Busy(round(1000 * min(seconds, BUSY_S_MAX))))
+
     def _on_pause(self, what: str, seconds: float) -> None:
         if seconds > self._election_s:
             self._pauses.log(
                 _log,
-                "%s: %s blocked this member for %.2f s, which is longer than the election timeout"
+                "%s.%s blocked this member for %.2f s, which is longer than the election timeout"
                 " of %g s; shorten it, or raise timing.election_timeout_ticks",
                 *(self.calls.name, what, seconds, self._election_s),
             )

@@ -140,10 +140,12 @@ class _Running:
     async def _serve(self, started: Callable[[], None]) -> None:
         config, me, disk, identity = self._config, self._me, OsDisk(), None
         with self._asking:
-            if not self._joins:
-                identity = await find_identity(config, me, disk, self._random, on_asking=started)
-            elif not await trio.to_thread.run_sync(has_records, disk, config.journal_path(me)):
+            if await trio.to_thread.run_sync(has_records, disk, config.journal_path(me)):
+                self._joins = False  # the journal says what this member is
+            elif self._joins:
                 await check_is_new(config, me)
+            else:
+                identity = await find_identity(config, me, disk, self._random, on_asking=started)
         if self._asking.cancelled_caught:
             return
         async with open_replica(

@@ -21,7 +21,7 @@ FORMAT: Final = b"gong-object 1"
 AUDIT_BYTES_MAX: Final = 64 * 1024
 AUDIT_BYTES_PER_S: Final = 32 * 1024
 """How much state is encoded to check that reads change nothing. That covers every read of a small
-object under a light load, as during development, and costs about 1% of a core under a heavy one.
+object under a light load, as during development, and bounds the cost under a heavy one.
 """
 _AUDIT_OVERHEAD_BYTES: Final = 256
 
@@ -38,13 +38,16 @@ class ObjectState:
         """A digest of the outcomes of all updates."""
         self.version = 0
         """The number of updates."""
-        self.size = 0
-        """The size of the object when it was last encoded."""
+        self._size = 0
+        """An estimate: the size of the last encoding, plus that of the updates since."""
+        self.encoding_s = 0.0
+        """The CPU time that it last took to encode or to decode the object."""
+        self.before_encoding: Callable[[], None] = lambda: None
         self._audit_bytes: float = AUDIT_BYTES_MAX
         self._suspects: set[str] = set()
         """The read-only methods that have changed the object. All of their calls are checked."""
         self.on_pause: Callable[[str, float], None] = lambda _what, _seconds: None
-        """Called with the duration of each method and each encoding."""
+        """Called with the duration of each method."""
 
     def missing(self, initial: object) -> bytes | None:
         """Return the call that supplies what the object lacks of `initial`, if it lacks anything."""
@@ -65,6 +68,7 @@ class ObjectState:
     def execute(self, body: bytes) -> bytes:
         """Perform an update. Raises ClassMismatch, because skipping it would corrupt the object."""
         call = self._calls.decode(body)
+        self._size += len(body)
         if call.method in (CREATE, EXTEND):
             self._initialize(call.method, *call.arguments)
             return b""
@@ -89,10 +93,10 @@ class ObjectState:
     def query(self, body: bytes) -> bytes:
         """Perform a read. If a check finds that it has changed the object, the change is undone."""
         call = self._calls.decode(body)
-        if self._audit_bytes < self.size and call.method not in self._suspects:
+        if self._audit_bytes < self._size and call.method not in self._suspects:
             return self._perform(call)[0]
         before = self.capture()
-        self._audit_bytes = max(self._audit_bytes - self.size - _AUDIT_OVERHEAD_BYTES, 0)
+        self._audit_bytes = max(self._audit_bytes - self._size - _AUDIT_OVERHEAD_BYTES, 0)
         outcome, _ = self._perform(call)
         with suppress(NotEncodable):  # the read has stored that value
             if self.capture() == before:
@@ -121,7 +125,8 @@ class ObjectState:
 
     def capture(self) -> bytes:
         """Encode the state, which is faster than to copy it. Raises NotEncodable."""
-        began = time.monotonic()
+        self.before_encoding()
+        began = time.thread_time()
         values = [self.version, self._outcomes, *self._initialized, self._object]
         try:
             data = encode(self._calls.classes, values, ("self",))
@@ -130,8 +135,7 @@ class ObjectState:
                 f"the state of {self._calls.name} cannot be saved: {error}. The log still has"
                 " every call, so correct the class and start the members again"
             ) from None
-        self.size = len(data)
-        self.on_pause("encoding the object", time.monotonic() - began)
+        self._size, self.encoding_s = len(data), time.thread_time() - began
         return data
 
     def encode(self, captured: bytes) -> Iterator[bytes]:
@@ -145,7 +149,10 @@ class ObjectState:
         pieces = iter(pieces)
         if (found := next(pieces, b"")) != FORMAT:
             raise MalformedFrame(f"expected the format {FORMAT!r}, found {found!r:.40}")
-        yield decode(self._calls.classes, b"".join(pieces))
+        data, began = b"".join(pieces), time.thread_time()
+        part = decode(self._calls.classes, data)
+        self._size, self.encoding_s = len(data), time.thread_time() - began
+        yield part
 
     def restore(self, parts: Iterable[Any]) -> None:
         """Replace the state with the part that `decode` has produced."""

@@ -84,9 +84,7 @@ from gong.node.wire.messages import (
     IdentityReply,
     IdentityRequest,
     PeerState,
-    StateDigest,
     StatusReply,
-    Vouched,
     leads_not,
 )
 
@@ -196,7 +194,7 @@ class Replica:
 
     def _comparison(self) -> Comparison:
         comparison = Comparison(self.replica, self._machine, self._members)
-        comparison.tell = self._send_to_shard
+        comparison.tell = self.send_to_shard
         comparison.on_doubt = partial(Sparingly().log, _log, "%s")
         self.peer_port.on_digest = comparison.on_told
         return comparison
@@ -212,7 +210,8 @@ class Replica:
         members = self._core.status().configuration.members
         return members or tuple(info.replica for info in self.config.group(self._own.shard))
 
-    def _send_to_shard(self, message: StateDigest | Vouched) -> None:
+    def send_to_shard(self, message: object) -> None:
+        """Send a message to the other replicas of the shard, without a turn of the driver."""
         self.peers.send_to_shard(frame(self._protocol.peer_codec.encode(message), FRAME_BYTES_MAX))
 
     def status(self) -> StatusReply:
@@ -344,7 +343,7 @@ class Replica:
         )
         driver.filling = self._protocol.filling
         driver.comparison = self.comparison
-        own_votes = OwnVotes(self.replica, self._protocol.vouches, self._send_to_shard)
+        own_votes = OwnVotes(self.replica, self._protocol.vouches, self.send_to_shard)
         driver.on_own = own_votes.observe
         if self._remembered is not None:
             driver.on_said = self._remembered.on_said

@@ -19,7 +19,7 @@ from gong.node.config import ClusterConfig
 from gong.node.errors import NotTrusted, StorageError, TurnedAway, WireError
 from gong.node.marks import sometimes
 from gong.node.protocols.parts import parts_of
-from gong.node.runtime.bootstrap.newcomer import ask_status
+from gong.node.runtime.bootstrap.newcomer import ask_status, join_option
 from gong.node.runtime.bootstrap.recovery import check_may_rejoin
 from gong.node.runtime.bootstrap.unready import say_why
 from gong.node.runtime.counters import Counters
@@ -249,8 +249,8 @@ class Founding:
         known = {info.replica: info.client_address for info in self._members}
         member = known.get(stranger.knows, "HOST:PORT")
         return (
-            f"; to add it, start it with --join and then run: gong admin --replica {member} add"
-            f" {self._replica} {own.client_address}"
+            f"; to add it, start it with {join_option(config)} and then run: gong admin --replica"
+            f" {member} add {self._replica} {own.client_address}"
         )
 
     def with_cluster_id(self, founder: Founder) -> Founder:

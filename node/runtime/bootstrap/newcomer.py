@@ -16,6 +16,7 @@ import trio
 
 from gong.node.config import ClusterConfig
 from gong.node.errors import ConfigError, WireError
+from gong.node.protocols.registry import OBJECT_PROTOCOL
 from gong.node.runtime.logs import logger
 from gong.node.tls.credentials import Credentials, connect
 from gong.node.tls.names import replica_name
@@ -36,6 +37,11 @@ TIMEOUT_S: Final = 3.0
 """The timeout for all responses together. A healthy replica responds within milliseconds."""
 
 _CHUNK_BYTES: Final = 4096
+
+
+def join_option(config: ClusterConfig) -> str:
+    """Return how the user of this replica asks it to join."""
+    return "join=True" if config.protocol == OBJECT_PROTOCOL else "--join"
 
 
 async def check_is_new(config: ClusterConfig, replica: ReplicaId) -> None:
@@ -64,17 +70,19 @@ async def check_is_new(config: ClusterConfig, replica: ReplicaId) -> None:
         async with trio.open_nursery() as nursery:
             for member in others:
                 nursery.start_soon(partial(ask, member.client_address))
+    option = join_option(config)
+    rejoining = "with --lost-disk" if option == "--join" else f"without {option}"
     for reply in replies:
         if replica in [info.replica for info in reply.members]:
             raise ConfigError(
-                f"--join: replica {replica} is already a member, according to replica"
-                f" {reply.replica}; if it lost its disk, start it with --lost-disk, and if it is"
+                f"{option}: replica {replica} is already a member, according to replica"
+                f" {reply.replica}; if it lost its disk, start it {rejoining}, and if it is"
                 " new, give it an unused id"
             )
     if not replies:
         named = ", ".join(str(member.id) for member in others) or "none is configured"
         raise ConfigError(
-            f"--join: cannot check that replica {replica} is new, because no other replica"
+            f"{option}: cannot check that replica {replica} is new, because no other replica"
             f" reported the members (asked: {named})"
         )
 

@@ -10,9 +10,9 @@ import trio
 
 import gong
 from gong.node.core.interface import Propose, Received
-from gong.node.replicated import machine
+from gong.node.replicated import Snapshots, machine
 from gong.node.replicated.core import Confirm, Confirmed, Forward, ObjectCore
-from gong.node.types import Command
+from gong.node.types import LOST_DISK, Command
 from tests.support.node.objects import OFTEN, Notes, open_group, until
 
 pytestmark = pytest.mark.process
@@ -254,6 +254,32 @@ async def test_calls_fail_while_all_members_differ_until_the_class_is_corrected(
         assert await group[2].object.all() == [-1]
 
 
+async def test_members_whose_snapshots_all_differ_are_repaired_one_at_a_time(tmp_path):
+    def digests():
+        return {me: member._host.state.digest() for me, member in group.items()}
+
+    def statuses():
+        return [member._host._replica.status() for member in group.values()]
+
+    async with open_group(Careless, tmp_path, snapshots=Snapshots(slots=1, slots_kept=0)) as group:
+        for member in group.values():
+            await member.object.all()
+        await group[1].object.draw()
+        slot = group[1]._host.machine.executed_upto
+        await until(lambda: all(status.truncated_upto >= slot for status in statuses()))
+        for _ in range(2):
+            found = digests()
+            odd = min(found, key=lambda me: list(found.values()).count(found[me]))
+            await group.crash(odd)
+            shutil.rmtree(tmp_path / f"replica-{odd}")
+            await group.start(odd)
+            await until(lambda: all(member.version for member in group.values()))
+            await until(lambda: not any(LOST_DISK in status.change for status in statuses()))
+        await until(lambda: not any(member._host._doubt() for member in group.values()))
+        assert len(set(digests().values())) == 1
+        assert await group[1].object.add("again") == 2
+
+
 async def test_a_state_that_cannot_be_encoded_is_named_and_no_call_is_lost(tmp_path):
     async with open_group(Careless, tmp_path, count=1) as group:
         await group[1].object.add("a")
@@ -268,4 +294,4 @@ async def test_a_slow_method_runs_once_and_is_reported(tmp_path, caplog):
     async with open_group(Careless, tmp_path) as group:
         assert await group[1].object.dawdle() == 1
         assert await group[2].object.all() == ["slow"]
-    assert "Careless: dawdle blocked this member" in caplog.text
+    assert "Careless.dawdle blocked this member" in caplog.text

@@ -95,6 +95,7 @@ def test_the_order_of_a_set_and_the_identity_of_immutable_values_do_not_matter()
         (with_attributes(Node(), d=defaultdict(lambda: 0)), "it.d.default_factory cannot"),
         (["\ud800"], "it[0] cannot be encoded, because it is a string with a lone surrogate"),
         ({Node()}, "compared by identity"),
+        (int.__new__(sample.Size, 9), "a Size that cannot be looked up"),
         (Name("a"), "the type Name"),
         (sample.Snapshots(), "the type Snapshots"),
         (type("Local", (), {})(), "list that class in `types`"),
