@@ -57,7 +57,8 @@ def values():
         chain = Link(chain)
     return [
         shared, shared, chain, None, True, 1, 1.0, -0.0, 2**70, "ä", b"\0", 1j, (), (1, ("a",)),
-        {"b": 1, "a": 2}, {(1, 2): {3}}, [{"a": 1}, {"a": 2}], [{1: 1}, {True: 1}], list(range(300)),
+        {"b": 1, "a": 2}, {(1, 2): {3}}, [{"a": 1}, {"a": 2}], [{1: 1}, {True: 1}],
+        list(range(300)),
         frozenset({Seat(1)}), bytearray(b"a"), range(3), deque([1], 2), OrderedDict(b=1, a=2),
         defaultdict(list, a=[1]), Counter("aab"), Decimal("1.50"), Fraction(1, 3), UUID(int=7),
         date(2020, 1, 2), time(1, 2, fold=1), datetime(2020, 1, 2, tzinfo=UTC), timedelta(1, 2, 3),

@@ -12,6 +12,7 @@ import gong
 from gong.node.core.interface import Propose, Received
 from gong.node.replicated import Snapshots, machine
 from gong.node.replicated.core import Confirm, Confirmed, Forward, ObjectCore
+from gong.node.runtime.persistence.journal import Journal
 from gong.node.types import LOST_DISK, Command
 from tests.support.node.objects import OFTEN, Notes, open_group, until
 
@@ -295,3 +296,18 @@ async def test_a_slow_method_runs_once_and_is_reported(tmp_path, caplog):
         assert await group[1].object.dawdle() == 1
         assert await group[2].object.all() == ["slow"]
     assert "Careless.dawdle blocked this member" in caplog.text
+
+
+async def test_full_disks_reject_updates_until_there_is_space(tmp_path, monkeypatch):
+    is_full = False
+    monkeypatch.setattr(Journal, "has_space", lambda _: not is_full)
+    async with open_group(Notes, tmp_path, count=1) as group:
+        await group[1].object.add("a")
+        is_full = True
+        assert await group[1].object.all() == ["a"]
+        with monkeypatch.context() as impatient:
+            impatient.setattr(group[1]._host, "_timeout_s", 0.2)
+            with pytest.raises(gong.Rejected, match="disk is full"):
+                await group[1].object.add("b")
+        is_full = False
+        assert await group[1].object.add("c") == 2
