@@ -12,6 +12,7 @@ with an ordinary call. The members' clocks need to run at the same speed, but ma
 """
 
 import asyncio
+import logging
 import sys
 from collections import defaultdict
 from contextlib import suppress
@@ -75,6 +76,7 @@ async def main():
 
 
 if __name__ == "__main__":  # a member does not need the test below
+    logging.basicConfig(level=logging.INFO)
     sys.exit(asyncio.run(main()))
 
 from adapter import Client, Members

@@ -5,6 +5,7 @@ gong search examples/replicated/seats.py:search --time 2m  tries all kinds of fa
 """
 
 import asyncio
+import logging
 import sys
 
 import gong
@@ -32,6 +33,7 @@ async def main():
 
 
 if __name__ == "__main__":  # a member does not need the test below
+    logging.basicConfig(level=logging.INFO)
     sys.exit(asyncio.run(main()))
 
 from adapter import Client, Members

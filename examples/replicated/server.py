@@ -6,7 +6,7 @@ import os
 from contextlib import closing, suppress
 
 import gong
-from gong.node.replicated import Snapshots
+from gong.node.replicated import Snapshots, Timing
 
 
 def member_options():
@@ -14,7 +14,9 @@ def member_options():
         "members": dict(enumerate(os.environ["MEMBERS"].split(","), start=1)),
         "me": int(os.environ["ME"]),
         "directory": os.environ["DATA"],
-        "snapshots": Snapshots(slots=20, slots_kept=2),  # so that a short test has many
+        "snapshots": Snapshots(slots=10, slots_kept=2),  # so that a short test has many
+        # Fewer ticks make a search cheaper.
+        "timing": Timing(tick_ms=100, heartbeat_ticks=1, election_timeout_ticks=5),
         "timeout_s": 3,
     }
 

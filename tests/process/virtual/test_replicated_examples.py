@@ -42,12 +42,14 @@ async def test_the_seats_survive_the_kills_of_leaders(examples):
     result = await result_of(examples, "run seats.py --rate=40 --time-limit=8 --fault-interval=2")
     assert (result["outcome"], result["verdict"]) == ("passed", "linearizable"), result["reason"]
     assert result["leader_changes"] > 0
+    logs = (examples / result["run"]).rglob("n?.log")
+    assert sum("saved a snapshot" in log.read_text() for log in logs) == 3
 
 
-async def test_a_search_finds_followers_that_read_without_asking_the_leader(examples):
+async def test_followers_that_read_without_asking_the_leader_are_found(examples):
     server = examples / "server.py"
     server.write_text(server.read_text() + STALE_FOLLOWERS)
-    result = await result_of(examples, "search seats.py:search --time=150 --jobs=1")
+    result = await result_of(examples, "run seats.py --faults=lag --fault-interval=1 --time-limit=4")
     assert result["verdict"] == "not-linearizable", result["reason"]
 
 
