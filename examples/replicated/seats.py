@@ -7,6 +7,7 @@ gong search examples/replicated/seats.py:search --time 2m  tries all kinds of fa
 import asyncio
 import logging
 import sys
+from dataclasses import replace
 
 import gong
 from server import member_options, serve
@@ -37,6 +38,7 @@ if __name__ == "__main__":  # a member does not need the test below
     sys.exit(asyncio.run(main()))
 
 from adapter import Client, Members
+from gong.harness.workloads import reserve
 
 
 class SeatsClient(Client):
@@ -54,14 +56,21 @@ class BoxOffices(Members):
     program, client_class = __file__, SeatsClient
 
 
-def request(context):
-    seat, f = context.random.choice("ABCD"), context.random.choice(["book", "cancel", "holder"])
-    return gong.Request(f, value=[seat, f"guest {context.serial}"] if f == "book" else seat)
+def read(context):
+    return gong.Request("holder", value=context.random.choice("ABCD"))
 
 
+def update(context):
+    seat, name = context.random.choice("ABCD"), f"guest {context.serial}"
+    if context.random.random() < 0.6:
+        return gong.Request("book", value=[seat, name])
+    return gong.Request("cancel", value=seat)
+
+
+# One client of each member only reads, so that it goes on while updates are stuck.
+load = reserve((3, read), rest=update)
 final = [gong.Request("holder", value=seat) for seat in "ABCD"]
-workload = gong.Workload(request, model=Seats, final=final)
-test = gong.Test(
-    system=BoxOffices, workload=workload, faults=["kill-leader"], rate=200, time_limit_s=15
+search = gong.Test(
+    system=BoxOffices, workload=gong.Workload(load, model=Seats, final=final), clients=9
 )
-search = gong.Test(system=BoxOffices, workload=workload)
+test = replace(search, faults=["kill-leader"], rate=200, time_limit_s=15)

@@ -49,7 +49,9 @@ async def test_the_seats_survive_the_kills_of_leaders(examples):
 async def test_followers_that_read_without_asking_the_leader_are_found(examples):
     server = examples / "server.py"
     server.write_text(server.read_text() + STALE_FOLLOWERS)
-    result = await result_of(examples, "run seats.py --faults=lag --fault-interval=1 --time-limit=4")
+    result = await result_of(
+        examples, "run seats.py --rate=60 --faults=lag --fault-interval=1 --time-limit=4"
+    )
     assert result["verdict"] == "not-linearizable", result["reason"]
 
 
