@@ -5,6 +5,7 @@ virtual time. Where inotify is missing or has reached its limits, a watch falls 
 """
 
 import ctypes
+import errno
 import os
 import socket
 import sys
@@ -15,8 +16,6 @@ from pathlib import Path
 from typing import Final
 
 import trio
-
-from gong.harness.virtual.supervised import is_supervised
 
 _IN_MODIFY, _IN_MOVED_TO, _IN_CREATE = 0x2, 0x80, 0x100
 _READ_BYTES: Final = 1 << 16
@@ -65,11 +64,11 @@ class FileWatch:
         """Forget the changes so far."""
         if self.descriptor is None:
             return
-        if is_supervised():  # the descriptor is a socket, and a read would take only one event
-            arguments = self.descriptor, _DISCARDED, _BATCH, int(socket.MSG_DONTWAIT), None
-            while _libc().recvmmsg(*arguments) == _BATCH:
-                pass
-        else:
+        # In virtual time the descriptor is a socket, from which a read would take only one event.
+        arguments = self.descriptor, _DISCARDED, _BATCH, int(socket.MSG_DONTWAIT), None
+        while (count := _libc().recvmmsg(*arguments)) == _BATCH:
+            pass
+        if count < 0 and ctypes.get_errno() == errno.ENOTSOCK:
             with suppress(BlockingIOError):
                 while len(os.read(self.descriptor, _READ_BYTES)) > _READ_BYTES // 2:
                     pass
@@ -101,4 +100,4 @@ def _instance() -> int:
 
 @cache
 def _libc() -> ctypes.CDLL:
-    return ctypes.CDLL(None)
+    return ctypes.CDLL(None, use_errno=True)
