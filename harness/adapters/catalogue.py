@@ -12,7 +12,7 @@ from importlib import import_module
 from inspect import isabstract, isclass
 from pathlib import Path
 from types import ModuleType
-from typing import Final
+from typing import Final, cast
 
 from gong.checker.support.spelling import suggestion
 from gong.checker.support.user_code import module_from_file
@@ -99,9 +99,9 @@ def built_in_adapters() -> dict[str, type[System]]:
 def adapters_in(module: ModuleType) -> dict[str, type[System]]:
     """Return the adapter classes among a module's global variables."""
     return {
-        name: value
+        name: cast("type[System]", value)
         for name, value in vars(module).items()
-        if isclass(value) and issubclass(value, System) and value is not System
+        if isclass(value) and System in value.__mro__[1:]  # issubclass would ask every subclass
     }
 
 
