@@ -1,6 +1,7 @@
 """The adapter for transactions on one MariaDB server with InnoDB, through PyMySQL."""
 
 import os
+import shlex
 import subprocess
 from collections.abc import Mapping, Sequence
 from contextlib import closing
@@ -11,6 +12,7 @@ from gong.harness.adapters import Node, StartError
 from gong.harness.adapters.connection import TIMEOUT_S
 from gong.harness.adapters.database import TXN_WORKLOADS, Database, missing_driver
 from gong.harness.adapters.programs import find_program
+from gong.harness.cluster.initial_data import copy_result
 
 _PLACES: Final = ("/usr/sbin", "/usr/libexec")
 _SMALL: Final = ("--innodb-buffer-pool-size=32M", "--innodb-log-file-size=16M")
@@ -35,7 +37,7 @@ class System(Database):
     """One server. Its default isolation level is MariaDB's own, REPEATABLE READ."""
 
     nodes_max: ClassVar[int | None] = 1
-    runs_remotely = False  # `set_up` runs mariadb-install-db
+    runs_remotely = False  # mariadb-install-db runs on this machine
     isolation = "repeatable-read"
     settings: Mapping[str, str] | None = {"innodb_lock_wait_timeout": "2"}
     varied_workloads: ClassVar[Sequence[str]] = TXN_WORKLOADS
@@ -61,15 +63,19 @@ class System(Database):
         "WHERE variable_name IN ('tx_isolation', 'transaction_isolation')"
     )
 
+    def init_data_command(self) -> Sequence[str]:
+        """Install the data, unless a subclass has its own `set_up`, which expects an empty directory."""
+        return _installation() if type(self).set_up is System.set_up else ()
+
     def set_up(self, node: Node) -> None:
-        """Create the system tables and the account, and validate the settings."""
-        install = find_program("mariadb-install-db") or "mariadb-install-db"
-        done = _run([install, *_common_options(), "--skip-test-db"], node.data)
-        if done.returncode:
-            raise StartError(f"mariadb-install-db failed: {done.stderr.strip()}")
-        done = _run([*_server(), "--bootstrap"], node.data, _ACCOUNT + self._more_accounts)
-        if done.returncode:
-            raise StartError(f"MariaDB could not create the account: {done.stderr.strip()}")
+        """Create any further accounts, and validate the settings."""
+        if not (node.data / "mariadb").exists():
+            copy_result(_installation(), node, self.start_timeout_s)
+        if self._more_accounts:  # their passwords must not be in a command
+            statements = f"FLUSH PRIVILEGES;\n{self._more_accounts}"
+            done = _run([*_server(), "--bootstrap"], node.data, statements)
+            if done.returncode:
+                raise StartError(f"MariaDB could not create the account: {done.stderr.strip()}")
         # With --help, the server checks its options and exits. It only warns about some bad values.
         done = _run([*self.command(node), "--help", "--verbose"], node.data)
         for line in done.stderr.splitlines():
@@ -118,6 +124,16 @@ class System(Database):
         if not find_program("mariadbd", *_PLACES):
             return "MariaDB is missing: apt install mariadb-server"
         return missing_driver("pymysql", "mariadb")
+
+
+def _installation() -> Sequence[str]:
+    """Return the command that creates the system tables and the account."""
+    install = find_program("mariadb-install-db") or "mariadb-install-db"
+    script = (
+        shlex.join([install, *_common_options(), "--skip-test-db"]) + " >/dev/null",
+        f"echo {shlex.quote(_ACCOUNT)} | {shlex.join(_server())} --bootstrap",
+    )
+    return "sh", "-ec", "\n".join(script)
 
 
 def _server() -> list[str]:

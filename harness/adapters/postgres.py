@@ -8,28 +8,35 @@ A standby serves reads from the log that it has received, which may lag behind t
 primary has acknowledged.
 """
 
-import errno
 import os
 import pwd
 import shlex
-import shutil
-import subprocess
 from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any, ClassVar, Final
 
-from gong.harness.adapters import Node, StartError
+from gong.harness.adapters import Node
 from gong.harness.adapters.connection import TIMEOUT_S, Declined, Unreachable
 from gong.harness.adapters.database import TXN_WORKLOADS, Database, missing_driver
 from gong.harness.adapters.postgres_client import Result, Session
 from gong.harness.adapters.programs import find_program
 from gong.harness.adapters.settings import Configurable
 from gong.harness.adapters.waiting import wait_until
+from gong.harness.cluster.initial_data import copy_result
 
 _USER: Final = "gong"
 _DEBIAN: Final = "/usr/lib/postgresql/*/bin"
 _ACCOUNTS: Final = ("postgres", "nobody")
 """The accounts to run the server under if gong runs as root, which PostgreSQL refuses to do."""
+_NO_OTHER_USER: Final = (
+    "PostgreSQL refuses to run as root, and this user namespace has no other user; run "
+    "gong as an ordinary user, or start the container with `--cap-add SYS_ADMIN`"
+)
+_DROP_TEMPLATES: Final = """\
+UPDATE pg_database SET datistemplate = false
+DROP DATABASE template0
+DROP DATABASE template1"""
+"""They are two thirds of the files that each recovery syncs, and only CREATE DATABASE needs them."""
 
 _VARIED_SETTINGS: Final = {
     "enable_indexscan": ("off",),
@@ -102,26 +109,51 @@ class Client:
 class _Servers(Configurable):
     """A cluster in which the first node is always the primary and the others are standbys."""
 
-    runs_remotely = False  # `set_up` runs initdb
-    start_timeout_s = 60.0  # initdb syncs about a thousand files, which is slow with disk faults
+    runs_remotely = False  # initdb runs on this machine
+    start_timeout_s = 60.0  # a recovery syncs every file, which is slow with disk faults
     settings: Mapping[str, str] | None = {}
 
+    _initdb_options: Sequence[str] = ()
+    _needs_templates = True
+
+    def init_data_command(self) -> Sequence[str]:
+        """Run initdb, unless a subclass has its own `set_up`, which expects an empty directory."""
+        return self._initdb() if type(self).set_up is _Servers.set_up else ()
+
+    def _gong_expect_no_other_clients(self) -> None:
+        self._needs_templates = False
+
+    def _initdb(self) -> Sequence[str]:
+        """Return the command that creates a cluster which needs no passwords."""
+        here, (user, group) = Path(), _account()
+        options = "-U", _USER, "--auth=trust", "--encoding=UTF8", "--no-locale", "--no-sync"
+        script = [
+            f"chown {user}:{group} . || {{ echo {shlex.quote(_NO_OTHER_USER)}; exit 1; }}",
+            shlex.join(_on_data(here, "initdb", *options, *self._initdb_options)),
+            "printf 'host %s all all trust\\n' all replication >>postgres/pg_hba.conf",
+        ]
+        if not self._needs_templates:
+            server = [*_on_data(here, "postgres", "--single", "--exit_on_error=on"), "postgres"]
+            script.append(f"echo {shlex.quote(_DROP_TEMPLATES)} | {shlex.join(server)}")
+        return "sh", "-ec", "\n".join(script)
+
     def set_up(self, node: Node) -> None:
-        """Initialise the primary, or copy its data directory, before it starts, for a standby."""
+        """Configure the node's copy of the cluster as the primary or as a standby."""
         first, place = node.all[0], node.data / "postgres"
+        if not place.exists():
+            copy_result(self._initdb(), node, self.start_timeout_s)
+        os.chown(node.data, *_account())
         settings = [f"listen_addresses = '{node.host}'", f"port = {node.port()}"]
         settings += ["unix_socket_directories = ''", "shared_buffers = 16MB"]
-        if node.number == first.number:
-            self._create_data(node.data)
-        else:
-            copy_data(first.data, node.data)
+        if node.number != first.number:
             host, port = node.way_to(first).rsplit(":", 1)
             settings.append(f"primary_conninfo = 'host={host} port={port} user={_USER}'")
             (place / "standby.signal").touch()
+        elif node.others:
+            # A checkpoint would remove the log that a standby has missed, which then never catches up.
+            is_old = (place / "PG_VERSION").read_text().strip() == "12"
+            settings.append("wal_keep_segments = 65536" if is_old else "wal_keep_size = 1TB")
         (place / "postgresql.auto.conf").write_text("\n".join(settings) + "\n")
-
-    def _create_data(self, directory: Path) -> None:
-        init_data(directory, "--no-sync")
 
     def command(self, node: Node) -> Sequence[str]:
         """Start one server, under another account if gong runs as root."""
@@ -252,49 +284,6 @@ def find(program: str) -> str | None:
     return find_program(program, _DEBIAN)
 
 
-def init_data(directory: Path, *options: str) -> None:
-    """Create a cluster that needs no passwords in the directory of a node. Raises StartError."""
-    _hand_over(directory)
-    common = ("-U", _USER, "--auth=trust", "--encoding=UTF8", "--no-locale")
-    run_on_data(directory, "initdb", *common, *options)
-    with (directory / "postgres" / "pg_hba.conf").open("a") as rules:
-        rules.write("host all all all trust\nhost replication all all trust\n")
-
-
-def copy_data(source: Path, directory: Path) -> None:
-    """Copy the cluster of a stopped node to the directory of another. Raises StartError."""
-    _hand_over(directory)
-    owner, top = _account(), source / "postgres"
-    try:
-        # `cp` goes by inode numbers, so a replay would differ once the source was created anew.
-        for path in (top, *sorted(top.rglob("*"))):
-            copy = directory / path.relative_to(source)
-            if path.is_dir() and not path.is_symlink():
-                copy.mkdir(0o700)
-            else:
-                shutil.copy(path, copy, follow_symlinks=False)
-            os.lchown(copy, *owner)
-    except OSError as error:
-        raise StartError(f"cannot copy {top}: {error}") from error
-
-
-def run_on_data(directory: Path, program: str, *arguments: str) -> None:
-    """Run one of PostgreSQL's programs on the cluster in a node's directory. Raises StartError."""
-    _run(_on_data(directory, program, *arguments))
-
-
-def _hand_over(directory: Path) -> None:
-    try:
-        shutil.chown(directory, *_account())
-    except OSError as error:
-        if error.errno != errno.EINVAL:
-            raise
-        raise StartError(
-            "PostgreSQL refuses to run as root, and this user namespace has no other user; run "
-            "gong as an ordinary user, or start the container with `--cap-add SYS_ADMIN`"
-        ) from error
-
-
 def _account() -> tuple[int, int]:
     """Return the user ID and group ID that own the server's files."""
     if os.geteuid() != 0:
@@ -319,13 +308,3 @@ def _on_data(directory: Path, program: str, *arguments: str) -> Sequence[str]:
         *("setpriv", f"--reuid={user}", f"--regid={group}", "--clear-groups"),
         *(*command, "-D", "/proc/self/fd/9/postgres"),
     ]
-
-
-def _run(command: Sequence[str]) -> None:
-    """Run a program to completion. If it fails, raise StartError with its standard error."""
-    done = subprocess.run(  # noqa: S603 - programs of PostgreSQL
-        command, capture_output=True, text=True, check=False, cwd="/"
-    )
-    if done.returncode:
-        ended = f"`{shlex.join(command)}` ended with status {done.returncode}"
-        raise StartError(done.stderr.strip() or ended)

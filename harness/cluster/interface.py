@@ -46,10 +46,10 @@ class NotExecuted(Exception):
     """The operation did not take effect and never will. An adapter need not list this error."""
 
 
-def search_path() -> str:
+def search_path(variables: Mapping[str, str] | None = None) -> str:
     """Return PATH, followed by the directories of servers, which ordinary users do not search."""
     return os.pathsep.join(
-        dict.fromkeys([*os.get_exec_path(), "/usr/local/sbin", "/usr/sbin", "/sbin"])
+        dict.fromkeys([*os.get_exec_path(variables), "/usr/local/sbin", "/usr/sbin", "/sbin"])
     )
 
 
@@ -74,8 +74,8 @@ class Node:
     host: str
     """The IP address on which the server must listen."""
     data: Path
-    """The node's data directory. It is empty before `set_up`, and is kept when the node is
-    killed."""
+    """The node's data directory. It begins empty or with the files of `init_data_command`, and is
+    kept when the node is killed."""
     ports: Callable[[str], int] = field(repr=False)
     """Allocates a free port for each name, and returns the same port for the same name."""
     links: "Callable[[Node, Node, str], str]" = field(repr=False)
@@ -251,6 +251,15 @@ class System(ABC):
         del node
         return {}
 
+    def init_data_command(self) -> Sequence[str]:
+        """Return a command that creates the files with which every node begins, such as `initdb`.
+
+        It runs in an empty directory, of which each node gets a copy before `set_up`. Later runs reuse
+        the files, so the command must have no other effect, and must not store the directory's path.
+        gong calls this method directly and more than once.
+        """
+        return ()
+
     def set_up(self, node: Node) -> Awaitable[None] | None:  # noqa: B027 - often there is nothing to do
         """Prepare the node before its first start, for example by writing files to `node.data`."""
 
@@ -338,6 +347,9 @@ class System(ABC):
         """
         del node
         return None
+
+    def _gong_expect_no_other_clients(self) -> None:  # noqa: B027 - few adapters gain from it
+        """Tell an included adapter that neither the user nor the user's code can reach its servers."""
 
     def _close_connections(self) -> None:  # noqa: B027 - most adapters keep none
         """Close what an included adapter has kept open for `leads`. The servers have stopped."""

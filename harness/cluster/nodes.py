@@ -21,8 +21,9 @@ from typing import Any, Final
 
 import trio
 
-from gong.harness.cluster import keeper
+from gong.harness.cluster import initial_data, keeper
 from gong.harness.cluster.calling import ask
+from gong.harness.cluster.disk.mount import Disk
 from gong.harness.cluster.hooks import HookedNetwork, HookedServer, Hooks, missing_hooks
 from gong.harness.cluster.hosts.network import HostNetwork
 from gong.harness.cluster.hosts.server import RemoteServer
@@ -68,6 +69,9 @@ _WORKER_BUSY_S: Final = 30.0
 
 class SystemCluster(Supervisor):
     """Nodes 1 to n of a system, as a target for faults. Created by `open_system`."""
+
+    disks: Mapping[int, Disk] = {}
+    """gong's disks, for the nodes that have their data on one."""
 
     def __init__(
         self,
@@ -183,6 +187,7 @@ class SystemCluster(Supervisor):
             for node in (self.places[number - 1] for number in nodes):
                 node.data.mkdir(parents=True, exist_ok=True)
                 note_wait(_preparation_of(system, node) or f"the set-up of {node.name}")
+                await initial_data.install(system, node, self.disks.get(node.number))
                 await prepare(system, system.set_up, node)
             with bare_errors(StartError):
                 async with self._launching:
@@ -329,6 +334,7 @@ class SystemCluster(Supervisor):
         assert isinstance(member.server, LocalServer), "the server does not run on this machine"
         if not member.is_joining:
             await self._erase(node, place.data)
+            await initial_data.install(system, place)
             await prepare(system, system.set_up, place)
             member.is_joining = True
         if system.start_before_add and not member.is_up:
@@ -627,6 +633,7 @@ async def open_system(
             finally:
                 with trio.CancelScope(shield=True):  # each server's close is bounded
                     await cluster.stop()
+                initial_data.remove_archives(directory)
 
 
 def _preparation_of(system: System, node: Node | None) -> str:

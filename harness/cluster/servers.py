@@ -187,6 +187,33 @@ def under_keeper(
     return [program, f"--container={plan}", *arguments], inherited_environment() | own | signals
 
 
+def run_once(
+    what: str,
+    words: Sequence[str],
+    variables: Mapping[str, str],
+    log: Path,
+    *,
+    container: Instance | None = None,
+    timeout_s: float,
+) -> bool:
+    """Run a command under a keeper, and return whether it ended in time. Raises StartError."""
+    logged = log.stat().st_size if log.exists() else 0
+    command, environment = under_keeper(words, variables, log, container=container)
+    with subprocess.Popen(  # noqa: S603 - the user's own command
+        [*interception_prefix(log), *command],
+        stdin=subprocess.PIPE,
+        env=environment,
+        start_new_session=True,
+    ) as process:
+        try:
+            process.wait(timeout_s)
+        except subprocess.TimeoutExpired:
+            return False
+    if process.returncode:
+        raise StartError(f"{what} exited with status {process.returncode}: {excerpt(log, logged)}")
+    return True
+
+
 class LocalServer:
     """A server whose processes are descendants of gong, and which signals reach at once."""
 
@@ -388,14 +415,14 @@ def environment_in(container: Instance | None) -> dict[str, str]:
     return container.default_variables()
 
 
-def inherited_environment() -> dict[str, str]:
+def inherited_environment(own: Mapping[str, str] = os.environ) -> dict[str, str]:
     """Return the environment that servers inherit. Of Python's settings, it has only the path.
 
     With PYTHONUNBUFFERED, for example, a correct node can lose output when it is paused.
     """
-    inherited = {name: value for name, value in os.environ.items() if not name.startswith("PYTHON")}
-    inherited["PATH"] = search_path()
-    if path := os.environ.get("PYTHONPATH"):  # a server starts in its data directory
+    inherited = {name: value for name, value in own.items() if not name.startswith("PYTHON")}
+    inherited["PATH"] = search_path(own)
+    if path := own.get("PYTHONPATH"):  # a server starts in its data directory
         inherited["PYTHONPATH"] = os.pathsep.join(map(os.path.abspath, path.split(os.pathsep)))
     if is_supervised():  # a run that fills the cache would have other addresses than its replay
         inherited["PYTHONDONTWRITEBYTECODE"] = "1"

@@ -52,6 +52,8 @@ _UNTESTED: Final = "not tested"
 _REUSED: Final = {
     "migrations": "the dependencies' files from an earlier start, with its migrations",
     "set-up": "the files of a whole set-up; what it left only in memory is lost",
+    "initial-data": "the files of a newly installed server",
+    "bytecode": "compiled Python modules",
 }
 _PROSE: Final = ("system", "differences", "reused", "known", "faults", _UNTESTED, "ruled out")
 """The labels of the rows that may be broken between words. Paths and commands stay whole."""
@@ -270,8 +272,8 @@ def _ending(result: RunResult, detail: _Detail) -> Iterator[tuple[str, str]]:
         yield "system", visible(result.tested)
     if result.differences and result.outcome == "passed":
         yield "differences", visible("; ".join(result.differences))
-    if result.reused:
-        yield "reused", _REUSED.get(result.reused, result.reused)
+    if reused := [each for each in (result.reused, *result.cached) if each]:
+        yield "reused", visible("; ".join(_REUSED.get(each, each) for each in reused))
     # After a search, the story takes the place of the figures of its run.
     has_figures = is_verbose or (detail.has_figures and not (search and _shows_fault(result)))
     if has_figures and (result.run is not None or not search):

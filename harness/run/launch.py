@@ -241,7 +241,9 @@ def perform(
 
         async def run_here_or_in_child(progress: Progress, display: trio.CancelScope) -> Observed:
             if runner is not None:
-                return await run_virtually(run, directory, progress, test, runner)
+                return await run_virtually(
+                    run, directory, progress, test, runner, compiler=compiler
+                )
             if has_child:
                 return await run_in_sandbox(run, directory, progress, test)
             if keep is None:
@@ -254,7 +256,10 @@ def perform(
             return await run_cluster(run, directory, progress, check_and_keep)
 
         try:
-            with reporting_full_disk(directory.path), start.supplied(directory.path):
+            with (
+                reporting_full_disk(directory.path),
+                start.supplied(directory.path, runner) as compiler,
+            ):
                 observed = run_monitored(
                     run_here_or_in_child, directory, shows_progress=shows_progress
                 )

@@ -208,6 +208,8 @@ class Observed:
     virtual_time: VirtualTime | None = None
     reused: str | None = None
     """The stage of the set-up from whose saved files the run has started."""
+    cached: list[str] = field(default_factory=list)
+    """What else the run shares with others; see `RunResult.cached`."""
 
     def add_problems(self, problems: Sequence[str]) -> None:
         """Add reasons why the run is undecided."""

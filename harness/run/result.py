@@ -299,6 +299,8 @@ class RunResult(Struct, frozen=True, kw_only=True):
     """How the system differed from its Compose file, in a few words each."""
     reused: str | None = None
     """If a stack started from saved files, the stage that they are of: "migrations" or "set-up"."""
+    cached: list[str] = []
+    """What else gong has prepared once for many runs: "initial-data" and "bytecode"."""
     program: str | None = None
     """The server's program, if it is known."""
     images: dict[str, str] = {}

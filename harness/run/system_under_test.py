@@ -240,6 +240,11 @@ class SystemFactory(ABC):
         """Return which files of its start the system can take over from an earlier run."""
         return ReusableSetUp()
 
+    def init_data_commands(self, options: RunOptions) -> Mapping[tuple[str, ...], float]:
+        """Return the commands that create the nodes' first files, each with its time limit."""
+        del options
+        return {}
+
     def fill_caches(self) -> None:  # noqa: B027 - most systems have none
         """Do what later runs need not repeat. This is never in virtual time. Raises InputError."""
 

@@ -88,6 +88,7 @@ def judge(
         tested=run.system.describe(options),
         known_failures=known.accepted,
         reused=observed.reused,
+        cached=observed.cached,
         program=observed.program or None,
         images=dict(options.image_ids),
         faults_skipped={

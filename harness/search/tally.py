@@ -111,6 +111,7 @@ class Tally:
     """The outcomes of the new runs. Stored steps that no longer fit say nothing about the test."""
     _saw_leader: bool = False
     _reused: str | None = None
+    _cached: tuple[str, ...] = ()
     _suspect: RunResult | None = None
     """The undecided run that most likely hides a bug. No number of passing runs outweighs it."""
     _held: list[RunResult] = field(default_factory=list)
@@ -223,6 +224,7 @@ class Tally:
         self._points.update(result.tried)
         self._saw_leader |= any(each.leader_changed is not None for each in result.coverage)
         self._reused = self._reused or result.reused
+        self._cached = tuple(dict.fromkeys((*self._cached, *result.cached)))
         self._totals.add(result)
         self._known.add(result)
         self._skipped |= result.faults_skipped
@@ -396,6 +398,7 @@ class Tally:
             checks=self._checks,
             differences=passed.differences,
             reused=self._reused,
+            cached=[*self._cached],
             program=passed.program,
             images=passed.images,
             **self._totals.figures(),

@@ -8,7 +8,6 @@ from abc import abstractmethod
 from collections.abc import Mapping, Sequence
 from contextlib import closing
 from os import PathLike
-from pathlib import Path
 from typing import Any, ClassVar, Final
 from urllib.parse import quote, unquote, urlsplit
 
@@ -22,7 +21,6 @@ from gong.harness.adapters.settings import Configurable
 from gong.harness.errors import InputError
 from gong.harness.formatting.json_values import as_json_value
 from gong.harness.formatting.secret_values import Variable
-from gong.harness.stack import postgres_template
 from gong.harness.stack.dependency import Dependency, credentials, version_of
 from gong.harness.stack.handles import Handle, OperationState
 from gong.harness.stack.references import FromFile
@@ -139,9 +137,7 @@ class _PostgresHandle(_DatabaseHandle):
 
 
 class _PostgresServer(postgres.System):
-    def _create_data(self, directory: Path) -> None:
-        if not postgres_template.copy_to(directory):
-            super()._create_data(directory)
+    _initdb_options: Sequence[str] = ("--wal-segsize=1",)  # a saved set-up is then smaller
 
 
 class Postgres(_Database):
@@ -159,12 +155,8 @@ class Postgres(_Database):
     fields = _default_account
     usual_ports: ClassVar[tuple[int, ...]] = (5432,)
     handle: ClassVar[type[Handle]] = _PostgresHandle
-    # Otherwise they would be those of the machine at the time when the template was created.
+    # Otherwise they would be those of the machine.
     defaults: Mapping[str, str] = {"timezone": "UTC", "log_timezone": "UTC"}
-
-    def fill_caches(self) -> None:
-        """Create the empty cluster that each run copies."""
-        postgres_template.create()
 
     def provision(self, node: Node) -> Sequence[Service]:
         """Create the user and the database."""

@@ -1,4 +1,4 @@
-"""Run the commands that prepare a stack's data, and store or restore their result.
+"""Store or restore the result of the commands that prepare a stack's data.
 
 `gong.harness.run.set_up` decides when a run gets the result of an earlier one.
 """
@@ -11,10 +11,6 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import BinaryIO, Final
 
-from gong.harness.cluster.log_excerpt import excerpt
-from gong.harness.cluster.network.interception import interception_prefix
-from gong.harness.cluster.servers import environment_in, under_keeper
-from gong.harness.containers.instance import Instance
 from gong.harness.containers.views import UNCOUNTED, VIEWS, WRITTEN, unmount_all
 from gong.harness.errors import StartError
 from gong.harness.virtual.supervisor import MOUNT_POINT, is_supervised
@@ -30,34 +26,6 @@ _PREPARED: Final = WRITTEN / "prepared"
 
 class Migrated(StartError):
     """Ends the start of a stack of which only the migrated data is wanted."""
-
-
-def run_once(
-    what: str,
-    words: Sequence[str],
-    variables: Mapping[str, str],
-    log: Path,
-    *,
-    container: Instance | None,
-    timeout_s: float,
-) -> bool:
-    """Run a command under a keeper, and return whether it ended in time. Raises StartError."""
-    logged = log.stat().st_size if log.exists() else 0
-    environment = environment_in(container) | dict(variables)
-    command, environment = under_keeper(words, environment, log, container=container)
-    with subprocess.Popen(  # noqa: S603 - the user's own command
-        [*interception_prefix(log), *command],
-        stdin=subprocess.PIPE,
-        env=environment,
-        start_new_session=True,
-    ) as process:
-        try:
-            process.wait(timeout_s)
-        except subprocess.TimeoutExpired:
-            return False
-    if process.returncode:
-        raise StartError(f"{what} exited with status {process.returncode}: {excerpt(log, logged)}")
-    return True
 
 
 def wanted_stage() -> str | None:

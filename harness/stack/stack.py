@@ -21,6 +21,7 @@ from gong.harness.cluster.interface import MAIN, listens
 from gong.harness.cluster.log_excerpt import excerpt
 from gong.harness.cluster.network.interface import Network
 from gong.harness.cluster.roles import WithRoles
+from gong.harness.cluster.servers import environment_in, run_once
 from gong.harness.cluster.shutdown import Shutdown, shutdown_of
 from gong.harness.cluster.terms import Terms
 from gong.harness.containers.container import Mount, Tmpfs, Volume
@@ -438,6 +439,13 @@ class Stack(WithRoles, Configurable):
             if isinstance(part, Dependency):
                 part.fill_caches()
 
+    def _gong_init_data_command(self, node: int) -> Sequence[str]:
+        """Return the command of a dependency, unless its data has come from an earlier set-up."""
+        part, around = self._parts[role := self.layout.role_of(node)], self._surroundings
+        if isinstance(part, Service) or (around and around.migrated_at is not None):
+            return ()
+        return part.adapter(self._settings_of(role)).init_data_command()
+
     def set_up(self, node: Node) -> None:
         """Install a dependency's data, or run the migrations before the first service starts."""
         layout, part, around = self.layout, self._part(node), self._surroundings
@@ -549,10 +557,10 @@ class Stack(WithRoles, Configurable):
             )
             container = instance.container if instance else None
             given = {**self._common(), **each.env, **self._settings_of("")}
-            if not migrations.run_once(
+            if not run_once(
                 what,
                 words_in(each.command, self._directory / each.directory, value_of, container),
-                variables_in(given, value_of, container),
+                environment_in(instance or None) | variables_in(given, value_of, container),
                 log,
                 container=instance or None,
                 timeout_s=deadline - time.monotonic(),

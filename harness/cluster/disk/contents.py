@@ -94,6 +94,13 @@ class Contents:
                 page.sync_end = page.end
             self.length = max(self.length, block + end)
 
+    def fill(self, data: bytes) -> None:
+        """Give a new file its durable contents."""
+        with self._opened() as descriptor:
+            while self.length < len(data):
+                self.length += untraced.pwrite(descriptor, data[self.length :], self.length)
+        self.durable_length = self._backed_length = self.length
+
     def truncate(self, length: int) -> None:
         """Change the length. Bytes that this adds read as zeros."""
         if length < self.length:

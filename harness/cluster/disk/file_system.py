@@ -5,6 +5,7 @@ import os
 import struct
 import threading  # noqa: TID251 - blocking reads of the FUSE device are the fastest way to serve it
 from dataclasses import asdict
+from pathlib import Path
 from random import Random
 from typing import Any, Final
 
@@ -172,6 +173,8 @@ class FileSystem:
                 self._usage.note_restart()
                 stale_names, stale_nodes = list(self._volume.root.entries), [ROOT]
                 self._operations.reboot()
+            elif command == "load":
+                stale_nodes = [ROOT]
             # A held read keeps its page locked, so that page cannot be dropped.
             elif command == "drop-cache" or (
                 command == "inject" and arguments[0] == "read-error" and not self._held
@@ -188,6 +191,8 @@ class FileSystem:
         match command, arguments:
             case "sync", ():
                 self._volume.sync_all()
+            case "load", (archive,):
+                self._volume.load(Path(archive))
             case "cut-power", (seed, tears):
                 return self._volume.cut_power(None if seed is None else Random(seed), tears=tears)
             case "inject", (fault, *settings):

@@ -137,6 +137,10 @@ class Disk:
         self._commands = 0
         """The number of commands that have no response yet."""
 
+    async def load(self, archive: Path) -> None:
+        """Unpack an archive on a disk that has not been used yet."""
+        await self._ask("load", str(archive))
+
     async def sync(self) -> None:
         """Make everything durable."""
         await self._ask("sync")

@@ -240,6 +240,20 @@ class Volume:
             yield path, inode
             waiting += [(f"{path}/{name}", entry) for name, entry in inode.entries.items()]
 
+    def load(self, archive: Path) -> None:
+        """Fill an empty volume with durable files, without a request of the kernel for each."""
+        from gong.harness.files.archives import members_of  # noqa: PLC0415 - few disks need it
+
+        inodes = {"": self.root}
+        for member in members_of(archive):
+            inode = inodes[member.path] = self.new(member.mode, member.owner, member.group)
+            inode.target = member.target
+            if member.data:
+                inode.file.fill(member.data)
+            parent, _, name = member.path.rpartition("/")
+            self.link(inodes[parent], name, inode)
+        self.sync_all()
+
     def export(self, directory: Path) -> None:
         """Move the files into an ordinary directory. The volume cannot be used afterwards."""
         self.sync_all()

@@ -15,11 +15,12 @@ from gong.harness.cluster.hosts.network import open_hosts
 from gong.harness.cluster.hosts.shell import HostError
 from gong.harness.cluster.hosts.transport import find_transport, parse_hosts
 from gong.harness.cluster.in_image import image_of
+from gong.harness.cluster.initial_data import Command, init_command_of
 from gong.harness.cluster.interface import System
 from gong.harness.cluster.network.interface import Ability, Network
 from gong.harness.cluster.network.opening import Kind, open_network
 from gong.harness.cluster.nodes import SystemCluster, open_system
-from gong.harness.errors import InputError, as_input_error
+from gong.harness.errors import InputError, StartError, as_input_error
 from gong.harness.faults.fault import Lacks, Need
 from gong.harness.faults.kinds import KINDS
 from gong.harness.faults.selection import SWARM
@@ -116,6 +117,10 @@ class Adapted(SystemFactory):
     def apply(self, options: RunOptions) -> None:
         """Give the adapter its settings and its isolation level."""
         configure_adapter(self.adapter, options)
+        has_own_code = options.test or options.workload_file or options.fault_files
+        is_included = type(self.adapter).__module__.startswith("gong.")
+        if is_included and options.virtual_time and not has_own_code:
+            self.adapter._gong_expect_no_other_clients()  # noqa: SLF001 - users own the public names
         self.shares_servers = bool(options.hosts) or not self.adapter.implements("command")
 
     @property
@@ -128,6 +133,14 @@ class Adapted(SystemFactory):
         )
         validate(promise)
         return promise | partial_options(self.adapter.recommended)
+
+    def init_data_commands(self, options: RunOptions) -> Mapping[Command, float]:
+        """Ask the adapter for the command of each node."""
+        try:
+            commands = [init_command_of(self.adapter, n) for n in range(1, options.replicas + 1)]
+        except StartError:  # the run meets the same error, and reports it
+            return {}
+        return dict.fromkeys(filter(None, commands), self.adapter.start_timeout_s)
 
     def declared(self) -> Declared | None:
         """Return what the adapter lets a search vary. Maelstrom nodes get Maelstrom's faults."""

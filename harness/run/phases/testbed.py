@@ -10,6 +10,7 @@ from gong.harness.cluster.calls.tracking import Calls
 from gong.harness.cluster.clocks import Clock, open_clocks, why_clock_faults_are_unavailable
 from gong.harness.cluster.disk.mount import Disk, open_disks
 from gong.harness.cluster.network.proxies import Proxies
+from gong.harness.cluster.nodes import SystemCluster
 from gong.harness.cluster.roles import Layout
 from gong.harness.faults.fault import Need
 from gong.harness.files.log_times import log_sizes
@@ -33,6 +34,8 @@ class Testbed:
         cluster = self.tested.cluster
         for node, clock in self.clocks.items():
             cluster.use_clock(node, clock)
+        if isinstance(cluster, SystemCluster):
+            cluster.disks = self.disks
         await self.tested.start()
         processes = (pid for node in self.clocks for pid in cluster.processes(node))
         return why_clock_faults_are_unavailable(processes) or None

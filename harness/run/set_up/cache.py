@@ -1,4 +1,4 @@
-"""Keep the files of applications that have been set up in the user's cache.
+"""Keep the files of set-ups, the initial data of nodes, and bytecode in the user's cache.
 
 These files hold passwords, and the data of a database cannot be masked. Only the user can read the
 directory. Each entry is also encrypted with a key that derives from its identity, which includes the
@@ -7,13 +7,14 @@ secrets and the environment of the test, so that a copy of the cache does not re
 An entry appears by a rename. One that is damaged counts as missing.
 """
 
+import fcntl
 import hashlib
 import os
 import sys
 import tempfile
 import time
 from collections.abc import Iterator
-from contextlib import suppress
+from contextlib import ExitStack, contextmanager, suppress
 from itertools import count
 from pathlib import Path
 from typing import BinaryIO, Final
@@ -31,6 +32,7 @@ else:
 BYTES_MAX: Final = 2 * 10**9
 AGE_MAX_NS: Final = 7 * 24 * 3600 * 10**9
 """New runs use an entry only on the day of its creation, but replays may come later."""
+_SCRATCH: Final = "/var/tmp"  # noqa: S108 - only as the parent of a private directory
 _BLOCK_BYTES: Final = 4 << 20
 _PREFIX_BYTES, _NUMBER_BYTES = 8, 4
 """The nonce of a block is the random prefix of its file, followed by the block's number."""
@@ -39,9 +41,10 @@ _PREFIX_BYTES, _NUMBER_BYTES = 8, 4
 class Entry:
     """A description and an archive. The file has a prefix and blocks, of which the last is empty."""
 
-    def __init__(self, identity: bytes) -> None:
+    def __init__(self, identity: bytes, *, has_secrets: bool = True) -> None:
         # A slow hash makes it costly to guess a short password from the name of the file.
-        derived = hashlib.scrypt(identity, salt=b"gong set-up 2", n=2**14, r=8, p=1, dklen=48)
+        cost = 2**14 if has_secrets else 2
+        derived = hashlib.scrypt(identity, salt=b"gong set-up 2", n=cost, r=8, p=1, dklen=48)
         self._cipher = AESGCM(derived[:32])
         self._path = directory() / derived[32:].hex()
 
@@ -90,6 +93,35 @@ class Entry:
 def directory() -> Path:
     """Return the cache, which lies next to that of the images."""
     return image_cache.directory().with_name(f"set-ups-{os.geteuid()}")
+
+
+@contextmanager
+def scratch_directory() -> Iterator[Path]:
+    """Yield a private directory in which to produce an entry."""
+    # Every run sees the entries of /tmp, so another place is better.
+    parent = _SCRATCH if os.access(_SCRATCH, os.W_OK) else None
+    with tempfile.TemporaryDirectory(prefix="gong-set-up-", dir=parent) as name:
+        yield Path(name)
+
+
+@contextmanager
+def taking_turns() -> Iterator[None]:
+    """Wait until no other process is in such a block, if the cache can be locked."""
+    with ExitStack() as lock:
+        with suppress(OSError):  # the lock only saves work
+            directory().mkdir(mode=0o700, parents=True, exist_ok=True)
+            lock.callback(os.close, descriptor := os.open(directory(), os.O_RDONLY))
+            fcntl.flock(descriptor, fcntl.LOCK_EX)
+        yield
+
+
+@contextmanager
+def noting_errors(what: str, notes: list[str]) -> Iterator[None]:
+    """Turn a failure to store an entry into a note for the user."""
+    try:
+        yield
+    except OSError as error:
+        notes.append(f"gong cannot keep the {what} in {directory()}: {error.strerror}.")
 
 
 def statuses() -> dict[Path, os.stat_result]:

@@ -9,11 +9,11 @@ import os
 import shutil
 import signal
 import sysconfig
-import tempfile
 import time
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager, nullcontext
 from dataclasses import dataclass, replace
+from functools import partial
 from pathlib import Path
 from typing import Final
 
@@ -26,6 +26,9 @@ from gong.harness.run.display import showing_phase
 from gong.harness.run.monitoring import run_monitored
 from gong.harness.run.preparation import PreparedRun
 from gong.harness.run.result import FindingKind, RunResult
+from gong.harness.run.set_up import cache
+from gong.harness.run.set_up.compiled import cached_compiler
+from gong.harness.run.set_up.installing import supply_initial_data
 from gong.harness.run.set_up.sources import UsedFiles, digest_of, read_used_files, state_of
 from gong.harness.run.stored.directory import RunDirectory
 from gong.harness.run.supervised.child import FOLDER, Inputs
@@ -40,7 +43,6 @@ SET_UP_PREFIX: Final = ".set-up-"
 _SEED: Final = int.from_bytes(b"migrate")
 """No run has this seed, so none draws the identifiers that the set-up has drawn."""
 _TRIAL_S, _TRIAL_RATE, _TRIAL_CLIENTS = 4.0, 5.0, 6
-_SCRATCH: Final = "/var/tmp"  # noqa: S108 - only as the parent of a private directory
 
 
 class Description(msgspec.Struct, kw_only=True):
@@ -140,6 +142,7 @@ class Producer:
         with self._scratch_run(_SEED) as (run, directory):
             path, log = directory.path, directory.path.with_name("used-files")
             (path / WANTED.name).write_text(stage)
+            installed = supply_initial_data(self.run, self.runner, path, [])
             result = self._perform(run, directory, relist=self.relist, used=log)
             report = supervisor.read_report(path / FOLDER / REPORT)
             if report is None or report.status or report.problem:
@@ -147,6 +150,8 @@ class Producer:
             has_only_images = run.system.reusable_set_up().has_only_images
             programs = [each for each in report.programs if path.name not in each]
             used = read_used_files(log, programs, skips_containers=has_only_images)
+            for each in installed:
+                used |= each
             state = self._state(used)
             changed = {name for name, (_, at_ns) in state.items() if at_ns >= began_ns}
             description = Description(
@@ -182,13 +187,11 @@ class Producer:
 
     @contextmanager
     def _scratch_run(self, seed: int) -> Iterator[tuple[PreparedRun, RunDirectory]]:
-        # Every run sees the entries of /tmp, so another place is better.
-        parent = _SCRATCH if os.access(_SCRATCH, os.W_OK) else None
-        with tempfile.TemporaryDirectory(prefix="gong-set-up-", dir=parent) as out:
+        with cache.scratch_directory() as out:
             options = replace(
                 self.inputs.options,
                 seed=seed,
-                out=Path(out),
+                out=out,
                 consistency=self.run.options.consistency,
                 known_failure=self.run.options.known_failure,
                 busy_limit_s=self.run.options.busy_limit_s,
@@ -207,13 +210,13 @@ class Producer:
         self, run: PreparedRun, directory: RunDirectory, **files: Path | None
     ) -> RunResult:
         inputs = msgspec.json.encode(self.inputs, enc_hook=str)
-        observed = run_monitored(
-            lambda progress, _: run_virtually(
-                run, directory, progress, self.test, self.runner, inputs=inputs, files=files
-            ),
-            directory,
-            shows_progress=self.shows_progress,
-        )
+        with cached_compiler(self.run, []) as compiler:  # the run itself notes a broken cache
+            perform = partial(run_virtually, compiler=compiler, inputs=inputs, files=files)
+            observed = run_monitored(
+                lambda progress, _: perform(run, directory, progress, self.test, self.runner),
+                directory,
+                shows_progress=self.shows_progress,
+            )
         if observed.signal is not None:
             raise Interrupted(observed.signal)
         return judge(run, directory, observed)

@@ -15,11 +15,14 @@ from typing import Final, get_args
 import msgspec
 from xxhash import xxh3_128_hexdigest
 
+from gong.harness.cluster.initial_data import remove_archives
 from gong.harness.concurrency.shared_cache import shared_file, unnamed_file
 from gong.harness.planning.options import Stage
 from gong.harness.run.observations import Observed
 from gong.harness.run.preparation import PreparedRun
 from gong.harness.run.set_up import cache
+from gong.harness.run.set_up.compiled import cached_compiler
+from gong.harness.run.set_up.installing import supply_initial_data
 from gong.harness.run.set_up.producing import (
     Description,
     Interrupted,
@@ -31,6 +34,7 @@ from gong.harness.run.supervised.child import FOLDER, Inputs
 from gong.harness.run.supervised.inputs import inputs_of, surroundings_of
 from gong.harness.stack.migrations import ARCHIVE
 from gong.harness.virtual import listings
+from gong.harness.virtual.bytecode import Compiler
 from gong.harness.virtual.snapshot import Program
 
 _VERSIONS_MAX: Final = 3
@@ -51,19 +55,26 @@ class Start:
     description: Description = field(default_factory=Description)
     notes: list[str] = field(default_factory=list)
     crashes: list[str] = field(default_factory=list)
+    cached: list[str] = field(default_factory=list)
+    """What else the run has received from the cache."""
 
     @contextmanager
-    def supplied(self, directory: Path) -> Iterator[None]:
-        """Offer the files to the run that the block performs in this directory."""
-        if self.archive is None:
-            yield
-            return
+    def supplied(self, directory: Path, runner: Program | None) -> Iterator[Compiler]:
+        """Offer the files and a compiler to the run that the block performs in this directory."""
         try:
-            supply(self.archive, directory)
-            yield
-        finally:  # the run may have ended before it unpacked the archive, which has secrets
+            if self.archive is not None:
+                supply(self.archive, directory)
+            elif supply_initial_data(self.run, runner, directory, self.notes):
+                self.cached.append("initial-data")
+            with cached_compiler(self.run, self.notes) as compiler:
+                yield compiler
+        finally:  # the run may have ended before it removed the archives, which have secrets
             (directory / ARCHIVE.name).unlink(missing_ok=True)
-        (directory / FOLDER / listings.OF_THE_SET_UP).write_bytes(self.description.listings)
+            remove_archives(directory)
+        if compiler.has_supplied:
+            self.cached.append("bytecode")
+        if self.archive is not None:
+            (directory / FOLDER / listings.OF_THE_SET_UP).write_bytes(self.description.listings)
 
     def remark(self, observed: Observed) -> None:
         """Tell the user how the run has started."""
@@ -72,6 +83,7 @@ class Start:
         observed.warnings += (f"in a separate run of the set-up: {each}" for each in self.crashes)
         if self.archive is not None:
             observed.reused = self.run.options.start_from
+        observed.cached = self.cached
         if self.description.why_unrepeatable:
             observed.warnings.append(f"in the set-up, {self.description.why_unrepeatable}")
 
@@ -170,10 +182,8 @@ def _load_or_produce(
         return found
     description = producer.produce(stage, archive)
     if description.is_lasting:
-        try:
+        with cache.noting_errors("set-up", notes):
             entry.store(msgspec.json.encode(description), archive)
-        except OSError as error:
-            notes.append(f"gong cannot keep the set-up in {cache.directory()}: {error.strerror}.")
     return description
 
 

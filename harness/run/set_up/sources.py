@@ -39,6 +39,13 @@ class UsedFiles(msgspec.Struct, frozen=True, kw_only=True):
     listed: frozenset[bytes] = frozenset()
     written: frozenset[bytes] = frozenset()
 
+    def __or__(self, other: "UsedFiles") -> "UsedFiles":
+        return UsedFiles(
+            named=self.named | other.named,
+            listed=self.listed | other.listed,
+            written=self.written | other.written,
+        )
+
 
 def read_used_files(log: Path, programs: Iterable[str], *, skips_containers: bool) -> UsedFiles:
     """Read the file of the supervisor's option `--used`."""

@@ -9,7 +9,7 @@ import signal
 from collections.abc import Iterator, Mapping
 from functools import partial
 from pathlib import Path
-from typing import Final
+from typing import Any, Final
 
 import msgspec
 
@@ -27,6 +27,7 @@ from gong.harness.run.supervised.comparison import describe
 from gong.harness.run.supervised.inputs import environment_of, inputs_of, surroundings_of
 from gong.harness.run.supervised.process import last_output, run_child
 from gong.harness.virtual import listings, supervisor
+from gong.harness.virtual.bytecode import Compiler
 from gong.harness.virtual.fingerprint import (
     evicted_pages,
     what_was_hidden,
@@ -45,6 +46,7 @@ async def run_virtually(
     test: bytes | None,
     runner: Program,
     *,
+    compiler: Compiler,
     inputs: bytes | None = None,
     files: Mapping[str, Path | None] = {},
 ) -> Observed:
@@ -61,7 +63,9 @@ async def run_virtually(
         (folder / child.TEST).write_bytes(test)
     evicted_before = evicted_pages()
     watch = BusyWatch(directory.path, run.busy_limit_s, run.allowance)
-    signals = await _supervise(run, runner, folder, progress, watch, files=files)
+    with compiler.serving() as descriptor:
+        options = {**files, "compiler": descriptor}
+        signals = await _supervise(run, runner, folder, progress, watch, options=options)
     require_space(folder)
     has_disks = any(Need.DISK in kind.needs for kind in run.kinds.values())
     had_evictions = has_disks and evicted_pages() > evicted_before
@@ -169,7 +173,7 @@ async def _supervise(
     progress: Progress,
     watch: BusyWatch,
     *,
-    files: Mapping[str, Path | None],
+    options: Mapping[str, Any],
 ) -> list[int]:
     """Run the child to its end, and return the signals that have interrupted it."""
     earlier = None if run.replayed is None else run.replayed / child.FOLDER / _TRACE
@@ -192,7 +196,7 @@ async def _supervise(
         relist=surroundings.earlier_file(listings.OF_THE_RUN),
         test=surroundings.test,
     )
-    return await run_child(partial(start, **files), folder, progress, run.secrets, watch)
+    return await run_child(partial(start, **options), folder, progress, run.secrets, watch)
 
 
 def _unfinished(report: supervisor.Report | None, folder: Path) -> Observed:

@@ -254,7 +254,7 @@ QUERIES = gong.Workload(
 )
 
 
-def test_a_replay_is_identical_even_with_a_new_template_of_postgres(run, tmp_path):
+def test_a_replay_is_identical_even_after_postgres_was_installed_again(run, tmp_path):
     migrate = f"psql {{db.url}} -c '{TABLE}'"
     stack = shop(db=gong.Postgres(), migrate=migrate, client=Tables, settle_s=2)
     first = run(stack, ["kill:db"], QUERIES, time_limit_s=4)

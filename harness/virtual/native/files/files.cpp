@@ -132,6 +132,7 @@ Action on_open(World& world, Thread& thread) {
   if (flags & O_PATH) return proceed();
   // Only the kernel can tell whether a file on a disk is a named pipe.
   if (file && (file->is_on_disk || file->type() == S_IFIFO)) return open_named_pipe(world, thread, flags);
+  if (!file && !(flags & (O_WRONLY | O_RDWR | O_CREAT))) return open_missing_file(world, thread);
   if (!(flags & (file ? O_WRONLY | O_RDWR | O_TRUNC : O_CREAT))) return proceed();
   // The call waits for the holder of a lease.
   if (std::exchange(thread.call.was_attempted, false)) return block_and_retry(world, thread.call);

@@ -96,6 +96,7 @@ struct Files {
   uint64_t unnamed_files = 0;
   std::pair<FileId, std::vector<DirectoryEntry>> last_listing;
   Listings listings;
+  Descriptor compiler;                    // see bytecode.cpp
   Descriptor used_file;                   // receives the paths that programs name
   std::set<std::string> used_words;       // what it has received
   std::map<ino_t, FileWatcher> watchers;  // by the inode of the program's socket

@@ -7,7 +7,6 @@ import pytest
 from gong.harness.adapters import connection, postgres
 from gong.harness.adapters.connection import Declined, Unreachable
 from gong.harness.adapters.postgres_client import Session
-from gong.harness.errors import StartError
 from tests.support.harness.scripted_connections import answered
 
 
@@ -79,8 +78,3 @@ def test_a_server_that_is_starting_has_done_nothing(monkeypatch: pytest.MonkeyPa
     starting = error("FATAL", "57P03", "the database system is starting up")
     with answered(monkeypatch, connection, starting), pytest.raises(Unreachable, match="starting"):
         Session("server:1", "gong").run("INSERT")
-
-
-def test_a_program_that_fails_silently_is_named():
-    with pytest.raises(StartError, match="`false` ended with status 1"):
-        postgres._run(["false"])
