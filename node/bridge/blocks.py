@@ -29,7 +29,7 @@ class Block:
         self._entered_or_done = thread.caller.signal()
         self._cancelled = thread.caller.signal()
         self._leave = trio.Event()
-        self._has_failed = False
+        self._is_started = self._has_failed = False
         self._job = Job(self._hold, thread.caller.signal(), self._entered_or_done)
 
     async def _hold(self) -> None:
@@ -47,18 +47,15 @@ class Block:
 
     async def enter(self) -> Any:  # noqa: ANN401
         """Return the value of the context manager."""
-        is_started = False
         try:
             self._start()
-            is_started = True
+            self._is_started = True
             await self._entered_or_done.wait()
             if not self._values:
                 self._job.result()
             self._disarm = self._arm(self._cancelled)
         except BaseException:
-            self._cancel()
-            if is_started:
-                await self._wait_ended()
+            await self.abort()
             raise
         return self._values[0]
 
@@ -77,6 +74,13 @@ class Block:
         if interruption is not None and is_orderly:
             raise interruption
         return is_own
+
+    async def abort(self) -> None:
+        """Cancel the Trio block, and wait for its end."""
+        self._cancel()
+        # After Ctrl-C in `_start`, the job either never runs, or is cancelled from its beginning.
+        if self._is_started:
+            await self._wait_ended()
 
     def _cancel(self) -> None:
         self._thread.cancel(self._job)

@@ -16,6 +16,7 @@ from gong.node.bridge.thread import TrioThread
 
 P = ParamSpec("P")
 T = TypeVar("T")
+ProxyT = TypeVar("ProxyT", bound=Proxy)
 BlockingT = TypeVar("BlockingT", bound=Blocking)
 
 
@@ -42,7 +43,7 @@ class Opening(Generic[T, BlockingT]):
         # Importing asyncio would slow down the start of all other programs.
         from gong.node.bridge.asyncio_caller import AsyncioCaller  # noqa: PLC0415
 
-        return cast("T", self.proxy(*await self._enter(AsyncioCaller())))
+        return cast("T", await self._enter(AsyncioCaller(), self.proxy))
 
     async def __aexit__(
         self,
@@ -55,18 +56,23 @@ class Opening(Generic[T, BlockingT]):
         return await self._block.exit(error)
 
     def __enter__(self) -> BlockingT:
-        return self.blocking(*finish(self._enter(BlockingCaller())))
+        return finish(self._enter(BlockingCaller(), self.blocking))
 
     def __exit__(self, _kind: object, error: BaseException | None, _trace: object) -> None:
         assert self._block is not None
         finish(self._block.exit(error))
 
-    async def _enter(self, caller: Caller) -> tuple[T, TrioThread]:
+    async def _enter(self, caller: Caller, proxy: type[ProxyT]) -> ProxyT:
         if self._block is not None:
             raise RuntimeError(f"this {self.name} has already been opened")
         thread = TrioThread(self.name, caller, closed=self.closed, cut_short=self.cut_short)
         self._block = OutermostBlock(self.manager, thread)
-        return await self._block.enter(), thread
+        value = await self._block.enter()
+        try:
+            return proxy(value, thread)
+        except BaseException:  # such as Ctrl-C
+            await self._block.abort()
+            raise
 
 
 def bridged(

@@ -250,3 +250,13 @@ async def test_another_event_loop_gets_an_error_instead_of_hanging():
     async with open_toy() as toy:
         with ThreadPoolExecutor() as pool, pytest.raises(RuntimeError, match="another event loop"):
             pool.submit(asyncio.run, toy.hang()).result()
+
+
+@nothing_left()
+def test_ctrl_c_just_before_the_block_closes_the_object(monkeypatch):
+    def interrupt(*_):
+        raise KeyboardInterrupt
+
+    monkeypatch.setattr(Blocking, "__init__", interrupt)
+    with pytest.raises(KeyboardInterrupt), open_toy():
+        pytest.fail("the block ran")
