@@ -4,8 +4,8 @@ The faults that the user has named come first, and then the opening. After that 
 next run goes to the recipe that has had the least CPU time for its weight. A costly run therefore makes
 its recipe wait, and a cheap recipe gets many runs.
 
-The choice has no randomness. Jobs that start together still differ, because each first repeats the
-choices of the runs that are in progress, and counts those at their estimated cost.
+The choice has no randomness. Concurrent runs still differ, because the search tells each the recipes of
+the runs in progress, which count at their estimated cost.
 """
 
 from collections import Counter
@@ -34,21 +34,21 @@ def choose(repertoire: Repertoire, situation: Situation) -> Recipe:
         (chosen,) = choices.random.choices(list(weights), list(weights.values()))
     else:
         spent = dict(memory.spent)
+        for name in memory.in_progress:
+            before = spent.get(name, Spent())
+            spent[name] = before.plus(before.mean_s or _average_s(spent))
         chosen = _owing(weights, situation) or _next(opening, weights, spent, situation)
-        for _ in range(memory.runs_in_progress):
-            before = spent.get(chosen.name, Spent())
-            spent[chosen.name] = before.plus(before.mean_s or _average_s(spent))
-            chosen = _next(opening, weights, spent, situation)
     by_importance = (*opening, *sorted(weights, key=weights.__getitem__, reverse=True))
     choices.note(RECIPE, [recipe.name for recipe in by_importance], chosen.name)
     return chosen
 
 
 def _owing(weights: Mapping[Recipe, float], situation: Situation) -> Recipe | None:
-    """Return the first recipe that can inject a named fault which no run has had."""
-    tries = situation.choices.memory.tries(NAMED)
+    """Return the first recipe that can inject a named fault which no run has had, unless it is running."""
+    tries, running = situation.choices.memory.tries(NAMED), situation.choices.memory.in_progress
     owing = (r for r in weights if any(not tries[kind.name] for kind in r.named(situation)))
-    return next(owing, None)
+    first = next(owing, None)
+    return None if first and first.name in running else first
 
 
 def _next(

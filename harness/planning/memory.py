@@ -64,6 +64,8 @@ class Experience:
     costs: Costs = field(default_factory=Costs)
     spent: Mapping[str, Spent] = field(default_factory=dict)
     """The finished runs of each recipe."""
+    in_progress: Sequence[str] = ()
+    """The recipes of the runs that have not finished."""
     drills: Mapping[str, Mapping[int, LastDrill]] = field(default_factory=dict)
     """The last run of each drill, by its recipe and its number of nodes."""
     earlier_choices: frozenset[str] = frozenset()
@@ -78,7 +80,8 @@ class Memory:
     ) -> None:
         known = experience or Experience()
         self.number, self.costs, self.spent = known.number, known.costs, known.spent
-        self.drills, self._earlier = known.drills, known.earlier_choices
+        self.in_progress, self.drills = known.in_progress, known.drills
+        self._earlier = known.earlier_choices
         self._tries = defaultdict[str, Counter[str]](Counter)
         for choice, runs in Counter(already_tried).items():
             subject, _, value = choice.partition(": ")
@@ -97,11 +100,6 @@ class Memory:
         """Return the values that earlier searches have left over, or else all that this one lacks."""
         untried = [value for value in values if not self.tries(subject)[value]]
         return [value for value in untried if self.is_left_over(subject, value)] or untried
-
-    @property
-    def runs_in_progress(self) -> int:
-        """The number of earlier runs whose choices are not known yet."""
-        return max(0, (self.number or 0) - sum(each.runs for each in self.spent.values()))
 
     def is_among_first(self, runs: int) -> bool:
         """Return whether this is one of the first runs of a search."""

@@ -1,7 +1,8 @@
 """Decide, before the first run, how a search runs and which stored failures apply to its test."""
 
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
+from functools import partial
 from pathlib import Path
 from typing import Final
 
@@ -13,7 +14,9 @@ from gong.harness.faults.exclusions import effects_of
 from gong.harness.faults.selection import needs_virtual_time, requested
 from gong.harness.planning.constraints import ruled_out
 from gong.harness.planning.faults import registry_for
-from gong.harness.planning.options import OPTIONS, PartialOptions, RunOptions, flags_of
+from gong.harness.planning.memory import recipe_of
+from gong.harness.planning.options import OPTIONS, PartialOptions, RunOptions, flags_of, without
+from gong.harness.planning.variation import VariedSystem, varied
 from gong.harness.run.factories.configuration import fault_names, settings_of
 from gong.harness.run.factories.from_options import load_system, load_test
 from gong.harness.run.job import Job
@@ -48,6 +51,8 @@ class Trial:
     image_ids: tuple[tuple[str, str], ...] = ()
     ruled_out: dict[str, str] = field(default_factory=dict)
     """The recipes that no run can have, each with the flags that are the cause."""
+    recipe_for: Callable[[Job], str | None] = lambda _: None
+    """Returns the recipe that a new run will choose."""
     retries: list[Retry] = field(default_factory=list)
     warnings: list[str] = field(default_factory=list)
 
@@ -65,6 +70,7 @@ def try_out(job: Job, stored: Mapping[Path, StoredFailure], test: Test | None = 
             run = prepare_job(job.with_options(virtual_time=True, seed=run.options.seed), test)
         except InputError as refusal:
             why = str(refusal).removeprefix("--virtual-time: ")
+    system, given = load_system(job.options, test)
     trial = Trial(
         seed=run.options.seed,
         is_virtual=run.options.virtual_time,
@@ -72,9 +78,9 @@ def try_out(job: Job, stored: Mapping[Path, StoredFailure], test: Test | None = 
         why_real_time=why,
         may_use_real_time="virtual_time" not in chosen,
         has_time_limit="time_limit_s" in chosen or not chosen.get("vary"),
+        recipe_for=partial(_recipe_for, system, given),
         origin=(origin := _origin(run, chosen)),
     )
-    system, given = load_system(job.options, test)
     if chosen.get("vary"):
         trial.ruled_out.update(ruled_out(given, system, is_virtual=trial.is_virtual))
     # A test that has no failures under its name may have been renamed, so it tries all that suit it.
@@ -90,6 +96,15 @@ def try_out(job: Job, stored: Mapping[Path, StoredFailure], test: Test | None = 
         else:
             trial.retries.append(Retry(path, scenario))
     return trial
+
+
+def _recipe_for(system: VariedSystem, given: PartialOptions, job: Job) -> str | None:
+    """Make the same draws as the run's worker, which reports its choices only at its end."""
+    own = without(job.options, job.options.keys() - {"seed", "virtual_time", "already_tried"})
+    try:
+        return recipe_of(dict(varied(given | own, system, job.experience).get("choices", ())))
+    except InputError:  # the run itself reports that
+        return None
 
 
 def try_check(job: Job, retry: Retry) -> Trial:

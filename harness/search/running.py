@@ -66,6 +66,8 @@ class Search:
     """Why the search has given up virtual time."""
     _compared: set[str] = field(default_factory=set)
     """The signs for which a run has been repeated in real time."""
+    _recipes: dict[int, str] = field(default_factory=dict)
+    """The recipes of the runs in progress, by their seeds."""
     _numbers: Iterator[int] = field(default_factory=count)
     _comparing: trio.Lock = field(default_factory=trio.Lock)
 
@@ -154,8 +156,11 @@ class Search:
             job = retry.next_job(job)
         else:
             job = self._with_experience(job)
+            if self.jobs > 1 and (recipe := self.trial.recipe_for(job)):
+                self._recipes[seed] = recipe
         job = dataclasses.replace(job, report="never")
         result = await self._perform(job, out)
+        self._recipes.pop(seed, None)
         if is_virtual and not retry and (sign := self._sign_for_real_time(result)):
             if real := await self._in_real_time(sign, result, job, out):
                 result = real
@@ -171,7 +176,9 @@ class Search:
         recorder = self.recorder
         recorded = recorder.record.already_tried() if recorder.earlier_runs else ()
         experience = dataclasses.replace(
-            self.tally.start_new_run(), earlier_choices=recorder.earlier_choices
+            self.tally.start_new_run(),
+            in_progress=(*self._recipes.values(),),
+            earlier_choices=recorder.earlier_choices,
         )
         job = job.with_options(already_tried=(*recorded, *self.tally.tried))
         return dataclasses.replace(job, experience=experience)

@@ -143,23 +143,24 @@ def sole_witness(faults: Sequence[str], situation: Situation) -> PartialOptions:
     situation = situation.with_nodes(1 if may_be_alone and situation.turn % 2 == 0 else 3)
     choices, last = situation.choices, situation.last_drill
     drawn = _before_trials(has_main_workload=True)(faults, situation)
-    # An average trial has two starts, about six batches of requests, and a failover.
-    trials = min(_trials(situation, 6 * BATCH * _LARGE, FAILOVER_S, starts=2), 60)
+    # An average trial has two starts, about nine batches of requests, and a failover.
+    trials = min(_trials(situation, 9 * BATCH * _LARGE, FAILOVER_S, starts=2), 60)
     if last and last.handover.amounts and choices.random.random() >= _NEW_SURVEY_SHARE:
         drawn |= situation.draft.repeat(last.choices) | {"handover": last.handover}
     else:
         trials = max(3, round(trials * 3 / 4))  # the first is the survey
-    writes = min(2 * SoleWitness.writes, _writes(situation, 1 / 8) / _LARGE)
+    writes = min(2 * SoleWitness.writes, _writes(situation, 1 / 5) / _LARGE)
     return _at_points(drawn, situation, max(2, trials), writes, idle_s=0)
 
 
 def housekeeping(faults: Sequence[str], situation: Situation) -> PartialOptions:
-    """Spend half of the allowance on writes and a quarter on waiting, and more in each further run."""
+    """Spend the allowance mostly on writes and on waiting, and more in each further run."""
     situation, growth = _with_few_nodes(situation), 1 + situation.turn % _SIZES
     costs, nodes = situation.choices.memory.costs, situation.options.replicas
     idle_s = min(_IDLE_MAX_S, growth / 4 * costs.allowance_s(nodes) / (nodes * costs.node_second_s))
-    trials = min(growth * _trials(situation, 24 * BATCH * _LARGE, 4 * FAILOVER_S, starts=8), 60)
-    drawn, writes = _before_trials()(faults, situation), _writes(situation, growth / 2) / _LARGE
+    trials = min(growth * _trials(situation, 36 * BATCH * _LARGE, 4 * FAILOVER_S, starts=8), 60)
+    # The trials write as much again in order to reach the points of the survey.
+    drawn, writes = _before_trials()(faults, situation), _writes(situation, growth / 3) / _LARGE
     return _at_points(drawn, situation, 1 + max(2, trials), writes, idle_s=idle_s)
 
 
@@ -172,8 +173,9 @@ def bulk_data(faults: Sequence[str], situation: Situation) -> PartialOptions:
 
 
 def _writes(situation: Situation, allowances: float) -> float:
+    """Return how many writes so many runs can afford. A read follows every second write."""
     costs = situation.choices.memory.costs
-    return allowances * costs.allowance_s(situation.options.replicas) / costs.operation_s
+    return allowances * costs.allowance_s(situation.options.replicas) / (1.5 * costs.operation_s)
 
 
 def _at_points(

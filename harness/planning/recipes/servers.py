@@ -191,7 +191,7 @@ _OF_ALL_SERVERS: Final[Sequence[Recipe]] = (
     Recipe("kills and partitions",    Weights( 0,  0,  0,  0),
            faults=_kill_and_partition, load=_first_load, conflicts=()),
     # A bug that one kind of fault reveals at once. The recipe retires when it has tried each kind.
-    Recipe("untried faults",          Weights(40, 20, 15,  8),
+    Recipe("untried faults",          Weights(50, 20, 15,  8),
            faults=_untried, load=_load_for_untried, schedule=schedules.in_their_order,
            requires=lambda run: run.choices.memory.number is not None, conflicts=()),
     # A forgotten vote. Few requests are sent, because each repairs the logs.

@@ -1,6 +1,7 @@
 """Searches whose runs are only planned. No server starts, and each run passes."""
 
 from collections import Counter
+from dataclasses import replace
 from typing import NamedTuple
 
 import gong
@@ -45,7 +46,9 @@ def planned_search(
     tally, runs, results = Tally(first_seed=first_seed, limit_s=1), [], []
     for seed in range(first_seed, first_seed + count):
         options = {"vary": True, "virtual_time": True, "already_tried": tuple(tally.tried)}
-        job = Job(options=options | given | {"seed": seed}, experience=tally.start_new_run())
+        running = [recipe_of(each.choices) for each in results]
+        known = replace(tally.start_new_run(), in_progress=running)
+        job = Job(options=options | given | {"seed": seed}, experience=known)
         runs.append(run := prepare_job(job, test))
         results.append(_result_of(run, cpu_s(run), faults_max))
         if len(results) == jobs:

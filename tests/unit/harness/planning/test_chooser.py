@@ -68,7 +68,7 @@ def test_the_opening_respects_the_faults_of_the_test():
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("jobs", [1, 2])
+@pytest.mark.parametrize("jobs", [1, 2, 8])
 @pytest.mark.parametrize("workload", ["kv", "txn-list-append"])
 def test_each_recipe_gets_an_early_run(jobs, workload):
     runs = search(Declaring, 36, jobs=jobs, replicas=3, workload=workload)

@@ -15,7 +15,7 @@ from gong.harness.run.preparation import prepare_job
 from gong.harness.run.result import RunResult
 from gong.harness.search.planning import try_out
 from tests.support.harness import varied_systems
-from tests.support.harness.planned_searches import planned_search
+from tests.support.harness.planned_searches import planned_search, recipe
 from tests.support.harness.varied_systems import capable_machine
 
 __all__ = ["capable_machine"]  # an automatic fixture
@@ -93,3 +93,11 @@ def test_a_named_kill_allows_the_other_kills_of_maelstrom_nodes_in_every_run():
     assert try_out(Job(options=options | {"vary": True, "time_limit_s": 5.0}), {}).ruled_out == {
         "staggered outages": "--time-limit"
     }
+
+
+def test_concurrent_runs_neither_repeat_nor_skip_a_recipe(prepared, gong):
+    gong(*SEARCH, "--jobs=4", "--time=2.5", "--virtual-time")
+    names = [*map(recipe, prepared)]
+    assert len(names) == 8
+    assert {"kills and partitions", "elections", "thin quorums", "catching up"} <= {*names}
+    assert len({*names}) >= 7
