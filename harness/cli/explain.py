@@ -60,9 +60,8 @@ _BAR: Final = 20
 def command(*, run: Path, jobs: int | None, as_json: bool, **limits: Any) -> ExitCode:  # noqa: ANN401
     """Find the moment at which the failure of a run in virtual time became inevitable.
 
-    gong replays the run up to several moments, and continues from each with other seeds. It adds
-    the share of these branches that fail to the report of RUN, together with the faults, messages
-    and log lines at the moment when the share reaches 100%. Ctrl-C prints the result so far.
+    gong replays the run up to several moments, continues from each with other seeds, and adds the
+    result to the report of RUN. Ctrl-C prints the result so far.
     """
     report = run.resolve() / "report.html"
     show_progress = partial(echo, err=True)

@@ -24,8 +24,8 @@ def test_the_page_covers_subcommands_and_their_options():
 
 
 def test_a_shared_option_links_to_its_description():
-    section = page().partition("### gong kv put\n")[2].partition("\n#")[0]
-    assert "`--timeout` (see [`gong kv`](#gong-kv))" in section
+    section = page().partition("## gong suite\n")[2].partition("\n#")[0]
+    assert "`--send` (see [`gong search`](#gong-search))" in section
 
 
 def test_the_page_has_the_flags_that_the_help_of_a_run_leaves_out():
