@@ -5,7 +5,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from benchmarks import conflicts, peers, protocols
+from benchmarks import conflicts, peers, protocols, tables
 
 
 @pytest.fixture
@@ -61,16 +61,13 @@ def test_conflicts_are_shown_for_the_smallest_cluster_in_a_wide_area(write, monk
 
     monkeypatch.setattr(conflicts, "run", run)
     assert write(conflicts)[0] == "| 0 % | 1, 2 | 3, 4 | 5, 6 | 7, 8 |"
-"""A published table names its machine once."""
-
-from benchmarks.tables import write_table
 
 
 def test_a_table_does_not_repeat_the_machine_of_the_introduction(tmp_path):
     (page := tmp_path / "page.md").write_text("Text.\n\n| Size | old |\n")
-    write_table(page, "| Size | 1 |")
+    tables.write_table(page, "| Size | 1 |")
     machine = page.read_text().splitlines()[-1]
     assert machine.startswith("Measured on ")
     page.write_text(page.read_text().replace("Text.", machine))
-    write_table(page, "| Size | 2 |")
+    tables.write_table(page, "| Size | 2 |")
     assert page.read_text() == f"{machine}\n\n| Size | 2 |\n"
