@@ -173,7 +173,7 @@ class NotEncodable(NodeError, TypeError):
 
 
 class ClassMismatch(NodeError):
-    """The data of a replicated object needs a method or a class that this member lacks."""
+    """The data of a replicated object needs a method or a class that this member lacks or has changed."""
 
 
 class ProtocolViolation(NodeError):

@@ -14,13 +14,14 @@ from collections.abc import Iterable, Iterator, MappingView
 from contextlib import suppress
 from functools import lru_cache
 from pathlib import PurePath
-from traceback import walk_tb
+from traceback import format_exception_only, walk_tb
 from typing import Any, Final, NamedTuple
 
 from gong.methods import is_read_only, public_methods
 from gong.node.errors import ClassMismatch, ConfigError, NotEncodable
 from gong.node.outcomes import Rejected
 from gong.node.replicated.classes import ATOMS, Classes
+from gong.node.replicated.reading import comparable
 from gong.node.replicated.values import decode, encode
 from gong.node.wire.messages import COMMAND_BYTES_MAX
 
@@ -61,6 +62,8 @@ class Calls:
             method = getattr(kind, name)
             if inspect.iscoroutinefunction(method) or inspect.isasyncgenfunction(method):
                 raise ConfigError(f"{self.name}.{name} is async; expected an ordinary method")
+        self.last_failure = ""
+        """The class and the place of the last exception that a method has raised."""
         self._misfit = lru_cache(maxsize=1024)(self._find_misfit)
         self._raised: dict[tuple[str, str], type[BaseException]] = {}
         """The classes of past exceptions, since one that a function defines has no global name."""
@@ -115,24 +118,29 @@ class Calls:
             result = getattr(target, call.method)(*call.arguments, **call.named)
             if type(result) not in ATOMS and isinstance(result, Iterator | MappingView):
                 result = list(result)  # type: ignore[arg-type]
-        except MemoryError:
-            raise  # the other members may have had enough memory
         except (Exception, SystemExit) as error:
+            if isinstance(error, MemoryError) and call.method not in self.read_only:
+                raise  # the other members may have had enough memory
             frame, line = list(walk_tb(error.__traceback__))[-1]
             place = f"{self.name}.{call.method} ({PurePath(frame.f_code.co_filename).name}:{line})"
+            self.last_failure = f"{type(error).__name__} in {place}"
             return self.raised(error, place), type(error).__name__.encode()
         try:
-            outcome = _RETURNED + encode(self.classes, [result], ("result",))
+            data = encode(self.classes, [result], ("result",))
         except NotEncodable as error:
             problem = f"{self.name}.{call.method} was executed, but its {error}"
             return self.raised(NotEncodable(problem)), _RAISED
-        return outcome, outcome
+        return _RETURNED + data, _RETURNED + comparable(data)
 
     def raised(self, error: BaseException, place: str = "") -> bytes:
         """Return the outcome that raises a copy of `error`. Parts that cannot be encoded become text."""
+        given: Any = OSError.__reduce__(error)[1] if isinstance(error, OSError) else error.args
+        if isinstance(error, BaseExceptionGroup):
+            given = error.message, list(map(self.raised, error.exceptions))
+        elif type(copy := _rebuilt(type(error), "", given)) is not type(error):
+            given, error = ["".join(format_exception_only(error)).strip()], copy
         name = type(error).__module__, type(error).__qualname__
         self._raised[name] = type(error)
-        given = OSError.__reduce__(error)[1] if isinstance(error, OSError) else error.args
         arguments = list(map(self._encodable, given))
         attributes = {key: self._encodable(value) for key, value in vars(error).items()}
         return _RAISED + encode(self.classes, [*name, place, arguments, attributes], ("error",))
@@ -147,15 +155,20 @@ class Calls:
 
     def result(self, outcome: bytes) -> Any:  # noqa: ANN401 - whatever the method returns
         """Return a copy of the method's result, or raise a copy of its exception."""
-        values = decode(self.classes, outcome[1:])
         if outcome.startswith(_RETURNED):
-            return values[0]
-        module, name, place, arguments, attributes = values
-        error = _rebuilt(self._raised.get((module, name)) or _find(module, name), name, arguments)
+            return decode(self.classes, outcome[1:])[0]
+        raise self._error(outcome)
+
+    def _error(self, outcome: bytes) -> BaseException:
+        module, name, place, arguments, attributes = decode(self.classes, outcome[1:])
+        kind = self._raised.get((module, name)) or _find(module, name)
+        if isinstance(kind, type) and issubclass(kind, BaseExceptionGroup):
+            arguments[1] = list(map(self._error, arguments[1]))
+        error = _rebuilt(kind, name, arguments)
         vars(error).update(attributes)
         if place:
             error.add_note(f"raised by the replicated call of {place}")
-        raise error
+        return error
 
 
 @lru_cache(maxsize=1024)
@@ -171,11 +184,15 @@ def _find(module: str, name: str) -> object:
 
 
 def _rebuilt(kind: object, name: str, arguments: list[Any]) -> BaseException:
-    """Create an exception without its own constructor, whose parameters need not match `args`."""
-    if isinstance(kind, type) and issubclass(kind, BaseException):
-        base: Any = next(each for each in kind.__mro__ if each.__module__ == "builtins")
-        with suppress(TypeError, ValueError):  # an extension's class cannot be created like this
-            error: BaseException = base.__new__(kind, *arguments)
-            base.__init__(error, *arguments)
-            return error
+    """Create an exception without its own constructor, whose parameters need not match `args`.
+
+    An extension's class cannot be created like this, so its nearest base class stands in for it.
+    """
+    for each in kind.__mro__ if isinstance(kind, type) else ():
+        if issubclass(each, BaseException):
+            base: Any = next(base for base in each.__mro__ if base.__module__ == "builtins")
+            with suppress(TypeError, ValueError):
+                error: BaseException = base.__new__(each, *arguments)
+                base.__init__(error, *arguments)
+                return error
     return RuntimeError(name, *arguments)

@@ -9,7 +9,7 @@ import sys
 from collections import Counter, OrderedDict, defaultdict, deque
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import suppress
-from dataclasses import dataclass
+from dataclasses import MISSING, dataclass, field, fields
 from datetime import date, datetime, time, timedelta, timezone
 from decimal import Decimal
 from enum import Enum, Flag
@@ -26,6 +26,9 @@ from gong.node.errors import ClassMismatch
 
 ATOMS: Final = frozenset({type(None), bool, int, float, str, bytes})
 """CBOR stores these types as they are."""
+
+MAPPINGS: Final = (dict, OrderedDict, defaultdict)
+COLLECTIONS: Final = (list, deque, set, tuple, frozenset)
 
 Conversion = tuple[Callable[[Any], Any], Callable[[Any], Any]]
 """A function that turns an immutable value into a simpler one, and its inverse."""
@@ -76,6 +79,19 @@ class Shape:
     """Whether the class defines `__getstate__` or `__setstate__`."""
     is_delicate: bool = False
     """Whether decoding runs code of the application, which may fail."""
+    fields: tuple[str, ...] = ()
+    """The attributes that the constructor of a dataclass sets."""
+    defaults: dict[str, Any] = field(default_factory=dict)
+    """The defaults of those fields, if they are atoms, members of enums or empty tuples."""
+
+    def are_default(self, name: str, values: list[Any]) -> bool:
+        """Whether all these values of an attribute are exactly its default."""
+        default = self.defaults.get(name, MISSING)
+        if default is MISSING or set(map(type, values)) != {type(default)}:
+            return False
+        if type(default) is float:  # 0.0 equals -0.0, and NaN does not equal itself
+            return set(map(float.hex, values)) == {default.hex()}
+        return values.count(default) == len(values)
 
     def attributes(self, value: object) -> dict[str, Any]:
         """Return the attributes of an instance, including those in slots."""
@@ -122,7 +138,8 @@ class Classes:
         kind = type if isinstance(value, type) else type(value)
         if (shape := self._shapes.get(kind) or self._describe(kind)) is not None:
             return shape
-        what = f"a value of the type {kind.__qualname__}"
+        module = "" if _is_own(kind) or kind.__module__ == "builtins" else f"{kind.__module__}."
+        what = f"a value of the type {module}{kind.__qualname__}"
         if kind not in self._names and _is_own(kind):
             is_taken = _name_of(kind) in self._by_name
             what += (
@@ -176,7 +193,16 @@ def _composite(kind: Any, name: str) -> Shape | None:  # noqa: ANN401 - any clas
         getattr(getattr(kind, hook, None), "__module__", None) not in (None, "dataclasses")
         for hook in ("__getstate__", "__setstate__")
     )
-    has_own_hash = not is_value and kind.__hash__ not in (None, object.__hash__)
+    # The generated hash of a frozen dataclass only combines those of its fields, like a tuple's.
+    code = getattr(kind.__hash__, "__code__", None)
+    is_generated = is_value and code is not None and code.co_qualname.startswith("__create_fn__")
+    has_own_hash = not is_generated and kind.__hash__ not in (None, object.__hash__, base.__hash__)
+    # The replicated class itself gets its new attributes through the log.
+    declared = [
+        each
+        for each in (fields(kind) if options and name != "." else ())
+        if each.init or each.default_factory is not MISSING or not kind.__dictoffset__
+    ]
     return Shape(
         kind,
         name,
@@ -192,7 +218,13 @@ def _composite(kind: Any, name: str) -> Shape | None:  # noqa: ANN401 - any clas
         ),
         has_hooks=has_hooks,
         is_delicate=_is_own(kind) and (has_hooks or has_own_hash),
+        fields=tuple(each.name for each in declared),
+        defaults={each.name: each.default for each in declared if _is_constant(each.default)},
     )
+
+
+def _is_constant(value: object) -> bool:
+    return type(value) in ATOMS or isinstance(value, Enum) or (type(value) is tuple and not value)
 
 
 def _nameless(value: object) -> NoReturn:

@@ -2,6 +2,7 @@
 
 import math
 from collections.abc import Callable
+from functools import partial
 from random import Random
 from typing import Any, Final
 
@@ -15,6 +16,7 @@ from gong.node.replicated.caller import Call, Caller
 from gong.node.replicated.calls import Calls
 from gong.node.replicated.core import Busy, ObjectCore
 from gong.node.replicated.machine import CHECKPOINT, ObjectMachine
+from gong.node.replicated.replay import OutcomesFile
 from gong.node.replicated.state import ObjectState
 from gong.node.runtime.logs import Sparingly, logger
 from gong.node.runtime.replica import Replica
@@ -34,9 +36,9 @@ loaded. If the leader crashes while it encodes, the election is delayed by the a
 """
 
 NOT_DETERMINISTIC: Final = (
-    "A method is probably not deterministic: it may use a clock, random numbers, a global variable"
+    "a method is probably not deterministic: it may use a clock, random numbers, a global variable"
     " or the order of a set, change the object although it is marked with @gong.read_only, or"
-    " differ between the members"
+    " differ between the members. Correct that first"
 )
 
 _CLOSED: Final = "this member has stopped"
@@ -74,7 +76,7 @@ class Host:
         self._core.on_leader = self._on_leader
         return self._core
 
-    def begin(self, replica: Replica) -> None:
+    def begin(self, replica: Replica, outcomes: OutcomesFile) -> None:
         """Attach the replica, which has replayed its journal."""
         assert self._core is not None
         self._replica = replica
@@ -82,8 +84,8 @@ class Host:
         self.state.on_pause = self._on_pause
         self.state.before_encoding = self._announce_pause
         self.machine.is_recent = self._core.is_recent
-        self.machine.on_executed = self._on_executed
-        self._on_executed()
+        self.machine.on_executed = partial(self._on_executed, outcomes)
+        self._on_executed(outcomes)
         self._on_leader(self._hint)
 
     def close(self) -> None:
@@ -99,7 +101,11 @@ class Host:
         if self._is_closed:
             raise Rejected(_CLOSED)
         if doubt := self._doubt():
-            raise Diverged(f"{doubt}. {NOT_DETERMINISTIC}")
+            raise Diverged(
+                f"{NOT_DETERMINISTIC}, and restart all members. A comparison found that {doubt}. If"
+                " they still differ, transfer the lead to the member whose object you want to keep,"
+                " and restart all others with empty directories, one at a time"
+            )
 
     def _doubt(self) -> str:
         comparison = None if self._replica is None else self._replica.comparison
@@ -155,7 +161,8 @@ class Host:
         late = f"it did not complete within {self._timeout_s:g} s"
         return f"{late}, and this member is not ready: {obstacle}" if obstacle else late
 
-    def _on_executed(self) -> None:
+    def _on_executed(self, outcomes: OutcomesFile) -> None:
+        outcomes.save(self.state.version, self.state.outcomes)
         if self.executions:
             self.executions.unpark_all()
 

@@ -44,7 +44,7 @@ class ObjectMachine(SessionedStateMachine):
 
     def __init__(self, state: ObjectState, observer: Observer) -> None:
         super().__init__(state, sessions_max=SESSIONS_MAX)
-        self._observer = observer
+        self._state, self._observer = state, observer
         self.on_executed: Callable[[], None] = lambda: None
         """Called after each slot, and after a snapshot has replaced the state."""
         self.is_recent: Callable[[int], bool] = lambda _slot: False
@@ -77,7 +77,7 @@ class ObjectMachine(SessionedStateMachine):
         """Execute the next slot. Raises ClassMismatch or NotEncodable."""
         execute = super().execute_and_tell
         self._unless_failed(execute, slot, commands, self._observer.on_answer, configuration, name)
-        if CHECKPOINT in commands and self.is_recent(slot):
+        if CHECKPOINT in commands and self.is_recent(slot) and self.may_capture():
             self._checkpoint, self._digest = slot, self._unless_failed(self._inner.digest)
         self.on_executed()
 
@@ -98,6 +98,10 @@ class ObjectMachine(SessionedStateMachine):
     def digest(self) -> int:
         """Return the digest at the last checkpoint."""
         return self._digest
+
+    def may_capture(self) -> bool:
+        """Whether the replay after a restart has been checked."""
+        return self._state.version >= self._state.before_restart[0]
 
     def capture(self) -> Capture:
         """Capture the state. Raises NotEncodable."""

@@ -3,7 +3,7 @@
 import inspect
 from collections.abc import AsyncIterator, Callable, Iterable, Mapping
 from contextlib import asynccontextmanager
-from functools import cache
+from functools import cache, partial
 from pathlib import Path
 from random import Random
 from typing import Any
@@ -20,6 +20,7 @@ from gong.node.replicated.bridged import bridged_member
 from gong.node.replicated.calls import CREATE, Calls
 from gong.node.replicated.host import NOT_DETERMINISTIC, Host
 from gong.node.replicated.member import Member
+from gong.node.replicated.replay import OutcomesFile, ReplayMismatch
 from gong.node.replicated.values import encode
 from gong.node.runtime.bootstrap.founding import find_identity
 from gong.node.runtime.bootstrap.newcomer import check_is_new
@@ -75,7 +76,7 @@ async def open_replicated(
         ConfigError: An argument is invalid, or an address cannot be bound.
         StorageError: The disk failed or cannot be trusted.
         NotEncodable: The object holds a value that cannot be encoded.
-        ClassMismatch: Another member has used a method or a class that this one lacks.
+        ClassMismatch: This member lacks a method or a class, or a replayed call has another result.
         Diverged: This member's object differs from that of a majority.
         Removed: This member was removed from the cluster.
     """
@@ -116,6 +117,7 @@ class _Running:
         self._host, self._config, self._me = host, config, me
         self._random, self._joins = random, joins
         self._asking, self._told_to_stop = trio.CancelScope(), trio.Event()
+        self._outcomes = OutcomesFile(OsDisk(), config.journal_path(me).parent)
 
     def stop(self) -> None:
         self._host.close()
@@ -130,17 +132,27 @@ class _Running:
                     await self._serve(cache(task_status.started))
                     timers.cancel_scope.cancel()
         except Diverged as error:
-            raise Diverged(f"{error}. {NOT_DETERMINISTIC}") from None
+            raise Diverged(f"{NOT_DETERMINISTIC}. A comparison found that {error}") from None
+        except ReplayMismatch as error:
+            raise ClassMismatch(
+                f"{error}. The data is intact, so start this member with the previous class. If"
+                f" the change is a deliberate repair, delete {self._outcomes.path} to accept the"
+                " new results"
+            ) from None
         except ClassMismatch as error:
             advice = "Its data is intact, so start it again with a class that has what is missing"
             raise ClassMismatch(f"{error}. {advice}") from error.__cause__
         finally:
             self._host.close()
+            self._outcomes.close()
 
     async def _serve(self, started: Callable[[], None]) -> None:
         config, me, disk, identity = self._config, self._me, OsDisk(), None
         with self._asking:
-            if await trio.to_thread.run_sync(has_records, disk, config.journal_path(me)):
+            has_journal = await trio.to_thread.run_sync(has_records, disk, config.journal_path(me))
+            load = partial(self._outcomes.load, has_journal=has_journal)
+            self._host.state.before_restart = await trio.to_thread.run_sync(load)
+            if has_journal:
                 self._joins = False  # the journal says what this member is
             elif self._joins:
                 await check_is_new(config, me)
@@ -158,7 +170,7 @@ class _Running:
             joins=self._joins,
             remembered=await load_remembered(config, me),
         ) as replica:
-            self._host.begin(replica)
+            self._host.begin(replica, self._outcomes)
             started()
             await self._told_to_stop.wait()
 

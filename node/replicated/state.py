@@ -4,6 +4,7 @@ The initial object comes through the log, like any change. If each member ran it
 that replays the log with a newer class would differ from one that has loaded a snapshot.
 """
 
+import reprlib
 import time
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import suppress
@@ -11,6 +12,8 @@ from typing import Any, Final
 
 from gong.node.errors import ClassMismatch, MalformedFrame, NotEncodable
 from gong.node.replicated.calls import CREATE, EXTEND, Calls, Invocation
+from gong.node.replicated.reading import comparable
+from gong.node.replicated.replay import ReplayMismatch
 from gong.node.replicated.values import decode, encode
 from gong.node.state_machine.digest import DIGESTS, hashed
 from gong.node.state_machine.snapshot import PIECE_BYTES
@@ -34,10 +37,12 @@ class ObjectState:
         self._object: object = None
         self._initialized: list[str] = []
         """The attributes that have had their initial value, even if a method has deleted them."""
-        self._outcomes = 0
+        self.outcomes = 0
         """A digest of the outcomes of all updates."""
         self.version = 0
         """The number of updates."""
+        self.before_restart = (0, 0)
+        """The last `version` and `outcomes` of the previous process, which a replay must reach."""
         self._size = 0
         """An estimate: the size of the last encoding, plus that of the updates since."""
         self.encoding_s = 0.0
@@ -72,9 +77,26 @@ class ObjectState:
         if call.method in (CREATE, EXTEND):
             self._initialize(call.method, *call.arguments)
             return b""
-        outcome, agreed = self._perform(call)
-        self._outcomes = hashed(agreed, self._outcomes)
+        try:
+            outcome, agreed = self._perform(call)
+        except MemoryError as error:
+            given = [*map(reprlib.repr, call.arguments)]
+            given += (f"{name}={reprlib.repr(value)}" for name, value in call.named.items())
+            raise MemoryError(
+                f"{self._calls.name}.{call.method}({', '.join(given)}) ran out of memory. This"
+                " member has stopped, because the call may have succeeded on others. A restart"
+                " repeats the call, so provide more memory, or make the method refuse these"
+                " arguments on all members"
+            ) from error
+        self.outcomes = hashed(agreed, self.outcomes)
         self.version += 1
+        if self.version == self.before_restart[0] and self.outcomes != self.before_restart[1]:
+            failure = self._calls.last_failure
+            raise ReplayMismatch(
+                f"the calls in the log have other results than before the restart, so a method of"
+                f" {self._calls.name} has changed or is not deterministic"
+                + (failure and f" (the last exception was {failure})")
+            )
         return outcome
 
     def _initialize(self, method: str, given: Any) -> None:  # noqa: ANN401 - depends on the method
@@ -111,7 +133,8 @@ class ObjectState:
 
     def allow_audits(self, seconds: float) -> None:
         """Add the allowance for this much time."""
-        self._audit_bytes = min(self._audit_bytes + seconds * AUDIT_BYTES_PER_S, AUDIT_BYTES_MAX)
+        limit = max(AUDIT_BYTES_MAX, 2 * self._size)  # a large object saves up, and may still grow
+        self._audit_bytes = min(self._audit_bytes + seconds * AUDIT_BYTES_PER_S, limit)
 
     def _perform(self, call: Invocation) -> tuple[bytes, bytes]:
         began = time.monotonic()
@@ -121,13 +144,13 @@ class ObjectState:
 
     def digest(self) -> int:
         """Return a digest of the object and of all outcomes. This encodes the whole object."""
-        return hashed(self.capture()) % DIGESTS
+        return hashed(comparable(self.capture())) % DIGESTS
 
     def capture(self) -> bytes:
         """Encode the state, which is faster than to copy it. Raises NotEncodable."""
         self.before_encoding()
         began = time.thread_time()
-        values = [self.version, self._outcomes, *self._initialized, self._object]
+        values = [self.version, self.outcomes, *self._initialized, self._object]
         try:
             data = encode(self._calls.classes, values, ("self",))
         except NotEncodable as error:
@@ -156,4 +179,4 @@ class ObjectState:
 
     def restore(self, parts: Iterable[Any]) -> None:
         """Replace the state with the part that `decode` has produced."""
-        [[self.version, self._outcomes, *self._initialized, self._object]] = parts
+        [[self.version, self.outcomes, *self._initialized, self._object]] = parts

@@ -11,25 +11,43 @@ loops over a column run in C. The result is one flat CBOR array, in which a colu
 
 Mutable objects are numbered as they appear. Equal object graphs have equal bytes in every process, so
 the members can compare digests of these bytes. Sets are sorted for that reason.
+
+A dataclass has a column for each field, unless all of that column is the field's default. Adding a field
+therefore changes no digest. The omitted defaults precede the array in a byte string, which is not
+compared, so that stored values survive a change of a default.
 """
 
-from collections import OrderedDict, defaultdict, deque
+from collections import defaultdict, deque
 from collections.abc import Collection, Iterator
-from itertools import chain, compress, count, islice, repeat
-from operator import attrgetter
+from itertools import chain, compress, count, islice
+from operator import attrgetter, itemgetter
 from typing import Any, Final
-from uuid import UUID
 
 import cbor2
 
 from gong.node.errors import ClassMismatch, NotEncodable
-from gong.node.replicated.classes import ATOMS, Classes, Shape, UnsupportedError
-
-_MIXED, _SHARED = 0, 1
-_VALUES, _NUMBERED, _LATER = 0, 1, 2
-"""Whether instances have an identity, and whether their parts are deferred."""
-_NOTHING, _ATTRIBUTES, _STATES = 0, 1, 2
-"""What follows the contents. The data says so, because the class may have changed since."""
+from gong.node.replicated.classes import (
+    ATOMS,
+    COLLECTIONS,
+    MAPPINGS,
+    Classes,
+    Shape,
+    UnsupportedError,
+)
+from gong.node.replicated.ordering import Ordering
+from gong.node.replicated.reading import (
+    ATTRIBUTES,
+    DEFAULTS,
+    FIELDS,
+    LATER,
+    MIXED,
+    NOTHING,
+    NUMBERED,
+    SHARED,
+    STATES,
+    VALUES,
+    read,
+)
 
 _DEFERRED_DEPTH: Final = 32
 """The parts of deeper objects follow at the end, so that a linked list does not exhaust the stack."""
@@ -38,8 +56,6 @@ _DEPTH_MAX: Final = 100
 """Immutable values cannot be deferred. A fixed limit refuses the same values on every member."""
 
 _SETTING: Final = {defaultdict: attrgetter("default_factory"), deque: attrgetter("maxlen")}
-_MAPPINGS: Final = (dict, OrderedDict, defaultdict)
-_COLLECTIONS: Final = (list, deque, set, tuple, frozenset)
 
 _flat: Final = chain.from_iterable
 
@@ -52,7 +68,7 @@ def encode(classes: Classes, values: list[Any], names: Collection[str]) -> bytes
         writer = _Writer(classes)
         data = writer.write(values)
         # Bytes that cannot be decoded would stop all members, or replace the log with a useless file.
-        if writer.is_delicate and _Writer(classes).write(_Reader(classes, data).read()) != data:
+        if writer.is_delicate and _Writer(classes).write(read(classes, data)) != data:
             raise ValueError("a decoded copy differs from the original")  # noqa: TRY301
     except MemoryError:
         raise
@@ -65,7 +81,7 @@ def encode(classes: Classes, values: list[Any], names: Collection[str]) -> bytes
 def decode(classes: Classes, data: bytes) -> list[Any]:
     """Return new copies of the encoded values. Raises ClassMismatch."""
     try:
-        return _Reader(classes, data).read()
+        return read(classes, data)
     except (ClassMismatch, MemoryError):
         raise
     except Exception as error:
@@ -80,13 +96,18 @@ class _Writer:
         self._alive: list[list[Any]] = []
         """The numbered objects, because the `id` of a temporary one could be used again."""
         self._deferred: deque[tuple[Shape, list[Any]]] = deque()
+        self._ordering = Ordering(classes)
+        self._defaults: dict[str, bytes] = {}
         self.is_delicate = False
 
-    def write(self, values: list[Any], depth: int = 0) -> bytes:
-        self._column(values, depth)
+    def write(self, values: list[Any]) -> bytes:
+        self._column(values, 0)
         while self._deferred:
-            self._parts(*self._deferred.popleft(), depth)
-        return cbor2.dumps(self._out)
+            self._parts(*self._deferred.popleft(), 0)
+        if not self._defaults:
+            return cbor2.dumps(self._out)
+        defaults = cbor2.dumps(self._defaults)
+        return DEFAULTS + len(defaults).to_bytes(4) + defaults + cbor2.dumps(self._out)
 
     def _column(self, values: list[Any], depth: int) -> None:
         if ATOMS.issuperset(map(type, values)):
@@ -99,7 +120,7 @@ class _Writer:
         others = [kind for kind in kinds if kind not in ATOMS]
         kinds.update(zip(others, count(1)))
         groups = list(map(kinds.__getitem__, map(type, values)))
-        self._out += _MIXED, _packed(groups)
+        self._out += MIXED, _packed(groups)
         for group in range(len(others) + 1):
             self._column(list(compress(values, map(group.__eq__, groups))), depth)
 
@@ -111,7 +132,7 @@ class _Writer:
         if shape.has_identity:
             new = dict(zip(map(id, values), count(len(numbers))))
             if len(new) < len(values) or not numbers.keys().isdisjoint(new.keys()):
-                self._out.append(_SHARED)
+                self._out.append(SHARED)
                 unseen = {id(value): value for value in values if id(value) not in numbers}
                 self._column(list(unseen.values()), depth - 1)
                 self._out.append(list(map(numbers.__getitem__, map(id, values))))
@@ -122,10 +143,10 @@ class _Writer:
         if shape.conversion is not None:
             self._column(list(map(shape.conversion[0], values)), depth)
         elif shape.has_identity and depth > _DEFERRED_DEPTH:
-            self._out.append(_LATER)
+            self._out.append(LATER)
             self._deferred.append((shape, values))
         else:
-            self._out.append(_NUMBERED if shape.has_identity else _VALUES)
+            self._out.append(NUMBERED if shape.has_identity else VALUES)
             self._parts(shape, values, depth)
 
     def _parts(self, shape: Shape, values: list[Any], depth: int) -> None:
@@ -133,25 +154,44 @@ class _Writer:
         base = shape.base
         if base in _SETTING:
             self._column(list(map(_SETTING[base], values)), depth)
-        if base in _MAPPINGS:
+        if base in MAPPINGS:
             self._mappings(base, values, depth)
         elif base is bytearray:
             self._column(list(map(bytes, values)), depth)
-        elif base in _COLLECTIONS:
+        elif base in COLLECTIONS:
             self._out.append(_packed(list(map(base.__len__, values))))
             items = map(base.__iter__, values)
             if base in (set, frozenset):
-                items = map(self._sorted, map(list, items), repeat(depth))
+                items = map(self._ordering.sorted, map(list, items))
             self._column(list(_flat(items)), depth)
         if shape.has_hooks:
-            self._out.append(_STATES)
+            self._out.append(STATES)
             self._column([value.__getstate__() for value in values], depth)
         elif shape.slots or shape.has_dict:
-            self._out.append(_ATTRIBUTES)
             attributes: Any = shape.attributes if shape.slots else vars
-            self._mappings(dict, list(map(attributes, values)), depth)
+            self._attributes(shape, list(map(attributes, values)), depth)
         else:
-            self._out.append(_NOTHING)
+            self._out.append(NOTHING)
+
+    def _attributes(self, shape: Shape, rows: list[dict[str, Any]], depth: int) -> None:
+        """Write the fields, if all instances start with them, and then the other attributes."""
+        size = len(shape.fields)
+        if size and all(names[:size] == shape.fields for names in set(map(tuple, rows))):
+            columns = {name: list(map(itemgetter(name), rows)) for name in shape.fields}
+            for name in shape.defaults:
+                if shape.are_default(name, columns[name]):
+                    default = _Writer(self._classes).write(columns.pop(name)[:1])
+                    self._defaults[f"{shape.name}.{name}"] = default
+            self._out += FIELDS, list(columns)
+            for column in columns.values():
+                self._column(column, depth)
+            if max(map(len, rows)) == size:
+                rows = [{}] * len(rows)
+            else:
+                rows = [dict(islice(row.items(), size, None)) for row in rows]
+        else:
+            self._out.append(ATTRIBUTES)
+        self._mappings(dict, rows, depth)
 
     def _mappings(self, base: Any, values: list[Any], depth: int) -> None:  # noqa: ANN401 - a class
         """Write lengths, keys and values. If all have the same strings as keys, those appear once."""
@@ -164,103 +204,6 @@ class _Writer:
         self._out.append(_packed(lengths))
         self._column(keys, depth)
         self._column(list(_flat(map(base.values, values))), depth)
-
-    def _sorted(self, items: list[Any], depth: int) -> list[Any]:
-        kinds = set(map(type, items))
-        if kinds in ({str}, {int}, {bytes}):
-            return sorted(items)
-        if kinds <= ATOMS | {UUID} or (
-            kinds == {tuple} and ATOMS.issuperset(map(type, _flat(items)))
-        ):
-            return sorted(items, key=ascii)
-        return sorted(items, key=lambda item: self._sort_key(item, depth))
-
-    def _sort_key(self, item: object, depth: int) -> bytes:
-        if item is not None and type(item).__hash__ is object.__hash__:
-            what = "an object that is compared by identity, in a set (use a list or a dictionary)"
-            raise UnsupportedError(item, what)
-        return _Writer(self._classes).write([item], depth)
-
-
-class _Reader:
-    def __init__(self, classes: Classes, data: bytes) -> None:
-        self._classes = classes
-        self._next = iter(cbor2.loads(data)).__next__
-        self._objects: list[Any] = []
-        self._deferred: list[tuple[Shape, list[Any]]] = []
-
-    def read(self) -> list[Any]:
-        values = self._column()
-        for shape, deferred in self._deferred:  # it grows meanwhile
-            self._fill(shape, deferred)
-        return values
-
-    def _column(self) -> list[Any]:
-        head = self._next()
-        if type(head) is list:
-            return head
-        if head == _MIXED:
-            groups = self._next()
-            columns = [iter(self._column()) for _ in range(max(groups) + 1)]
-            return list(map(next, map(columns.__getitem__, groups)))
-        if head == _SHARED:
-            self._column()
-            return list(map(self._objects.__getitem__, self._next()))
-        return self._instances(self._classes.named(head), self._next())
-
-    def _instances(self, shape: Shape, number: int) -> list[Any]:
-        if shape.conversion is not None:
-            return list(map(shape.conversion[1], self._column()))
-        form, kinds = self._next(), repeat(shape.kind, number)
-        if shape.base in (tuple, frozenset):
-            values = list(map(shape.base.__new__, kinds, self._collections()))
-        else:
-            values = list(map(shape.base.__new__, kinds))
-        if form != _VALUES:
-            self._objects += values
-        if form == _LATER:
-            self._deferred.append((shape, values))
-        else:
-            self._fill(shape, values)
-        return values
-
-    def _fill(self, shape: Shape, values: list[Any]) -> None:
-        base = shape.base
-        if base is defaultdict:
-            _run(map(base.__init__, values, self._column()))
-        if base is OrderedDict:  # its `update` would call the `__setitem__` of a subclass
-            for value, pairs in zip(values, self._mappings(), strict=True):
-                for key, item in pairs:
-                    base.__setitem__(value, key, item)
-        elif base in _MAPPINGS:
-            _run(map(dict.update, values, self._mappings()))
-        elif base is deque:
-            limits = self._column()
-            _run(map(base.__init__, values, self._collections(), limits))
-        elif base is bytearray:
-            _run(map(base.__init__, values, self._column()))
-        elif base in (list, set):
-            _run(map(base.__init__, values, self._collections()))
-        if (form := self._next()) != _NOTHING:
-            states: Any = self._column() if form == _STATES else map(dict, self._mappings())
-            hook = getattr(shape.kind, "__setstate__", None) if shape.has_hooks else None
-            for value, state in zip(values, states, strict=True):
-                if state is not None:
-                    (hook or shape.set_attributes)(value, state)
-
-    def _collections(self) -> Iterator[Iterator[Any]]:
-        lengths = self._next()
-        return map(islice, repeat(iter(self._column())), lengths)
-
-    def _mappings(self) -> Iterator[Iterator[tuple[Any, Any]]]:
-        lengths, keys, items = self._next(), self._column(), self._column()
-        if len(keys) < len(items):
-            keys *= len(lengths)
-        return map(islice, repeat(zip(keys, items, strict=True)), lengths)
-
-
-def _run(steps: Iterator[object]) -> None:
-    deque(steps, maxlen=0)
 
 
 def _packed(numbers: list[int]) -> bytes | list[int]:
@@ -292,11 +235,11 @@ def _steps(classes: Classes, value: Any) -> Iterator[tuple[str, object]]:  # noq
         return
     if shape.base is defaultdict:
         yield ".default_factory", value.default_factory
-    if shape.base in _MAPPINGS:
+    if shape.base in MAPPINGS:
         for key, item in dict.items(value):
             yield ".keys()[…]", key
             yield f"[{key!r:.40}]" if type(key) in ATOMS else "[…]", item
-    elif shape.base in _COLLECTIONS:
+    elif shape.base in COLLECTIONS:
         for index, item in enumerate(value):
             yield "{…}" if shape.base in (set, frozenset) else f"[{index}]", item
     for name, item in shape.attributes(value).items():

@@ -50,7 +50,7 @@ class Comparison:
         """`members` returns the replicas whose majority decides."""
         self._replica = replica
         self._machine = machine
-        self._kind = "slot" if machine.compared_behind is None else "checkpoint"
+        self._kind = machine.point_unit
         self._members = members
         self._every = every
         self.tell: Callable[[StateDigest], None] = lambda _: None
@@ -174,9 +174,9 @@ class Comparison:
         """Describe the range of points in which the states diverged."""
         kind = self._kind
         equal = (
-            f"equal after {kind} {self.equal_upto}" if self.equal_upto else "not compared before"
+            f"equal after {kind} {self.equal_upto}" if self.equal_upto else "not compared earlier"
         )
-        return f"{equal}, different after {kind} {different}"
+        return f"they were {equal}, and different after {kind} {different}"
 
 
 def _common(told: Mapping[ReplicaId, StateDigest], members: Sequence[ReplicaId]) -> int | None:

@@ -33,6 +33,7 @@ class PartialOrderStateMachine(SessionedStateMachine):
     """Executes each command of each session once, and evicts sessions only at checkpoints."""
 
     compared_behind: ClassVar[Command | None] = CHECKPOINT
+    point_unit = "checkpoint"
 
     def __init__(
         self,

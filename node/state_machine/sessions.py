@@ -84,6 +84,8 @@ class SessionedStateMachine:
 
     compared_behind: ClassVar[Command | None] = None
     """The command to execute before replicas can compare states; None if any slot will do."""
+    point_unit: ClassVar[str] = "slot"
+    """What the numbers that `point` returns count."""
     why_private: ClassVar[str] = ""
     """The reason why clients may neither use nor copy the application, if there is one."""
 
@@ -199,6 +201,10 @@ class SessionedStateMachine:
         return list(self._sessions)
 
     # ── Snapshots ────────────────────────────────────────────────────────────────────────────
+
+    def may_capture(self) -> bool:
+        """Whether the current state may replace the log."""
+        return True
 
     def capture(self) -> Capture:
         """Capture the state after `executed_upto`, including the sessions and their results.

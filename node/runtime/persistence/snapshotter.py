@@ -93,7 +93,7 @@ class Snapshotter:
 
     def consider(self) -> None:
         """Capture the executed state if a snapshot is due. Costs a comparison otherwise."""
-        if self._outstanding:
+        if self._outstanding or not self._machine.may_capture():
             return
         if self._newest is not None and (reads := reads_of(self._newest)) != self._reads:
             self._reads = reads

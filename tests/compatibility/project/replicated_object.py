@@ -33,6 +33,7 @@ class Point(NamedTuple):
 @dataclass(frozen=True, slots=True)
 class Seat:
     row: int
+    size: Size = Size.SMALL
 
 
 @dataclass

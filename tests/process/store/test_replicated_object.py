@@ -19,6 +19,7 @@ from tests.support.node.objects import OFTEN, Notes, open_group, until
 pytestmark = pytest.mark.process
 
 TICKETS = count()
+ALWAYS = Snapshots(slots=1, slots_kept=0)
 
 
 class NewNotes(Notes):
@@ -29,6 +30,16 @@ class NewNotes(Notes):
     def tag(self, tag):
         self.tags.append(tag)
         return self.tags
+
+
+class Counting(Notes):
+    def __init__(self):
+        super().__init__()
+        self.adds = 0
+
+    def add(self, note):
+        self.adds += 1
+        return super().add(note)
 
 
 class Careless(Notes):
@@ -262,22 +273,24 @@ async def test_members_whose_snapshots_all_differ_are_repaired_one_at_a_time(tmp
     def statuses():
         return [member._host._replica.status() for member in group.values()]
 
-    async with open_group(Careless, tmp_path, snapshots=Snapshots(slots=1, slots_kept=0)) as group:
+    async with open_group(Careless, tmp_path, snapshots=ALWAYS) as group:
         for member in group.values():
             await member.object.all()
         await group[1].object.draw()
         slot = group[1]._host.machine.executed_upto
         await until(lambda: all(status.truncated_upto >= slot for status in statuses()))
-        for _ in range(2):
-            found = digests()
-            odd = min(found, key=lambda me: list(found.values()).count(found[me]))
+        keeper = await group.follower()
+        wanted = digests()[keeper]
+        group[await group.leader()]._host._replica.transfer(keeper)
+        await until(lambda: all(member.leader == keeper for member in group.values()))
+        for odd in sorted(group.keys() - {keeper}):
             await group.crash(odd)
             shutil.rmtree(tmp_path / f"replica-{odd}")
             await group.start(odd)
             await until(lambda: all(member.version for member in group.values()))
             await until(lambda: not any(LOST_DISK in status.change for status in statuses()))
         await until(lambda: not any(member._host._doubt() for member in group.values()))
-        assert len(set(digests().values())) == 1
+        assert set(digests().values()) == {wanted}
         assert await group[1].object.add("again") == 2
 
 
@@ -311,3 +324,32 @@ async def test_full_disks_reject_updates_until_there_is_space(tmp_path, monkeypa
                 await group[1].object.add("b")
         is_full = False
         assert await group[1].object.add("c") == 2
+
+
+@pytest.mark.parametrize("way_out", ["snapshot", "accept", "damage"])
+async def test_a_replay_with_other_results_stops_and_loses_nothing(tmp_path, way_out):
+    async def redeploy():
+        await group.start(1, Counting, snapshots=ALWAYS)
+        raise await until(lambda: group.errors.get(1))
+
+    file = tmp_path / "replica-1" / "outcomes"
+    async with open_group(Notes, tmp_path, count=1) as group:
+        for note in "abc":
+            await group[1].object.add(note)
+        await group.crash(1)
+        for _ in range(2):
+            with pytest.raises(gong.ClassMismatch, match=f"AttributeError in Counting.add.*{file}"):
+                await redeploy()
+        assert not list(file.parent.glob("snapshot*"))
+        if way_out == "snapshot":
+            await group.start(1, snapshots=ALWAYS)
+            await group[1].object.all()
+            status = group[1]._host._replica.status
+            await until(lambda: status().snapshot_slot)
+            await group.crash(1)
+        elif way_out == "accept":
+            file.unlink()
+        else:
+            file.write_bytes(file.read_bytes()[:-5])
+        await group.start(1, Counting)
+        assert await group[1].object.add("d") == (4 if way_out == "snapshot" else 1)

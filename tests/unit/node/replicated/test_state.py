@@ -2,6 +2,7 @@
 
 import io
 from collections import defaultdict
+from dataclasses import make_dataclass
 from random import Random
 from unittest.mock import Mock
 
@@ -41,6 +42,13 @@ class Box:
 
     def find(self, name):
         raise FileNotFoundError(2, "missing", name)
+
+    def grow(self, size):
+        return [None] * size
+
+    @gong.read_only
+    def measure(self, size):
+        return len(self.grow(size))
 
     def address(self):
         return id(self)
@@ -153,3 +161,73 @@ def test_a_member_stops_at_an_unknown_parameter_and_never_uses_half_a_slot():
     ):
         with pytest.raises(gong.ClassMismatch, match="is_urgent"):
             use()
+
+
+def test_reads_of_a_large_object_are_checked_too():
+    box = Local()
+    box("put", bytes(200_000))
+    box.state.allow_audits(10)
+    with pytest.raises(RuntimeError, match="changed the object"):
+        box("count", 1)
+
+
+def test_a_lack_of_memory_stops_an_update_but_is_the_outcome_of_a_read():
+    box = Local()
+    outcome = box.state.query(box.calls.encode("measure", (2**62,), {}))
+    with pytest.raises(MemoryError):
+        box.calls.result(outcome)
+    with pytest.raises(MemoryError, match=rf"Box.grow\(size={2**62}\) ran out.*refuse"):
+        box.state.execute(box.calls.encode("grow", (), {"size": 2**62}))
+
+
+def test_a_replay_is_neither_saved_nor_compared_before_it_is_checked():
+    first, again = Local(), Local()
+    first("put", 1)
+    again.state.before_restart = first.state.version, first.state.outcomes
+    machine = ObjectMachine(again.state, Mock())
+    machine.is_recent = lambda _: True
+    machine.execute_slot(1, (machine.compared_behind,))
+    assert not machine.may_capture()
+    assert not machine.point(1)
+    again("put", 1)
+    assert machine.may_capture()
+
+
+@pytest.mark.parametrize("slots", [False, True])
+@pytest.mark.parametrize("frozen", [False, True])
+def test_members_agree_while_only_some_have_a_new_field(slots, frozen):
+    def member(*added):
+        class Jobs(Box):
+            Job = make_dataclass(
+                "Job", ["id", *added], slots=slots, frozen=frozen, unsafe_hash=True
+            )
+            Job.__module__ = __name__
+
+            def put(self, item):
+                self.items += item, set(map(self.Job, range(9)))
+                return self.items
+
+        return Local(Jobs)
+
+    old, new = member(), member(("retries", int, 0))
+    for sender, other in ((old, new), (new, old), (old, new)):
+        body = sender.calls.encode("put", (sender.calls.kind.Job(1),), {})
+        old.state.execute(body), new.state.execute(body)
+        assert old.state.digest() == new.state.digest()
+        other.load(sender)
+        assert old.state.digest() == new.state.digest()
+    assert new("all")[0].retries == 0
+
+
+def test_groups_and_exceptions_that_cannot_be_rebuilt_keep_their_messages():
+    odd = UnicodeDecodeError("ascii", b"x", 0, 1, "the reason")
+    odd.args = ()
+    calls = Calls(Box)
+    with pytest.RaisesGroup(
+        pytest.RaisesExc(UnicodeError, match="UnicodeDecodeError: .*the reason"),
+        pytest.RaisesGroup(pytest.RaisesExc(Full, match="it has 3")),
+        match="outer",
+    ):
+        calls.result(
+            calls.raised(ExceptionGroup("outer", [odd, ExceptionGroup("", [Full(size=3)])]))
+        )

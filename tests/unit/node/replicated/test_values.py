@@ -3,8 +3,10 @@
 import io
 import re
 from collections import OrderedDict, defaultdict
-from dataclasses import dataclass
+from copy import deepcopy
+from dataclasses import dataclass, field, make_dataclass
 from functools import reduce
+from itertools import count
 from random import Random
 from subprocess import Popen
 from types import SimpleNamespace
@@ -41,7 +43,35 @@ class Name(str):
     __slots__ = ()
 
 
-CLASSES = Classes(sample.Shelf, [Node, User, Doubling, Forgetful, Name])
+@dataclass(unsafe_hash=True)
+class Step:
+    needs: object = field(default=None, compare=False)
+    name: object = ""
+
+
+@dataclass(frozen=True)
+class Badge:
+    owner: Node
+
+    def __hash__(self):
+        return hash(self.owner.name)
+
+
+class Index:
+    def __init__(self, items):
+        self.items = dict.fromkeys(items)
+
+    def __iter__(self):
+        return iter(self.items)
+
+    def __getstate__(self):
+        return [list(self.items)]
+
+    def __setstate__(self, state):
+        self.__init__(*state)
+
+
+CLASSES = Classes(sample.Shelf, [Node, User, Doubling, Forgetful, Name, Step, Badge, Index])
 
 
 def encoded(value):
@@ -63,7 +93,8 @@ def test_types_and_order_are_kept():
     moved = OrderedDict(a=1, b=2)
     moved.move_to_end("a")
     values = [*sample.values(), moved, Doubling(a=1), SimpleNamespace(a=1), {User("a"): 1}]
-    for value in (values, *values):
+    user = User("shared")
+    for value in (values, [user, user, values], *values):
         assert repr(copied(value)) == repr(value)
 
 
@@ -96,6 +127,7 @@ def test_the_order_of_a_set_and_the_identity_of_immutable_values_do_not_matter()
         (["\ud800"], "it[0] cannot be encoded, because it is a string with a lone surrogate"),
         ({Node()}, "compared by identity"),
         (int.__new__(sample.Size, 9), "a Size that cannot be looked up"),
+        (count(), "the type itertools.count"),
         (Name("a"), "the type Name"),
         (sample.Snapshots(), "the type Snapshots"),
         (type("Local", (), {})(), "list that class in `types`"),
@@ -155,3 +187,64 @@ def test_random_graphs_keep_their_shared_references_and_cycles():
     for seed in range(200):
         graph = random_graph(Random(seed))
         assert list(walked(copied(graph))) == list(walked(graph)), seed
+
+
+HOLDERS = (set, frozenset, dict.fromkeys, OrderedDict.fromkeys, Index)
+
+
+def random_steps(random):
+    steps = []
+    for number in range(random.randint(1, 25)):
+        owner = with_attributes(Node(), name=number)
+        name = random.choice(
+            [number, (number,), User(number), frozenset({User(number)}), Badge(owner)]
+        )
+        needs = random.sample(steps, min(len(steps), random.randrange(4)))
+        owner.holds = random.choice(HOLDERS)(needs)
+        steps.append(Step(random.choice(HOLDERS)(random.choice([n, (n,)]) for n in needs), name))
+    random.shuffle(steps)
+    return steps
+
+
+def lookups(steps):
+    holders = [step.needs.items if type(step.needs) is Index else step.needs for step in steps]
+    return [(type(h), len(h), [(step in h, (step,) in h) for step in steps]) for h in holders]
+
+
+@pytest.mark.slow
+def test_hashed_instances_are_found_wherever_a_deep_copy_has_them():
+    for seed in range(100):
+        steps = random_steps(Random(seed))
+        assert lookups(copied(steps)) == lookups(deepcopy(steps)), seed
+        assert encoded(steps) == encoded(deepcopy(steps)), seed
+
+
+@pytest.mark.parametrize("holder", HOLDERS, ids=lambda holder: holder.__qualname__)
+def test_hashed_instances_can_form_long_cycles(holder):
+    steps = [Step(name=number) for number in range(60)]
+    for number, step in enumerate(steps):
+        step.needs = holder([steps[number - 1], steps[number - 2]])
+    assert lookups(copied(steps)) == lookups(steps)
+    assert set(copied(steps[0]).needs) == set(steps[-2:])
+
+
+def test_a_hash_that_cannot_be_restored_is_refused():
+    step = Step(name=(1,))
+    step.needs = {step}
+    with pytest.raises(NotEncodable, match="a Step is in a cycle"):
+        encoded(step)
+
+
+def test_a_changed_dataclass_keeps_the_stored_values_or_refuses_them():
+    def moved(value, *fields):
+        data = encode(Classes(Node, [type(value)]), [value], ["it"])
+        return vars(decode(Classes(Node, [make_dataclass("Job", fields)]), data)[0])
+
+    job = make_dataclass("Job", ["id", ("cost", float, 0.0)])
+    for cost in (0.0, -0.0, 0, False):
+        assert repr(moved(job(1, cost), "id", ("cost", float, 5.0))["cost"]) == repr(cost)
+    assert moved(with_attributes(job(1), extra=2), "id") == {"id": 1, "extra": 2}
+    with pytest.raises(ClassMismatch, match="Job lacks the field cost"):
+        moved(job(1, 2.0), "id")
+    with pytest.raises(ClassMismatch, match=r"Job\.tags lacks a constant default"):
+        moved(job(1), "id", ("tags", list, field(default_factory=list)))

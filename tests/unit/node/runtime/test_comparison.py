@@ -62,8 +62,8 @@ def test_a_replica_that_diverges_from_a_majority_stops_and_reports_since_when() 
     with pytest.raises(Diverged) as stopped:
         group.execute(30, 2)
     assert str(stopped.value) == (
-        "the state of replica 2 differs from that of replicas 1 and 3: equal after slot 20, "
-        "different after slot 30"
+        "the state of replica 2 differs from that of replicas 1 and 3: they were equal after "
+        "slot 20, and different after slot 30"
     )
     assert not group.doubts
 
@@ -87,13 +87,14 @@ def test_two_replicas_that_differ_report_it_and_continue_until_a_third_decides()
     group.rest()
     assert len(group.doubts) == 2, "each says it once"
     assert group.doubts[0] == (
-        "the states of replica 1 and replica 2 differ, and no majority agrees on one state: equal "
-        "after slot 10, different after slot 20"
+        "the states of replica 1 and replica 2 differ, and no majority agrees on one state: "
+        "they were equal after slot 10, and different after slot 20"
     )
     assert group.replicas[ReplicaId(1)].doubt
     group.silent = set()
     with pytest.raises(
-        Diverged, match="replica 2 differs from that of replicas 1 and 3: equal after slot 10"
+        Diverged,
+        match="replica 2 differs from that of replicas 1 and 3: they were equal after slot 10",
     ):
         group.execute(40, 3)
     assert not group.replicas[ReplicaId(1)].doubt

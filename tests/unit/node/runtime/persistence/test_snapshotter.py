@@ -38,6 +38,9 @@ class Counter:
 
     executed_upto = 1
 
+    def may_capture(self) -> bool:
+        return True
+
     def capture(self) -> object:
         return SimpleNamespace(slot=1)
 
@@ -70,7 +73,9 @@ async def test_a_snapshot_is_postponed_for_a_while_if_a_peer_needs_the_log_after
     is_read, waited_s, slots, is_taken, mock_clock
 ) -> None:
     newest, captures = save(FakeDisk(), Path("/data"), 1, [bytes(1_000_000)]), []
-    machine: Any = SimpleNamespace(executed_upto=1, capture=lambda: captures.append(1))
+    machine: Any = SimpleNamespace(
+        executed_upto=1, may_capture=lambda: True, capture=lambda: captures.append(1)
+    )
     journal: Any = SimpleNamespace(path=Path("/data/journal"), length=0, switched_length=0)
     snapshots = Snapshotter(
         disk=FakeDisk(),

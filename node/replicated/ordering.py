@@ -1,0 +1,71 @@
+"""Put the items of a set into an order that is the same in every process."""
+
+from itertools import chain, repeat
+from typing import Any, Final
+from uuid import UUID
+
+import cbor2
+
+from gong.node.replicated.classes import ATOMS, COLLECTIONS, MAPPINGS, Classes, UnsupportedError
+from gong.node.state_machine.digest import hashed
+
+_LEVELS: Final = (1, 2, 4, 8, 16, 32, 100)
+"""An item may refer to the whole object, so it is examined only until it differs from the others."""
+
+
+class Ordering:
+    """Sorts the sets of one encoding, during which no value changes."""
+
+    def __init__(self, classes: Classes) -> None:
+        self._classes = classes
+        self._known: dict[tuple[int, int], tuple[int, object]] = {}
+        """Each digest is kept with its value, whose `id` could otherwise be used again."""
+
+    def sorted(self, items: list[Any]) -> list[Any]:
+        """Return the items in their order. Raises UnsupportedError."""
+        kinds = set(map(type, items))
+        if kinds in ({str}, {int}, {bytes}):
+            return sorted(items)
+        if kinds <= ATOMS | {UUID} or (
+            kinds == {tuple} and ATOMS.issuperset(map(type, chain.from_iterable(items)))
+        ):
+            return sorted(items, key=ascii)
+        for item in items:
+            kind: Any = type(item)
+            if item is not None and kind.__hash__ is object.__hash__:
+                what = (
+                    "an object that is compared by identity, in a set (use a list or a dictionary)"
+                )
+                raise UnsupportedError(item, what)
+        for levels in _LEVELS:
+            digests = {id(item): self._digest(item, levels) for item in items}
+            if len(set(digests.values())) == len(items):
+                break
+        return sorted(items, key=lambda item: digests[id(item)])
+
+    def _digest(self, value: Any, levels: int) -> int:  # noqa: ANN401 - any value
+        if type(value) in ATOMS:
+            return hashed(value.encode() if type(value) is str else b"\xff" + cbor2.dumps(value))
+        if not levels:
+            return 0
+        if known := self._known.get((id(value), levels)):
+            return known[0]
+        shape, contents = self._classes.shape_of(value), list[Any]()
+        if shape.base in MAPPINGS:
+            contents += chain.from_iterable(shape.base.items(value))
+        elif shape.base in (*COLLECTIONS, bytearray):
+            contents += shape.base.__iter__(value)
+        digests = list(map(self._digest, contents, repeat(levels - 1)))
+        if shape.base in (set, frozenset):
+            digests.sort()
+        if shape.conversion is not None:
+            parts = [shape.conversion[0](value)]
+        elif shape.has_hooks:
+            parts = [value.__getstate__()]
+        else:
+            pairs = shape.attributes(value).items()
+            parts = [x for k, v in pairs if not shape.are_default(k, [v]) for x in (k, v)]
+        digests += map(self._digest, parts, repeat(levels - 1))
+        digest = hashed(f"{shape.name}{digests}".encode())
+        self._known[id(value), levels] = digest, value
+        return digest
