@@ -95,7 +95,7 @@ async def open_replicated(
     host = Host(calls, _initial(calls), random, timing, timeout_s)
     running = _Running(host, config, ReplicaId(me), random, joins=join)
     error = None
-    with bare_errors(NodeError):
+    with bare_errors(NodeError, MemoryError):
         async with trio.open_nursery() as tasks:
             await tasks.start(running.run)
             try:
@@ -126,7 +126,7 @@ class _Running:
 
     async def run(self, task_status: trio.TaskStatus[None]) -> None:
         try:
-            with with_repair_advice(self._config, self._me), bare_errors(NodeError):
+            with with_repair_advice(self._config, self._me), bare_errors(NodeError, MemoryError):
                 async with trio.open_nursery() as timers:
                     timers.start_soon(self._host.run)
                     await self._serve(cache(task_status.started))

@@ -4,11 +4,13 @@ import shutil
 import time
 from contextlib import nullcontext
 from itertools import count
+from random import Random
 
 import pytest
 import trio
 
 import gong
+from gong.harness.cluster.network.ports import free_ports
 from gong.node.core.interface import Propose, Received
 from gong.node.replicated import Snapshots, machine
 from gong.node.replicated.core import Confirm, Confirmed, Forward, ObjectCore
@@ -353,3 +355,23 @@ async def test_a_replay_with_other_results_stops_and_loses_nothing(tmp_path, way
             file.write_bytes(file.read_bytes()[:-5])
         await group.start(1, Counting)
         assert await group[1].object.add("d") == (4 if way_out == "snapshot" else 1)
+
+
+async def test_a_lack_of_memory_ends_the_block_with_one_error(tmp_path):
+    class Greedy(Notes):
+        def grow(self):
+            self.notes = [None] * 2**62
+
+    async def work(member):
+        with trio.CancelScope(shield=True):  # so that it fails too
+            await member.object.grow()
+
+    async def serve():
+        members = {1: f"127.0.0.1:{free_ports(1, Random())[0]}"}
+        opened = gong.open_replicated(Greedy, members, me=1, directory=tmp_path, timeout_s=60)
+        async with opened as member, trio.open_nursery() as tasks:
+            tasks.start_soon(work, member)
+            await trio.sleep_forever()
+
+    with pytest.raises(MemoryError, match=r"Greedy.grow\(\) ran out of memory"):
+        await serve()
