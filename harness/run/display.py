@@ -53,7 +53,6 @@ _REUSED: Final = {
     "migrations": "the dependencies' files from an earlier start, with its migrations",
     "set-up": "the files of a whole set-up; what it left only in memory is lost",
     "initial-data": "the files of a newly installed server",
-    "bytecode": "compiled Python modules",
 }
 _PROSE: Final = ("system", "differences", "reused", "known", "faults", _UNTESTED, "ruled out")
 """The labels of the rows that may be broken between words. Paths and commands stay whole."""

@@ -241,9 +241,7 @@ def perform(
 
         async def run_here_or_in_child(progress: Progress, display: trio.CancelScope) -> Observed:
             if runner is not None:
-                return await run_virtually(
-                    run, directory, progress, test, runner, compiler=compiler
-                )
+                return await run_virtually(run, directory, progress, test, runner)
             if has_child:
                 return await run_in_sandbox(run, directory, progress, test)
             if keep is None:
@@ -256,10 +254,7 @@ def perform(
             return await run_cluster(run, directory, progress, check_and_keep)
 
         try:
-            with (
-                reporting_full_disk(directory.path),
-                start.supplied(directory.path, runner) as compiler,
-            ):
+            with reporting_full_disk(directory.path), start.supplied(directory.path, runner):
                 observed = run_monitored(
                     run_here_or_in_child, directory, shows_progress=shows_progress
                 )

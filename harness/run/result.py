@@ -300,7 +300,7 @@ class RunResult(Struct, frozen=True, kw_only=True):
     reused: str | None = None
     """If a stack started from saved files, the stage that they are of: "migrations" or "set-up"."""
     cached: list[str] = []
-    """What else gong has prepared once for many runs: "initial-data" and "bytecode"."""
+    """What else gong has prepared once for many runs: "initial-data"."""
     program: str | None = None
     """The server's program, if it is known."""
     images: dict[str, str] = {}

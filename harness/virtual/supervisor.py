@@ -84,6 +84,8 @@ class Report(msgspec.Struct, frozen=True, kw_only=True):
     """The ports that no process ever bound, each with a process that connected to it."""
     stops: int = 0
     """How often threads have stopped. This decides the supervisor's cost, and varies less than CPU time."""
+    uncompiled_bytes: int = 0
+    """The size of the Python sources that the nodes have imported without bytecode."""
     calls: dict[str, int] = {}
     """How often threads have stopped at each system call."""
     traps_cpuid: bool = True
@@ -219,7 +221,6 @@ def start(
     stop_at: int | None = None,
     save: int | None = None,
     restore: int | None = None,
-    compiler: int | None = None,
     **files: Path | None,
 ) -> subprocess.Popen[bytes]:
     """Start a command under the supervisor. The run ends at the latest when this thread does.
@@ -236,10 +237,9 @@ def start(
         stop_at: the time at which all processes are killed, except those of gong's disks.
         save: the descriptor of a file that receives a snapshot of the command.
         restore: the descriptor of the snapshot from which the command continues.
-        compiler: the descriptor from `bytecode.Compiler.serving`.
         files: the options of `native/main.cpp` that are paths, such as `report`.
     """
-    given = {**files, "save": save, "restore": restore, "compiler": compiler}
+    given = {**files, "save": save, "restore": restore}
     options = [f"--{name}={value}" for name, value in given.items() if value is not None]
     options += [f"--seed={seed % 2**64}", f"--mount-point={MOUNT_POINT}"]
     if day is not None:
@@ -253,7 +253,7 @@ def start(
         stdin=subprocess.DEVNULL,
         stdout=output,
         stderr=output,
-        pass_fds=[each for each in (save, restore, compiler) if each is not None],
+        pass_fds=[each for each in (save, restore) if each is not None],
         cwd=cwd,
         env=variables or environment(),
         start_new_session=True,  # Ctrl-C in the terminal is for gong to handle

@@ -2,5 +2,5 @@
 
 Start with `reuse`. `producing` performs the runs that create and try the files, `sources` notices when
 they are out of date, and `cache` keeps them between commands. For any kind of system, `installing`
-supplies the nodes' initial data, and `compiled` their bytecode.
+supplies the nodes' initial data.
 """

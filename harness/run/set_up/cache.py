@@ -1,4 +1,4 @@
-"""Keep the files of set-ups, the initial data of nodes, and bytecode in the user's cache.
+"""Keep the files of set-ups and the initial data of nodes in the user's cache.
 
 These files hold passwords, and the data of a database cannot be masked. Only the user can read the
 directory. Each entry is also encrypted with a key that derives from its identity, which includes the
@@ -41,10 +41,9 @@ _PREFIX_BYTES, _NUMBER_BYTES = 8, 4
 class Entry:
     """A description and an archive. The file has a prefix and blocks, of which the last is empty."""
 
-    def __init__(self, identity: bytes, *, has_secrets: bool = True) -> None:
+    def __init__(self, identity: bytes) -> None:
         # A slow hash makes it costly to guess a short password from the name of the file.
-        cost = 2**14 if has_secrets else 2
-        derived = hashlib.scrypt(identity, salt=b"gong set-up 2", n=cost, r=8, p=1, dklen=48)
+        derived = hashlib.scrypt(identity, salt=b"gong set-up 2", n=2**14, r=8, p=1, dklen=48)
         self._cipher = AESGCM(derived[:32])
         self._path = directory() / derived[32:].hex()
 

@@ -13,7 +13,6 @@ import time
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager, nullcontext
 from dataclasses import dataclass, replace
-from functools import partial
 from pathlib import Path
 from typing import Final
 
@@ -27,7 +26,6 @@ from gong.harness.run.monitoring import run_monitored
 from gong.harness.run.preparation import PreparedRun
 from gong.harness.run.result import FindingKind, RunResult
 from gong.harness.run.set_up import cache
-from gong.harness.run.set_up.compiled import cached_compiler
 from gong.harness.run.set_up.installing import supply_initial_data
 from gong.harness.run.set_up.sources import UsedFiles, digest_of, read_used_files, state_of
 from gong.harness.run.stored.directory import RunDirectory
@@ -210,13 +208,13 @@ class Producer:
         self, run: PreparedRun, directory: RunDirectory, **files: Path | None
     ) -> RunResult:
         inputs = msgspec.json.encode(self.inputs, enc_hook=str)
-        with cached_compiler(self.run, []) as compiler:  # the run itself notes a broken cache
-            perform = partial(run_virtually, compiler=compiler, inputs=inputs, files=files)
-            observed = run_monitored(
-                lambda progress, _: perform(run, directory, progress, self.test, self.runner),
-                directory,
-                shows_progress=self.shows_progress,
-            )
+        observed = run_monitored(
+            lambda progress, _: run_virtually(
+                run, directory, progress, self.test, self.runner, inputs=inputs, files=files
+            ),
+            directory,
+            shows_progress=self.shows_progress,
+        )
         if observed.signal is not None:
             raise Interrupted(observed.signal)
         return judge(run, directory, observed)

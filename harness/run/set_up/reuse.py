@@ -21,7 +21,6 @@ from gong.harness.planning.options import Stage
 from gong.harness.run.observations import Observed
 from gong.harness.run.preparation import PreparedRun
 from gong.harness.run.set_up import cache
-from gong.harness.run.set_up.compiled import cached_compiler
 from gong.harness.run.set_up.installing import supply_initial_data
 from gong.harness.run.set_up.producing import (
     Description,
@@ -34,7 +33,6 @@ from gong.harness.run.supervised.child import FOLDER, Inputs
 from gong.harness.run.supervised.inputs import inputs_of, surroundings_of
 from gong.harness.stack.migrations import ARCHIVE
 from gong.harness.virtual import listings
-from gong.harness.virtual.bytecode import Compiler
 from gong.harness.virtual.snapshot import Program
 
 _VERSIONS_MAX: Final = 3
@@ -59,20 +57,17 @@ class Start:
     """What else the run has received from the cache."""
 
     @contextmanager
-    def supplied(self, directory: Path, runner: Program | None) -> Iterator[Compiler]:
-        """Offer the files and a compiler to the run that the block performs in this directory."""
+    def supplied(self, directory: Path, runner: Program | None) -> Iterator[None]:
+        """Offer the files to the run that the block performs in this directory."""
         try:
             if self.archive is not None:
                 supply(self.archive, directory)
             elif supply_initial_data(self.run, runner, directory, self.notes):
                 self.cached.append("initial-data")
-            with cached_compiler(self.run, self.notes) as compiler:
-                yield compiler
+            yield
         finally:  # the run may have ended before it removed the archives, which have secrets
             (directory / ARCHIVE.name).unlink(missing_ok=True)
             remove_archives(directory)
-        if compiler.has_supplied:
-            self.cached.append("bytecode")
         if self.archive is not None:
             (directory / FOLDER / listings.OF_THE_SET_UP).write_bytes(self.description.listings)
 

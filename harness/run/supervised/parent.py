@@ -9,7 +9,7 @@ import signal
 from collections.abc import Iterator, Mapping
 from functools import partial
 from pathlib import Path
-from typing import Any, Final
+from typing import Final
 
 import msgspec
 
@@ -27,7 +27,6 @@ from gong.harness.run.supervised.comparison import describe
 from gong.harness.run.supervised.inputs import environment_of, inputs_of, surroundings_of
 from gong.harness.run.supervised.process import last_output, run_child
 from gong.harness.virtual import listings, supervisor
-from gong.harness.virtual.bytecode import Compiler
 from gong.harness.virtual.fingerprint import (
     evicted_pages,
     what_was_hidden,
@@ -37,6 +36,8 @@ from gong.harness.virtual.snapshot import Program
 
 _TRACE: Final = "trace"
 REPORT: Final = "report.json"
+_UNCOMPILED_BYTES_MAX: Final = 100_000
+"""Compiling less than this costs little compared with the start of an interpreter."""
 
 
 async def run_virtually(
@@ -46,7 +47,6 @@ async def run_virtually(
     test: bytes | None,
     runner: Program,
     *,
-    compiler: Compiler,
     inputs: bytes | None = None,
     files: Mapping[str, Path | None] = {},
 ) -> Observed:
@@ -63,9 +63,7 @@ async def run_virtually(
         (folder / child.TEST).write_bytes(test)
     evicted_before = evicted_pages()
     watch = BusyWatch(directory.path, run.busy_limit_s, run.allowance)
-    with compiler.serving() as descriptor:
-        options = {**files, "compiler": descriptor}
-        signals = await _supervise(run, runner, folder, progress, watch, options=options)
+    signals = await _supervise(run, runner, folder, progress, watch, files=files)
     require_space(folder)
     has_disks = any(Need.DISK in kind.needs for kind in run.kinds.values())
     had_evictions = has_disks and evicted_pages() > evicted_before
@@ -83,6 +81,7 @@ async def run_virtually(
     _remark_on_inputs(observed, folder, environment, runner)
     if report is not None:
         _note_outside_connections(observed, report)
+        _note_missing_bytecode(observed, report)
         if report.why_unrepeatable:
             observed.warnings.append(report.why_unrepeatable)
         observed.virtual_time = describe(
@@ -94,6 +93,15 @@ async def run_virtually(
             had_evictions=had_evictions,
         )
     return observed
+
+
+def _note_missing_bytecode(observed: Observed, report: supervisor.Report) -> None:
+    if report.uncompiled_bytes > _UNCOMPILED_BYTES_MAX:
+        observed.notes.append(
+            f"The nodes compile {report.uncompiled_bytes // 1000:,} kB of Python at each start, "
+            "because it has no bytecode. For faster runs, use `python -m compileall` on your code "
+            "and its packages."
+        )
 
 
 def _note_busy_thread(observed: Observed, busy: Busy | None) -> bool:
@@ -173,7 +181,7 @@ async def _supervise(
     progress: Progress,
     watch: BusyWatch,
     *,
-    options: Mapping[str, Any],
+    files: Mapping[str, Path | None],
 ) -> list[int]:
     """Run the child to its end, and return the signals that have interrupted it."""
     earlier = None if run.replayed is None else run.replayed / child.FOLDER / _TRACE
@@ -196,7 +204,7 @@ async def _supervise(
         relist=surroundings.earlier_file(listings.OF_THE_RUN),
         test=surroundings.test,
     )
-    return await run_child(partial(start, **options), folder, progress, run.secrets, watch)
+    return await run_child(partial(start, **files), folder, progress, run.secrets, watch)
 
 
 def _unfinished(report: supervisor.Report | None, folder: Path) -> Observed:

@@ -50,7 +50,6 @@ namespace inotify_add_watch { constexpr int kDescriptor = 0, kPath = 1, kMask = 
 namespace inotify_init1 { constexpr int kFlags = 0; }
 namespace inotify_rm_watch { constexpr int kDescriptor = 0, kWatch = 1; }
 namespace ioctl { constexpr int kDescriptor = 0, kRequest = 1, kArgument = 2; }
-namespace memfd_create { constexpr int kName = 0, kFlags = 1; }
 namespace mount { constexpr int kSource = 0, kTarget = 1, kType = 2, kFlags = 3, kOptions = 4; }
 namespace newfstatat { constexpr int kDirectory = 0, kPath = 1, kStatus = 2, kFlags = 3; }
 namespace openat { constexpr int kDirectory = 0, kPath = 1, kFlags = 2, kMode = 3; }

@@ -121,10 +121,6 @@ bool is_any_ready(const Thread& thread);
 Action block_and_retry(const World& world, const Call& call);
 Handler on_sleep, on_epoll_wait, on_poll, on_select, on_signal_wait, on_child_wait, on_lock_wait;
 
-// files/bytecode.cpp
-// Handles a call that opens a file for reading, although it does not exist.
-Action open_missing_file(World& world, Thread& thread);
-
 // files/files.cpp
 std::vector<CallType> file_calls();
 // These look at the files of a new call, set `Call::file`, and return what the call costs.

@@ -14,7 +14,6 @@
 //     --stop-at=TIME    kills all processes at that time, except those that serve file systems, and waits for these
 //     --save=FD         runs the command only until it stops itself, and writes a snapshot of it to this descriptor
 //     --restore=FD      continues the same command from that snapshot
-//     --compiler=FD     a socket through which gong compiles Python modules; see files/bytecode.cpp
 //     --listings=FILE   receives the entries of the machine's directories that the command lists
 //     --relist=FILE     the listings of an earlier run, which the command sees again
 //     --used=FILE       receives the paths that the command names; see `note_use`
@@ -68,6 +67,7 @@ std::string describe_run(const World& world, const std::string& problem, int sta
   report.add("status", std::to_string(status));
   report.add("steps", std::to_string(world.trace.steps()));
   report.add("stops", std::to_string(world.stops));
+  report.add("uncompiled_bytes", std::to_string(world.files.uncompiled_bytes));
   report.add("elapsed_ns", std::to_string(world.now() - kStart));
   if (!problem.empty()) report.add("problem", quoted(problem));
   if (const auto& difference = world.trace.difference()) {
@@ -143,7 +143,7 @@ int supervise(char** words) {
                              "--stop-at", "--listings", "--relist", "--test", "--used"}) {
       options[name] = "";
     }
-    options["--real-time"] = options["--save"] = options["--restore"] = options["--compiler"] = "";
+    options["--real-time"] = options["--save"] = options["--restore"] = "";
     char** command = parse(words, options);
     report = create(options["--report"]);
     world.seed = std::strtoull(options["--seed"].c_str(), nullptr, 10);
@@ -158,10 +158,6 @@ int supervise(char** words) {
     world.trace.write_to(create(options["--trace"]));
     world.trace.log_to(create(options["--log"]));
     world.files.used_file = create(options["--used"]);
-    if (!options["--compiler"].empty()) {
-      world.files.compiler = Descriptor(std::atoi(options["--compiler"].c_str()));
-      check(fcntl(*world.files.compiler, F_SETFD, FD_CLOEXEC), "use the compiler's socket");
-    }
     keep_listings(world.files, create(options["--listings"]), read_file(options["--relist"]), options["--test"]);
 
     const bool is_real_time = !options["--real-time"].empty();

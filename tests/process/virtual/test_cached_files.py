@@ -1,5 +1,6 @@
-"""Runs share the nodes' initial data and their bytecode, and cannot tell a full cache from an empty one."""
+"""Runs share the nodes' initial data, and cannot tell a full cache from an empty one."""
 
+import compileall
 import json
 import os
 import shutil
@@ -18,7 +19,6 @@ pytestmark = pytest.mark.process
 
 SERVER = """
 import os, socket, sys
-sys.addaudithook(lambda event, given: event == "compile" and print("compiled", os.path.basename(given[1])))
 import library
 print(library.WORD, id(library.f), open("link").read().strip(), open("random", "rb").read().hex(), flush=True)
 listener = socket.create_server((sys.argv[1], int(sys.argv[2])))
@@ -83,12 +83,10 @@ def words_of(result, node="n1"):
 
 def test_a_replay_is_identical_with_a_full_an_empty_and_an_unusable_cache(project):
     first = project.run(*OWN)
-    assert (first["outcome"], first["cached"]) == ("passed", ["initial-data", "bytecode"])
+    assert (first["outcome"], first["cached"]) == ("passed", ["initial-data"])
     assert words_of(first)[-2:] == words_of(first, "n2")[-2:]
-    assert "library.py" not in words_of(first), "the node has compiled it"
-    assert not [*project.files.rglob("library.*.pyc")]
     entries = project.entries()
-    assert len(entries) == 2
+    assert len(entries) == 1
     assert project.run(f"--replay={first['run']}")["replay"] == "identical"
     assert project.entries() == entries, "an entry was produced again"
 
@@ -96,7 +94,7 @@ def test_a_replay_is_identical_with_a_full_an_empty_and_an_unusable_cache(projec
     project.cache.touch()
     replay = project.run(f"--replay={first['run']}")
     assert replay["replay"] == "identical"
-    assert sum("gong cannot keep" in note for note in replay["notes"]) == 2
+    assert sum("gong cannot keep" in note for note in replay["notes"]) == 1
 
 
 def test_an_edit_counts_even_if_it_keeps_the_size_and_the_time_of_its_file(project):
@@ -108,13 +106,20 @@ def test_an_edit_counts_even_if_it_keeps_the_size_and_the_time_of_its_file(proje
     assert {"new", "later"} <= {*words_of(project.run(*OWN))}
 
 
+def test_a_run_says_when_its_nodes_compile_much_python_and_writes_no_bytecode(project):
+    project.write("library.py", LIBRARY + "#" * 200_000)
+    assert "compile 200 kB of Python" in str(project.run(*OWN)["notes"])
+    assert not [*project.files.rglob("library.*.pyc")]
+    compileall.compile_dir(project.files, quiet=1)
+    assert "bytecode" not in str(project.run(*OWN)["notes"])
+
+
 def test_what_has_other_effects_happens_in_the_run(project):
     project.write("install.sh", INSTALL + 'echo >>"$1/outside"')
-    project.write("library.py", LIBRARY + 'assert (f, "this gets a warning")')
     result = project.run(*OWN)
     assert (result["outcome"], result["cached"]) == ("passed", [])
     assert any("outside its directory" in note for note in result["notes"])
-    assert {"first", "SyntaxWarning:"} <= {*words_of(result)}
+    assert "first" in words_of(result)
     assert words_of(result)[-1] == words_of(result, "n2")[-1]
 
 

@@ -125,6 +125,19 @@ Registers open_for_appending(const Call& call, int flags) {
   return registers;
 }
 
+// Python opens __pycache__/NAME.cpython-VERSION.pyc before it compiles NAME.py. gong does not supply that file, because
+// it would bypass any import hook that rewrites the source.
+void note_missing_bytecode(Files& files, const Thread& thread) {
+  const FileName& name = thread.call.names[0];
+  if (thread.process->node.empty() || !is_cache(name.parent().last_part())) return;
+  const std::string file = name.last_part();
+  const FileName source{name.directory, name.parent().parent().path + file.substr(0, file.rfind(".cpython-")) + ".py"};
+  const std::optional<FileStatus> status = look_up(files, thread, source);
+  if (status && !status->is_on_disk && files.uncompiled.insert(source.path).second) {
+    files.uncompiled_bytes += status->real.stx_size;
+  }
+}
+
 Action on_open(World& world, Thread& thread) {
   const std::optional<FileStatus>& file = named_file(world, thread);
   const int flags = open_flags(thread);
@@ -132,7 +145,7 @@ Action on_open(World& world, Thread& thread) {
   if (flags & O_PATH) return proceed();
   // Only the kernel can tell whether a file on a disk is a named pipe.
   if (file && (file->is_on_disk || file->type() == S_IFIFO)) return open_named_pipe(world, thread, flags);
-  if (!file && !(flags & (O_WRONLY | O_RDWR | O_CREAT))) return open_missing_file(world, thread);
+  if (!file && !(flags & O_CREAT)) note_missing_bytecode(world.files, thread);
   if (!(flags & (file ? O_WRONLY | O_RDWR | O_TRUNC : O_CREAT))) return proceed();
   // The call waits for the holder of a lease.
   if (std::exchange(thread.call.was_attempted, false)) return block_and_retry(world, thread.call);

@@ -96,7 +96,8 @@ struct Files {
   uint64_t unnamed_files = 0;
   std::pair<FileId, std::vector<DirectoryEntry>> last_listing;
   Listings listings;
-  Descriptor compiler;                    // see bytecode.cpp
+  std::set<std::string> uncompiled;       // the Python sources that the nodes have imported without bytecode
+  uint64_t uncompiled_bytes = 0;          // their size
   Descriptor used_file;                   // receives the paths that programs name
   std::set<std::string> used_words;       // what it has received
   std::map<ino_t, FileWatcher> watchers;  // by the inode of the program's socket
