@@ -77,6 +77,8 @@ class Report(msgspec.Struct, frozen=True, kw_only=True):
     elapsed_ns: int
     problem: str | None = None
     """Why the supervisor had to end the run."""
+    is_hung: bool = False
+    """Whether the `problem` is an endless loop of the first process, which real time would have too."""
     difference: Difference | None = None
     programs: list[str] = []
     """The programs that were executed, and each of their arguments as a path."""
@@ -98,11 +100,6 @@ class Report(msgspec.Struct, frozen=True, kw_only=True):
     others_cpu_ns: dict[str, int] = {}
     marked_cpu_ns: int = 0
     """Real CPU times, which `gong.harness.virtual.usage` adds up."""
-
-    @property
-    def is_hung(self) -> bool:
-        """Whether the `problem` is an endless loop of the first process, which real time would have too."""
-        return "endless loop" in (self.problem or "")
 
     @property
     def why_unrepeatable(self) -> str | None:

@@ -70,6 +70,7 @@ std::string describe_run(const World& world, const std::string& problem, int sta
   report.add("uncompiled_bytes", std::to_string(world.files.uncompiled_bytes));
   report.add("elapsed_ns", std::to_string(world.now() - kStart));
   if (!problem.empty()) report.add("problem", quoted(problem));
+  if (world.is_hung) report.add("is_hung", "true");
   if (const auto& difference = world.trace.difference()) {
     Members place;
     place.add("step", std::to_string(difference->step));

@@ -80,7 +80,8 @@ struct World {
   std::vector<std::string> preempted;
   Traps traps;
   std::map<std::string_view, uint64_t> call_counts;
-  uint64_t stops = 0;  // of all kinds, apart from those that the watchdog causes
+  bool is_hung = false;  // whether an endless loop of the first process has ended the run
+  uint64_t stops = 0;    // of all kinds, apart from those that the watchdog causes
 
   // Returns the random numbers with this name. Drawing from one stream does not change any other.
   Random& stream(const std::string& name) { return streams.try_emplace(name, digest_of(name, seed)).first->second; }

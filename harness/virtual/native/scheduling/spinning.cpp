@@ -104,6 +104,7 @@ bool preempt(World& world, Thread& thread) {
   if (!spin.is_suspected && (overrun == 0 || is_in_vdso)) return false;
 
   if (thread.id == world.root && spun >= world.patience) {  // nothing else would end the run
+    world.is_hung = true;
     throw Refusal{thread.describe() + " has run for " + std::to_string(spun / kSecond) +
                   " s without a system call that waits, although the other threads had their turns. It may be in an "
                   "endless loop"};

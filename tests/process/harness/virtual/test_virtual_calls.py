@@ -216,10 +216,12 @@ def test_a_comparison_finds_the_first_step_that_differs(tools, tmp_path):
         ("message_queue", "calls mq_timedreceive, but virtual time lacks"),
     ],
 )
-def test_a_run_that_cannot_go_on_names_the_process_and_the_cause(tools, case, cause):
-    done = run(command(tools, case, patience=1))
+def test_a_run_that_cannot_go_on_names_the_process_and_the_cause(tools, tmp_path, case, cause):
+    done = run(command(tools, case, patience=1, report=tmp_path / "report"))
     assert done.returncode == REFUSED
-    assert f"process 2 (calls {case}) {cause}" in done.stderr
+    report = supervisor.read_report(tmp_path / "report")
+    assert f"process 2 (calls {case}) {cause}" in report.problem
+    assert report.is_hung == (case == "busy_loop")
 
 
 def test_a_computation_that_watches_the_clock_cannot_hang_a_run(tools):
