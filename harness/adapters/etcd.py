@@ -51,6 +51,9 @@ _AT_ONCE: Final = 128
 """The number of keys created per transaction, which is etcd's default limit."""
 _COMPACTION_BATCH: Final = "experimental-compaction-batch-limit"
 """Not every release has this flag."""
+_CATCH_UP: Final = "snapshot-catchup-entries"
+_CATCH_UP_DEFAULT: Final = 5000
+"""A member keeps so many entries before its snapshot, and sends those to a follower if they suffice."""
 _WATCH_S: Final = 0.25
 """How long a watch stays open. It first catches up with the past, and then follows new writes."""
 
@@ -391,10 +394,17 @@ class Varied(Configurable, System):
         return [*super().command(node), *flags]
 
     def environment(self, node: Node) -> Mapping[str, str]:
-        """Pass the limit on compactions. Unlike an unknown flag, an unknown variable is no error."""
+        """Pass the limits that some releases lack. They ignore an unknown variable, but not a flag."""
         del node
-        limit = (self.settings or {}).get(_COMPACTION_BATCH)
-        return {"ETCD_EXPERIMENTAL_COMPACTION_BATCH_LIMIT": limit} if limit else {}
+        settings, variables = self.settings or {}, {}
+        if limit := settings.get(_COMPACTION_BATCH):
+            variables["ETCD_EXPERIMENTAL_COMPACTION_BATCH_LIMIT"] = limit
+        count = str(settings.get("snapshot-count", ""))
+        # etcd refuses to start if it gets both a flag and its variable.
+        has_flag = any(_CATCH_UP in name for name in (*settings, *self.options))
+        if count.isdecimal() and int(count) < _CATCH_UP_DEFAULT and not has_flag:
+            variables["ETCD_EXPERIMENTAL_SNAPSHOT_CATCHUP_ENTRIES"] = count
+        return variables
 
     def compact(self, node: Node) -> None:
         """Discard all earlier revisions."""

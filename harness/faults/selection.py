@@ -20,7 +20,7 @@ from gong.harness.streams import stream
 ALL: Final = "all"
 SWARM: Final = "swarm"
 _NOT_DRAWN: Final = "the swarm did not draw it; use another --seed, or name the fault"
-_NO_TIME: Final = Obstacle("no time was left in the run for all kinds of fault", needs_time=True)
+NO_TIME: Final = Obstacle("no time was left in the run for all kinds of fault", needs_time=True)
 _NO_SUCCESS: Final = "no operation succeeded, and faults start only after the first success"
 
 
@@ -184,7 +184,7 @@ def never_injected(
     kinds: Iterable[str], stats: FaultStats, *, has_success: bool = True
 ) -> dict[str, str]:
     """Return the kinds that a run had chosen but did not inject, with the reason and the remedy."""
-    reason = _NO_TIME if has_success else _NO_SUCCESS
+    reason = NO_TIME if has_success else _NO_SUCCESS
     special = stats.not_injected if has_success else {}
     return {name: special.get(name, reason) for name in kinds if not stats.faults.get(name)}
 

@@ -12,7 +12,7 @@ from gong.harness.errors import InputError
 from gong.harness.planning.draft import fit_size
 from gong.harness.planning.memory import Experience
 from gong.harness.planning.options import PartialOptions, flags_of, without
-from gong.harness.planning.situation import situation_of
+from gong.harness.planning.situation import Situation, situation_of
 from gong.harness.planning.variation import VariedSystem, drafted
 
 _CONSTRAINTS: Final = (
@@ -57,8 +57,14 @@ def _if_valid(options: PartialOptions, system: VariedSystem) -> list[str] | None
         return None
 
 
-def possible_recipes(given: PartialOptions, system: VariedSystem) -> list[str]:
-    """Return the recipes that suit some size and some workload, with the most important first."""
+def omitted_faults(given: PartialOptions, system: VariedSystem) -> dict[str, str]:
+    """Return the faults that a search omits although its options allow them, each with the remedy."""
+    pairs = product(system.repertoire.table, _situations(given, system))
+    return {name: why for recipe, each in pairs for name, why in recipe.omitted(each).items()}
+
+
+def _situations(given: PartialOptions, system: VariedSystem) -> list[Situation]:
+    """Return a situation for each size and each workload."""
     draft = drafted(given | {"seed": 0}, system, Experience(number=0))
     sizes = [PartialOptions(replicas=size) for size in dict.fromkeys(draft.sizes)]
     workloads = [PartialOptions(workload=name) for name in dict.fromkeys(draft.workloads)]
@@ -67,6 +73,12 @@ def possible_recipes(given: PartialOptions, system: VariedSystem) -> list[str]:
         each = replace(draft, chosen=draft.chosen | size | workload)
         each = replace(each, chosen=each.chosen | fit_size(each))
         situations.append(situation_of(each, system.repertoire.mix))
+    return situations
+
+
+def possible_recipes(given: PartialOptions, system: VariedSystem) -> list[str]:
+    """Return the recipes that suit some size and some workload, with the most important first."""
+    situations = _situations(given, system)
     weights = {
         recipe.name: max(map(recipe.weight, suited))
         for recipe in system.repertoire.table

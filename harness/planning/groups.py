@@ -6,7 +6,7 @@ from gong.harness.cluster.network.interface import Ability
 from gong.harness.faults.fault import Kind, Need, Placement, Role
 
 _MOST_IMPORTANT: Final = (
-    *("kill-leader", "partition-leader", "pause-leader", "kill-all", "membership"),
+    *("kill-leader", "partition-leader", "pause-leader", "kill-all", "membership", "catching-up"),
     *("kill", "partition-one", "pause", "power-cut-all", "power-cut", "crash-points"),
 )
 
@@ -14,6 +14,11 @@ _MOST_IMPORTANT: Final = (
 def importance(name: str) -> int:
     """Return the rank of a kind of fault in a short search. The most important kind has 0."""
     return _MOST_IMPORTANT.index(name) if name in _MOST_IMPORTANT else len(_MOST_IMPORTANT)
+
+
+def is_important(name: str) -> bool:
+    """Return whether a kind of fault has a rank of its own."""
+    return name in _MOST_IMPORTANT
 
 
 def hits_elections(kind: Kind) -> bool:

@@ -1,6 +1,6 @@
 """The form of a recipe, and of a table of them. `gong.harness.planning.recipes` has the tables."""
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Final, NamedTuple, TypeAlias
 
@@ -52,6 +52,8 @@ class Recipe:
     named: Callable[[Situation], Sequence[Kind]] = lambda _: ()
     named_max: int = 1
     """The named faults that the recipe can inject, and how many of them one run of a search gets."""
+    omitted: Callable[[Situation], Mapping[str, str]] = lambda _: {}
+    """The faults that the recipe omits although the options allow them, each with the remedy."""
 
     def suits(self, situation: Situation) -> bool:
         """Return whether the system, the machine and the user's options allow such a run."""

@@ -355,7 +355,9 @@ def _totals(result: RunResult, search: Searched, *, is_verbose: bool) -> Iterato
         yield "virtual time", f"{search.virtual_seconds:,.0f} s"
     yield "operations", _operations(result)
     if result.faults:
-        steps = f"; {search.injections:,} injections" if search.injections > search.faults else ""
+        steps = ""
+        if search.injections > search.faults:
+            steps = f"; they consisted of {search.injections:,} kills, cuts and other actions"
         yield "faults", _faults(result, is_verbose=is_verbose) + steps
     if changes := result.leader_changes:
         yield "leader", f"changed {times(changes)}"

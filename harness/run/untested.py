@@ -3,12 +3,13 @@
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Final
 
+from gong.harness.faults.selection import NO_TIME
 from gong.harness.formatting.plurals import count_of
-from gong.harness.planning.groups import importance
+from gong.harness.planning.groups import importance, is_important
 from gong.harness.planning.memory import FAULT, RECIPE, untried_values
 from gong.harness.run.result import RunResult
 
-_KINDS_MAX, _RECIPES_MAX, _PARTS_MAX = 3, 2, 4
+_KINDS_MIN, _KINDS_MAX, _RECIPES_MAX, _PARTS_MAX = 3, 6, 2, 4
 _POINTS: Final = {"crash_points": "crash point", "events": "event"}
 """The fields of a result that count the points which a run has seen and tried."""
 
@@ -30,6 +31,15 @@ def ruled_out_line(ruled_out: Mapping[str, str], *, is_whole: bool) -> str:
         f"{', '.join(recipes) if is_whole else _first_recipes(recipes)} (by {flags})"
         for flags, recipes in by_flags.items()
     )
+
+
+def skipped_in_search(result: RunResult) -> dict[str, str]:
+    """Return the faults that a run has left out, except those that just wait for a later run."""
+    return {
+        name: why
+        for name, why in result.faults_skipped.items()
+        if not (why.startswith(NO_TIME) and f"{FAULT}: {name}" in result.choices)
+    }
 
 
 def _first_recipes(recipes: Sequence[str]) -> str:
@@ -63,19 +73,19 @@ def _faults(result: RunResult, missing: list[str]) -> str:
     bases = dict.fromkeys(name.partition(":")[0] for name in missing)
     kinds = [each for each in bases if each not in injected]
     if kinds:
-        named = _most_important_first(kinds, result.faults_skipped)[:_KINDS_MAX]
+        named = _most_important(kinds, result.faults_skipped)
         return f"{', '.join(named)} and other faults"
     return "faults at some targets" if missing else "other kinds of fault"
 
 
-def _most_important_first(kinds: list[str], reasons: Mapping[str, str]) -> list[str]:
-    """Begin with one kind for each reason, so that a single node does not hide a lack of FUSE."""
-    plain_first = sorted(kinds, key=lambda kind: "-" in kind)  # `kill` says more than `kill-all`
-    # A search could have injected the kinds that have no reason.
-    plain_first.sort(key=lambda kind: (1, 0) if kind in reasons else (0, importance(kind)))
-    best_for_reason: dict[str | None, str] = {}
-    for kind in plain_first:
-        best_for_reason.setdefault(reasons.get(kind), kind)
-    best = [kind for kind in kinds if kind in best_for_reason.values()]
-    best.sort(key=lambda kind: kind in reasons)
-    return best + [kind for kind in plain_first if kind not in best]
+def _most_important(kinds: list[str], reasons: Mapping[str, str]) -> list[str]:
+    """Prefer one kind for each reason, so that a single node does not hide a lack of FUSE."""
+    # A search could have injected the kinds that have no reason. Plain names say more than others.
+    ranked = sorted(kinds, key=lambda kind: (importance(kind), kind in reasons, "-" in kind))
+    best_for_reason: dict[str, str] = {}
+    for kind in ranked:
+        best_for_reason.setdefault(reasons.get(kind, kind), kind)
+    best = [*best_for_reason.values()]
+    count = min(max(_KINDS_MIN, sum(map(is_important, best))), _KINDS_MAX)
+    preferred = sorted(ranked, key=lambda kind: (not is_important(kind), kind not in best))
+    return sorted(preferred[:count], key=ranked.index)

@@ -12,7 +12,7 @@ from gong.harness.adapters.catalogue import MAELSTROM
 from gong.harness.errors import InputError, as_input_error
 from gong.harness.faults.exclusions import effects_of
 from gong.harness.faults.selection import needs_virtual_time, requested
-from gong.harness.planning.constraints import ruled_out
+from gong.harness.planning.constraints import omitted_faults, ruled_out
 from gong.harness.planning.faults import registry_for
 from gong.harness.planning.memory import recipe_of
 from gong.harness.planning.options import OPTIONS, PartialOptions, RunOptions, flags_of, without
@@ -51,6 +51,8 @@ class Trial:
     image_ids: tuple[tuple[str, str], ...] = ()
     ruled_out: dict[str, str] = field(default_factory=dict)
     """The recipes that no run can have, each with the flags that are the cause."""
+    faults_skipped: dict[str, str] = field(default_factory=dict)
+    """The faults that no recipe injects into this system unasked, each with the remedy."""
     recipe_for: Callable[[Job], str | None] = lambda _: None
     """Returns the recipe that a new run will choose."""
     retries: list[Retry] = field(default_factory=list)
@@ -83,6 +85,8 @@ def try_out(job: Job, stored: Mapping[Path, StoredFailure], test: Test | None = 
     )
     if chosen.get("vary"):
         trial.ruled_out.update(ruled_out(given, system, is_virtual=trial.is_virtual))
+        search = given | {"virtual_time": trial.is_virtual}
+        trial.faults_skipped.update(omitted_faults(search, system))
     # A test that has no failures under its name may have been renamed, so it tries all that suit it.
     own = {path: failure for path, failure in stored.items() if failure.test == origin.test}
     for path, failure in (own or stored).items():

@@ -267,7 +267,9 @@ class Search:
             elif retry.outcomes:
                 last.append(f"{retry.source} was not tested: {retry.why_untested()}")
         found = [*found, *map(Found.warning, last), *map(Found.note, notes)]
-        result = replace(result, search=searched).with_findings(found).warning_first(*first)
+        omitted = {k: v for k, v in self.trial.faults_skipped.items() if k not in self.tally.faults}
+        result = replace(result, search=searched, faults_skipped=result.faults_skipped | omitted)
+        result = result.with_findings(found).warning_first(*first)
         return result if result.outcome == "failed" else self._with_answer(result)
 
     def _with_answer(self, result: RunResult) -> RunResult:

@@ -39,6 +39,7 @@ from gong.harness.run.result import (
 from gong.harness.run.set_up.producing import SET_UP_PREFIX
 from gong.harness.run.stored.directory import RunDirectory
 from gong.harness.run.supervised.child import read_progress
+from gong.harness.run.untested import skipped_in_search
 from gong.harness.search.cpu_meter import CpuMeter
 from gong.harness.search.known import KnownInRuns
 from gong.harness.search.remarks import Remarks
@@ -227,7 +228,7 @@ class Tally:
         self._cached = tuple(dict.fromkeys((*self._cached, *result.cached)))
         self._totals.add(result)
         self._known.add(result)
-        self._skipped |= result.faults_skipped
+        self._skipped |= skipped_in_search(result)
         self._assertions = (
             dict.fromkeys(result.unsatisfied, False)
             | self._assertions

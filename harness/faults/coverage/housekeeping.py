@@ -48,6 +48,11 @@ class Survey:
     """The limit on the writes of the survey, if a search has chosen one."""
     maintenance: Sequence[str] = ()
     """The adapter's methods of maintenance. A subclass with another client inherits none."""
+    maintained: set[str] = field(default_factory=set)
+    maintenance_errors: dict[str, str] = field(default_factory=dict)
+    """The methods that a drill has called with success, and the last error of each that has failed."""
+    presumes_snapshots: bool = False
+    """Whether a drill has run that tests little unless the server takes and sends snapshots."""
     victim: int = 0
 
     def causes(self) -> dict[str, list[Cause]]:

@@ -107,6 +107,7 @@ class CatchingUp(Drill):
         """The nodes with which the victim has formed a majority in order to catch up."""
         self._behind: list[int] = []
         cluster.count_effect(0)
+        cluster.stats.survey.presumes_snapshots = True
         with trio.move_on_at(cluster.deadline):
             async with trio.open_nursery() as self._retries:
                 await super().perform_trial(cluster, random)

@@ -60,7 +60,9 @@ class Work:
         elif work in cluster.stats.survey.maintenance:  # the adapter may have changed since
             try:
                 await cluster.maintain(work, self.victim)
+                cluster.stats.survey.maintained.add(work)
             except StartError as error:
+                cluster.stats.survey.maintenance_errors[work] = str(error)
                 cluster.note("maintenance-failed", self.victim, reason=str(error))
 
     async def write(self, count: int, random: Random) -> None:

@@ -105,10 +105,24 @@ def thin_quorums(faults: Sequence[str], situation: Situation) -> PartialOptions:
 
 def of_snapshots(situation: Situation) -> list[str] | None:
     """Require keys that the drill may own, and an adapter that says how to get snapshots."""
-    drill, declared = situation.registry["catching-up"], situation.draft.declared
-    has_snapshots = declared is not None and (declared.maintenance or declared.settings)
-    is_useful = has_snapshots and with_keys(situation) and drill in situation.allowed
+    drill = situation.registry["catching-up"]
+    is_useful = drill in situation.allowed and not without_snapshots(situation)
     return [drill.name] if is_useful or drill in situation.named else None
+
+
+def without_snapshots(situation: Situation) -> dict[str, str]:
+    """Return the drill with a remedy if the options allow it, but the test lacks something for it."""
+    drill, declared = situation.registry["catching-up"], situation.draft.declared
+    if drill in situation.named or drill not in situation.allowed:
+        return {}
+    remedy = f"to test snapshots, pass --faults all,{drill.name}"
+    if declared is None:
+        return {drill.name: remedy}
+    if not (declared.maintenance or declared.settings):
+        remedy = "the adapter must declare `varied_maintenance` or `varied_settings` that cause snapshots"
+    elif with_keys(situation):
+        return {}
+    return {drill.name: remedy}
 
 
 def catching_up(faults: Sequence[str], situation: Situation) -> PartialOptions:

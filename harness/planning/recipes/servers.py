@@ -3,7 +3,7 @@
 from collections.abc import Sequence
 from dataclasses import replace
 from functools import partial
-from typing import Final
+from typing import Any, Final
 
 from gong.harness.faults.fault import Kind, Need, Placement, Role
 from gong.harness.faults.selection import is_left_out
@@ -177,10 +177,23 @@ def _with_crashes_and_an_outage(faults: Sequence[str], situation: Situation) -> 
     return names
 
 
+def _around(name: str, weights: Weights, *, fault: str, **fields: Any) -> Recipe:  # noqa: ANN401
+    """Return the recipe for one kind of fault, which the test may allow or else name."""
+
+    def named(run: Situation) -> list[Kind]:
+        return drills.named(fault)(run) if run.spreads_named and not run.allows(fault) else []
+
+    def faults(run: Situation) -> list[str] | None:
+        return [fault] if run.allows(fault) or named(run) else None
+
+    return Recipe(name, weights, faults=faults, named=named, **fields)
+
+
 _swarm: Final = partial(Recipe, conflicts=(), named=added)
 """Such a run injects a few kinds densely. A fault that the user has added to `all` joins them."""
 
 # The weights are for a cluster with a leader, one without, a single node, and transactions.
+# A weight of 0 means that the recipe runs only in the opening, if it is part of that.
 # fmt: off
 _OF_ALL_SERVERS: Final[Sequence[Recipe]] = (
     # Bugs that the user suspects. A run has time for about three faults and their failovers.
@@ -191,7 +204,7 @@ _OF_ALL_SERVERS: Final[Sequence[Recipe]] = (
     Recipe("kills and partitions",    Weights( 0,  0,  0,  0),
            faults=_kill_and_partition, load=_first_load, conflicts=()),
     # A bug that one kind of fault reveals at once. The recipe retires when it has tried each kind.
-    Recipe("untried faults",          Weights(50, 20, 15,  8),
+    Recipe("one of each fault",       Weights(50, 20, 15,  8),
            faults=_untried, load=_load_for_untried, schedule=schedules.in_their_order,
            requires=lambda run: run.choices.memory.number is not None, conflicts=()),
     # A forgotten vote. Few requests are sent, because each repairs the logs.
@@ -208,7 +221,7 @@ _OF_ALL_SERVERS: Final[Sequence[Recipe]] = (
     # A snapshot that lacks something, has too much, or is installed wrongly.
     Recipe("catching up",             Weights(14,  4,  1,  1),
            faults=drills.of_snapshots, load=drills.catching_up, named=drills.named("catching-up"),
-           length_min_s=20),
+           length_min_s=20, omitted=drills.without_snapshots),
     # Bugs in recovery and in the handling of disk errors, which other replicas would hide.
     Recipe("sole witness",            Weights(10, 21, 30,  8),
            faults=partial(drills.of_storage, "sole-witness"), load=drills.sole_witness,
@@ -255,25 +268,25 @@ _OF_ADAPTERS: Final = (
            load=_with_housekeeping(rate=(30, 50), length_s=10, clients=(4,), keys=(2, 3, 5),
                                    maintenance="stalls in", maintenance_interval_s=0.1)),
     # A race between two locks. Requests cost CPU time and stalls do not, so the rate is moderate.
-    Recipe("lock races",              Weights( 7,  7, 10, 23),
-           faults=only("stall-locks"), load=_for_stalls(rate=(80, 160), length_s=10)),
+    _around("lock races",             Weights( 7,  7, 10, 23),
+           fault="stall-locks", load=_for_stalls(rate=(80, 160), length_s=10)),
     # Races between requests, and anomalies of isolation. Many clients use few keys at once.
     Recipe("contention",              Weights( 5,  5,  7, 26),
            faults=_stalls_if_allowed, load=_contention, conflicts=(*TIMING, "rate")),
     # Code that presumes that a thread runs in time, such as one that renews a lease.
-    Recipe("starvation",              Weights( 3,  3,  5,  2),
-           faults=only("starve-thread"), load=replace(_USUAL, rate=(20, 60), length_s=(10, 20))),
+    _around("starvation",             Weights( 3,  3,  5,  2),
+           fault="starve-thread", load=replace(_USUAL, rate=(20, 60), length_s=(10, 20))),
     # State that other nodes let expire while one is down, such as the log that it needs.
-    Recipe("long outage",             Weights( 3,  3,  0,  2),
-           faults=only("kill-for-minutes"), load=replace(_USUAL, rate=(20, 60), length_s=8),
+    _around("long outage",            Weights( 3,  3,  0,  2),
+           fault="kill-for-minutes", load=replace(_USUAL, rate=(20, 60), length_s=8),
            requires=lambda run: run.options.replicas > 1),
     # A compaction that loses data or brings old values back, even without a fault.
     Recipe("bulk data",               Weights( 3,  3, 12,  2),
            faults=only("kill-after-bulk"), load=drills.bulk_data,
            requires=lambda run: run.options.workload in drills.with_keys(run), length_min_s=15),
     # Races in a driver or its cache, and between the statements of different transactions.
-    Recipe("slow clients",            Weights( 2,  2,  3, 14),
-           faults=only("stall-clients"), load=_for_stalls(rate=(80, 160), length_s=6),
+    _around("slow clients",           Weights( 2,  2,  3, 14),
+           fault="stall-clients", load=_for_stalls(rate=(80, 160), length_s=6),
            requires=_has_several_calls),
     # A transaction or a session that stays open during maintenance, a crash or a failover.
     Recipe("paused clients",          Weights( 2,  2,  3,  9),
@@ -294,7 +307,7 @@ FOR_DATABASES: Final = Repertoire(
     steps=(draw_size, draw_mix, draw_workload, draw_settings, fit_size),
     table=(*_OF_ALL_SERVERS, *_OF_ADAPTERS),
     opening=("kills and partitions", "racing writes"),
-    opening_with_leader=("untried faults", "elections", "thin quorums"),
+    opening_with_leader=("one of each fault", "elections", "thin quorums"),
 )
 FOR_PROTOCOLS: Final = replace(
     FOR_DATABASES, steps=(draw_size, draw_mix, fit_size), table=_OF_ALL_SERVERS

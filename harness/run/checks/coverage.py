@@ -57,6 +57,7 @@ def check_coverage(run: EndedRun) -> Iterator[Finding]:
     )
     has_served_by = "served_by" in dir(run.observed.client)
     gaps = run_warnings(run.timeline, has_served_by=has_served_by, topology=run.topology)
+    yield from drill_warnings(options, stats)
     yield from (*gaps, *effect_warnings(options, stats, run.more_time))
     for at, why in stats.missed.items():
         text = advised(why, run.more_time)
@@ -144,6 +145,28 @@ def effect_warnings(options: RunOptions, stats: FaultStats, more_time: str) -> l
         *_weak_kills(options, stats),
     )
     return [*gaps, *findings(Level.WARNING, warnings, UNLESS_FAILED)]
+
+
+def drill_warnings(options: RunOptions, stats: FaultStats) -> Iterator[Finding]:
+    """Say which maintenance has always failed in a drill, and that snapshots may be untested."""
+    survey = stats.survey
+    for name, why in survey.maintenance_errors.items():
+        # A drill that aims at crash points makes the maintenance fail on purpose.
+        if name not in survey.maintained and not survey.points.get(name):
+            text = f"the maintenance {name} never succeeded in the drill: {why}"
+            yield Finding(Level.WARNING, text, UNLESS_FAILED)
+    if not survey.presumes_snapshots:
+        return
+    text = "gong cannot see whether a follower was sent a snapshot or only the log"
+    if survey.maintenance or options.settings:
+        text += "; look for that in the servers' logs"
+        yield _gap_in("snapshots", text, "whether a snapshot was sent")
+    else:
+        text += (
+            ", and did nothing to cause one; declare `varied_maintenance` that takes a snapshot, "
+            "and make the server keep a short log"
+        )
+        yield _gap_in("snapshots", text, "snapshots, unless the server took them by itself")
 
 
 def _gap_in(fault: str, text: str, untested: str) -> Finding:

@@ -21,6 +21,7 @@ from gong.harness.planning.memory import recipe_of
 from gong.harness.report.assembly import is_foreign_page
 from gong.harness.run.result import RunResult
 from gong.harness.run.stored.directory import new_directory
+from gong.harness.run.untested import skipped_in_search
 from gong.harness.search.cpu_meter import CpuMeter
 from gong.harness.search.planning import Trial
 from gong.harness.search.record.contents import (
@@ -67,6 +68,7 @@ class Recorder:
         )
         self.record.warnings = [*map(self._text, self.warnings)]
         self.record.ruled_out = trial.ruled_out
+        self.record.faults_skipped |= trial.faults_skipped
 
     def _read_or_set_aside(self, test: str) -> Record | None:
         file, page = self._folder / RECORD_FILE, self._folder / PAGE_FILE
@@ -119,7 +121,7 @@ class Recorder:
         for subject, point, tries in points_of(result):
             counted = tries if has_verdict else dict.fromkeys(tries, 0)
             record.add_point(subject, self._text(point), counted)
-        for name, why in result.faults_skipped.items():
+        for name, why in skipped_in_search(result).items():
             record.faults_skipped[self._text(name)] = self._text(why)
         if has_verdict:
             chosen = [self._text(name) for name, was_made in result.choices.items() if was_made]

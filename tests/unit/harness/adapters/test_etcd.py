@@ -123,3 +123,18 @@ def test_a_watch_from_a_compacted_revision_fails(monkeypatch) -> None:
     stream = f'{{"result":{{{HEADER},"canceled":true,"compact_revision":"3"}}}}\n'
     with answered(monkeypatch, etcd, response(stream)), pytest.raises(Declined, match="compacted"):
         etcd.Client("server:1").watch_range({"revision": 2})
+
+
+@pytest.mark.parametrize(
+    ("settings", "kept"),
+    [
+        ({}, None),
+        ({"snapshot-count": "10"}, "10"),
+        ({"snapshot-count": "100000"}, None),
+        ({"snapshot-count": "10", "experimental-snapshot-catchup-entries": "5"}, None),
+    ],
+)
+def test_frequent_snapshots_also_shorten_the_log_for_followers(settings, kept) -> None:
+    system = etcd.Varied()
+    system.use_settings(settings)
+    assert system.environment(None).get("ETCD_EXPERIMENTAL_SNAPSHOT_CATCHUP_ENTRIES") == kept

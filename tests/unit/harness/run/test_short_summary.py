@@ -66,7 +66,14 @@ def test_a_pass_names_a_fault_for_each_reason_to_leave_faults_out():
     skipped = dict.fromkeys(["slow", "lag", "lose"], "one node") | {"power-cut": "no FUSE"}
     skipped |= {"membership": "no method", "upgrade": "one version"}
     result = RunResult(outcome="passed", run="runs/x", faults={"kill": 1}, faults_skipped=skipped)
-    assert "not tested   slow, power-cut, membership and other faults" in summary(result)
+    assert "not tested   membership, power-cut, slow and other faults" in summary(result)
+
+
+def test_minor_faults_with_reasons_of_their_own_do_not_hide_important_ones():
+    skipped = {"lose": "a", "duplicate": "b", "reorder": "c", "membership": "d"}
+    skipped |= dict.fromkeys(["power-cut", "partition-one"], "no time")
+    result = RunResult(outcome="passed", run="runs/x", faults={"kill": 1}, faults_skipped=skipped)
+    assert "not tested   membership, partition-one, power-cut and other" in summary(result)
 
 
 def test_a_pass_names_the_differences_from_its_compose_file():

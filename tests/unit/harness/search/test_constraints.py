@@ -9,6 +9,7 @@ import trio
 
 from gong import Test as Definition
 from gong.harness.adapters.catalogue import MAELSTROM_TEST
+from gong.harness.faults.selection import NO_TIME
 from gong.harness.planning.memory import with_injected
 from gong.harness.run.job import Job
 from gong.harness.run.preparation import prepare_job
@@ -75,7 +76,7 @@ def test_a_pass_names_its_most_important_gaps_first(prepared, gong):
     text = " ".join(gong(*SEARCH, "--time=2.5", "--virtual-time").out.split())
     assert "ruled out" not in text
     assert "not tested pause-leader, " in text
-    assert "and other faults; untried faults, elections and " in text
+    assert "and other faults; one of each fault, elections and " in text
 
 
 def test_options_that_are_valid_only_together_do_not_keep_a_search_from_starting(prepared, gong):
@@ -101,3 +102,33 @@ def test_concurrent_runs_neither_repeat_nor_skip_a_recipe(prepared, gong):
     assert len(names) == 8
     assert {"kills and partitions", "elections", "thin quorums", "catching up"} <= {*names}
     assert len({*names}) >= 7
+
+
+@pytest.mark.parametrize(
+    ("name", "faults", "is_told"),
+    [("Server", "all", True), ("Server", "all,-catching-up", False), ("Cluster", "all", False)],
+)
+def test_a_search_says_what_an_adapter_lacks_for_snapshots(prepared, gong, name, faults, is_told):
+    system = f"--system={varied_systems.__file__}:{name}"
+    words = "search", system, f"--faults={faults}", "--time=0.1", "--seed=1", "--jobs=1"
+    assert ("catching-up" in gong(*words).out) == is_told
+    page = Path(json.loads(gong(*words, "--json").out)["search"]["page"]).read_text()
+    assert ("must declare <code>varied_maintenance</code>" in page) == is_told
+
+
+@pytest.mark.parametrize("faults", ["all,stall-locks,-pause", "stall-locks"])
+def test_a_named_fault_keeps_the_recipe_that_is_made_for_it(prepared, gong, faults):
+    done = gong(*SEARCH, "--time=20", f"--faults={faults}", "--json")
+    assert {"lock races", "starvation"} & {*json.loads(done.out)["search"]["ruled_out"]} == {
+        "starvation"
+    }
+    run = next(run for run in prepared if recipe(run) == "lock races")
+    assert run.options.named_faults == (*run.kinds,) == ("stall-locks",)
+
+
+def test_a_fault_that_has_only_missed_a_run_is_untried_and_gets_no_advice(runs, gong):
+    skipped = {"lag": f"{NO_TIME}; raise --time-limit"}
+    runs.fields = lambda _: {"faults_skipped": skipped, "choices": {"fault: lag": False}}
+    out = gong(*SEARCH, "--time=0.05", "--json").out
+    assert "raise --time-limit" not in out + Path(json.loads(out)["search"]["page"]).read_text()
+    assert "fault: lag" in "".join(json.loads(out)["notes"])
