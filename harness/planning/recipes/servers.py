@@ -307,7 +307,14 @@ FOR_DATABASES: Final = Repertoire(
     steps=(draw_size, draw_mix, draw_workload, draw_settings, fit_size),
     table=(*_OF_ALL_SERVERS, *_OF_ADAPTERS),
     opening=("kills and partitions", "racing writes"),
-    opening_with_leader=("one of each fault", "elections", "thin quorums"),
+    # A run of elections has one kind of fault, and new leaders must be both killed and partitioned.
+    opening_with_leader=(
+        "one of each fault",
+        "elections",
+        "thin quorums",
+        "catching up",
+        "elections",
+    ),
 )
 FOR_PROTOCOLS: Final = replace(
     FOR_DATABASES, steps=(draw_size, draw_mix, fit_size), table=_OF_ALL_SERVERS
