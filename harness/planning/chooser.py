@@ -5,7 +5,8 @@ next run goes to the recipe that has had the least CPU time for its weight. A co
 its recipe wait, and a cheap recipe gets many runs.
 
 The choice has no randomness. Concurrent runs still differ, because the search tells each the recipes of
-the runs in progress, which count at their estimated cost.
+the runs in progress, which count at their estimated cost. A search on other machines does not know those
+recipes, so its runs are drawn at random after the opening.
 """
 
 from collections import Counter
@@ -32,9 +33,12 @@ def choose(repertoire: Repertoire, situation: Situation) -> Recipe:
 
     if memory.number is None:
         (chosen,) = choices.random.choices(list(weights), list(weights.values()))
+    elif None in memory.in_progress:
+        due = _owing(weights, situation) or next(iter(opening[memory.number :]), None)
+        chosen = due or _drawn(opening, weights, situation)
     else:
         spent = dict(memory.spent)
-        for name in memory.in_progress:
+        for name in filter(None, memory.in_progress):
             before = spent.get(name, Spent())
             spent[name] = before.plus(before.mean_s or _average_s(spent))
         chosen = _owing(weights, situation) or _next(opening, weights, spent, situation)
@@ -49,6 +53,18 @@ def _owing(weights: Mapping[Recipe, float], situation: Situation) -> Recipe | No
     owing = (r for r in weights if any(not tries[kind.name] for kind in r.named(situation)))
     first = next(owing, None)
     return None if first and first.name in running else first
+
+
+def _drawn(
+    opening: Sequence[Recipe], weights: Mapping[Recipe, float], situation: Situation
+) -> Recipe:
+    """Draw a recipe, so that each can expect its share of the CPU time, and the opening is completed."""
+    spent = situation.choices.memory.spent
+    shares = {**weights, **{r: max(weights.values()) for r in opening if r.name not in spent}}
+    odds = [
+        w / (spent.get(r.name, Spent()).mean_s or _average_s(spent) or 1) for r, w in shares.items()
+    ]
+    return situation.choices.random.choices(list(shares), odds)[0]
 
 
 def _next(

@@ -64,8 +64,8 @@ class Experience:
     costs: Costs = field(default_factory=Costs)
     spent: Mapping[str, Spent] = field(default_factory=dict)
     """The finished runs of each recipe."""
-    in_progress: Sequence[str] = ()
-    """The recipes of the runs that have not finished."""
+    in_progress: Sequence[str | None] = ()
+    """The recipes of the runs that have not finished, with None for each that is unknown."""
     drills: Mapping[str, Mapping[int, LastDrill]] = field(default_factory=dict)
     """The last run of each drill, by its recipe and its number of nodes."""
     earlier_choices: frozenset[str] = frozenset()

@@ -1,7 +1,7 @@
 """Decide, before the first run, how a search runs and which stored failures apply to its test."""
 
 from collections.abc import Callable, Mapping
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, fields
 from functools import partial
 from pathlib import Path
 from typing import Final
@@ -53,10 +53,16 @@ class Trial:
     """The recipes that no run can have, each with the flags that are the cause."""
     faults_skipped: dict[str, str] = field(default_factory=dict)
     """The faults that no recipe injects into this system unasked, each with the remedy."""
-    recipe_for: Callable[[Job], str | None] = lambda _: None
-    """Returns the recipe that a new run will choose."""
+    recipe_for: Callable[[Job], str | None] | None = None
+    """Returns the recipe that a new run will choose, if this process has loaded the system."""
     retries: list[Retry] = field(default_factory=list)
     warnings: list[str] = field(default_factory=list)
+
+    def __reduce__(self) -> tuple[Callable[[], "Trial"], tuple[()]]:
+        """Leave `recipe_for` on a Dask worker, because it holds the user's classes."""
+        values = {each.name: getattr(self, each.name) for each in fields(self)}
+        del values["recipe_for"]
+        return partial(Trial, **values), ()
 
 
 def try_out(job: Job, stored: Mapping[Path, StoredFailure], test: Test | None = None) -> Trial:

@@ -66,7 +66,7 @@ class Search:
     """Why the search has given up virtual time."""
     _compared: set[str] = field(default_factory=set)
     """The signs for which a run has been repeated in real time."""
-    _recipes: dict[int, str] = field(default_factory=dict)
+    _recipes: dict[int, str | None] = field(default_factory=dict)
     """The recipes of the runs in progress, by their seeds."""
     _numbers: Iterator[int] = field(default_factory=count)
     _comparing: trio.Lock = field(default_factory=trio.Lock)
@@ -156,8 +156,8 @@ class Search:
             job = retry.next_job(job)
         else:
             job = self._with_experience(job)
-            if self.jobs > 1 and (recipe := self.trial.recipe_for(job)):
-                self._recipes[seed] = recipe
+            if self.jobs > 1:
+                self._recipes[seed] = self.trial.recipe_for(job) if self.trial.recipe_for else None
         job = dataclasses.replace(job, report="never")
         result = await self._perform(job, out)
         self._recipes.pop(seed, None)

@@ -1,6 +1,7 @@
 """What a search does with named faults, and what it says about the kinds of run that it omits."""
 
 import json
+import pickle  # noqa: TID251 - Dask returns results in this form
 import sys
 from pathlib import Path
 
@@ -102,6 +103,18 @@ def test_concurrent_runs_neither_repeat_nor_skip_a_recipe(prepared, gong):
     assert len(names) == 8
     assert {"kills and partitions", "elections", "thin quorums", "catching up"} <= {*names}
     assert len({*names}) >= 7
+
+
+def test_runs_differ_even_if_the_search_cannot_load_the_system(prepared, gong, monkeypatch):
+    def on_a_worker(job, stored):
+        trial = pickle.loads(pickle.dumps(try_out(job, stored)))
+        assert trial.recipe_for is None
+        return trial
+
+    monkeypatch.setattr("gong.harness.cli.search.try_out", on_a_worker)
+    gong(*SEARCH, "--jobs=4", "--time=2.5", "--virtual-time")
+    names = {*map(recipe, prepared)}
+    assert {"kills and partitions", "elections", "thin quorums", "catching up"} <= names
 
 
 @pytest.mark.parametrize(
