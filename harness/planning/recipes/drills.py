@@ -119,7 +119,10 @@ def without_snapshots(situation: Situation) -> dict[str, str]:
     if declared is None:
         return {drill.name: remedy}
     if not (declared.maintenance or declared.settings):
-        remedy = "the adapter must declare `varied_maintenance` or `varied_settings` that cause snapshots"
+        remedy = (
+            "the adapter must declare `varied_maintenance` or `varied_settings` "
+            "that cause snapshots"
+        )
     elif with_keys(situation):
         return {}
     return {drill.name: remedy}
