@@ -234,7 +234,12 @@ class ShardClient:
             try:
                 answer = await self._attempt(request, deadline, overloads)
             except (CannotConnect, ConnectionLost, trio.TooSlowError) as error:
-                last_problem = unreached = str(error)
+                # An attempt that the deadline has cut short must not hide why the others failed.
+                is_cut_short = attempts > 1 and trio.current_time() >= deadline
+                last_problem = (
+                    f"{error}; before that: {last_problem}" if is_cut_short else str(error)
+                )
+                unreached = str(error)
                 may_be_executed = may_be_executed or not isinstance(error, CannotConnect)
                 distrusts = distrusts + 1 if isinstance(error, Distrust) else 0
                 if distrusts and distrusts >= self._router.known:

@@ -185,8 +185,8 @@ async def test_a_deadline_that_cuts_an_attempt_short_does_not_make_the_next_ones
         network.serve(A, say_nothing),
         open_client(shards=[[A]], protocol="multipaxos", timeout_s=2.5) as client,
     ):
-        for _ in range(2):  # after 1 s another replica is asked, then after 2 s
-            with pytest.raises(Rejected, match=r"the request timed out \(attempts: 2\)"):
+        for s in (1, 2):  # after 1 s another replica is asked, then after 2 s
+            with pytest.raises(Rejected, match=rf"timed out; before that: .* {s} s \(attempts: 2"):
                 await client.execute(b"x")
 
 
