@@ -90,9 +90,8 @@ def confirmed(
         if flaw is not None and is_valid is False and unshrunk is not None:
             verdict = replace(verdict, counterexample=unshrunk)  # only the shrinking was wrong
         elif is_traced and flaw is None and is_valid is None and not is_proved:
-            return _as_suspicion(
-                replace(verdict, counterexample=unshrunk or found), operations, model
-            )
+            verdict = replace(verdict, counterexample=unshrunk or found)
+            return _as_suspicion(verdict, operations, model, meter.rest().exhausted())
         elif flaw is not None:
             return Undecided(_refutation(flaw, model, declared), verdict.statistics)
         is_proved = is_proved or is_valid is False
@@ -106,9 +105,9 @@ def _is_traced(found: Counterexample | None) -> bool:
 
 
 def _as_suspicion(
-    verdict: NotLinearizable, operations: Sequence[Operation], model: Model
+    verdict: NotLinearizable, operations: Sequence[Operation], model: Model, limit: str | None
 ) -> Undecided:
-    """Report a proof from a trace that the verifier has not confirmed."""
+    """Report an unconfirmed proof from a trace, and the check's limit if it has reached one."""
     found, model = verdict.counterexample, model.reading(operations)
     part = _object_of(found, operations, model)
     part = [o for o in part if o.outcome is not Outcome.FAILED]
@@ -125,6 +124,7 @@ def _as_suspicion(
     )
     hard = replace(hard_key(part, found.operation, is_ordered_before=False), suspicion=suspicion)
     reason = "gong found a proof in the source of `step`, but its verifier could not confirm it"
+    reason += f" before {limit}" if limit else ""
     # The check has stopped at this key, so nothing is known about the others.
     return Undecided(reason, replace(verdict.statistics, partitions=1), hard_keys=(hard,))
 

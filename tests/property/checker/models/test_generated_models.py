@@ -61,8 +61,10 @@ def assert_known_verdicts(generated, rng, engine, **shape):
         (generated.with_impossible_read(correct, rng), NotLinearizable),
     ):
         verdict = checked(history, generated, engine=engine, budget=Budget(time_limit_s=0.5))
-        if isinstance(verdict, Undecided):  # the verifier must not be what prevents a false verdict
+        if isinstance(verdict, Undecided):
             assert "limit of" in verdict.reason, generated.source
+            # The verifier may run out of time, but must not be what prevents a false verdict.
+            assert "verifier" not in verdict.reason or history is not correct, generated.source
         else:
             assert isinstance(verdict, expected), generated.source
             decided += 1

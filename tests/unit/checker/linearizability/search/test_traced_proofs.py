@@ -7,6 +7,7 @@ import pytest
 
 from gong import ILLEGAL, UNKNOWN, Model
 from gong.checker import NotLinearizable, Undecided, check
+from gong.checker.budget import Budget, Meter
 from gong.checker.linearizability import confirmation
 from gong.checker.linearizability.search.lowering import native_search
 from gong.checker.models.source import symbols
@@ -92,3 +93,13 @@ def test_a_traced_proof_is_a_violation_only_if_the_verifier_confirms_it(monkeypa
     assert isinstance(verdict, Undecided)
     assert verdict.suspicion.operation == 2
     assert "its verifier could not confirm it\nSuspected violation: " in verdict.explanation
+
+
+def test_an_unconfirmed_proof_names_the_limit_that_the_check_has_reached(monkeypatch):
+    hold_back_exhaustive_search(monkeypatch, turns=20)
+    history = orders(["b", 1])
+    found = check(history, Orders())
+    monkeypatch.setattr(confirmation, "CONFIGURATIONS_MAX", 0)
+    late = Meter(Budget(time_limit_s=60), deadline=0)
+    verdict = confirmation.confirmed(found, None, history, Orders(), late)
+    assert verdict.reason.endswith("could not confirm it before the time limit of 60 s was reached")
