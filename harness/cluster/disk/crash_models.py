@@ -9,7 +9,7 @@ from collections.abc import Callable, Sequence
 from itertools import takewhile
 from random import Random
 from typing import ClassVar, Final, NamedTuple
-from weakref import WeakKeyDictionary, WeakSet
+from weakref import WeakKeyDictionary
 
 from gong.harness.cluster.disk.contents import Contents
 from gong.harness.cluster.disk.inodes import Inode
@@ -137,7 +137,8 @@ class Ext4(CrashModel):
 
     def __init__(self) -> None:
         super().__init__()
-        self._emptied: WeakSet[Contents] = WeakSet()
+        self._emptied: WeakKeyDictionary[Contents, bool] = WeakKeyDictionary()
+        """The open files that were truncated to nothing, and whether new data has been synced since."""
         self._flushing: set[Contents] = set()
 
     def commit(self, count: int | None = None) -> None:
@@ -156,7 +157,7 @@ class Ext4(CrashModel):
             self.commit()
         self.log(Record(commit=file.commit_resize))
         if length == 0:
-            self._emptied.add(file)
+            self._emptied[file] = False
             self.replacements.pop(file, None)
 
     def on_replace(self, file: Contents) -> None:
@@ -171,16 +172,16 @@ class Ext4(CrashModel):
 
     def on_close(self, file: Contents) -> None:
         """Treat a file that was truncated to nothing and then rewritten as a replacement."""
+        if (was_synced := self._emptied.pop(file, None)) is None:
+            return
 
         def flush() -> None:
             # Closing proves nothing: a log that was once emptied is closed when its server dies.
-            if file.is_dirty:
+            if file.is_dirty and not was_synced:
                 self.replacements[file] = "truncation"
             file.sync()
 
-        if file in self._emptied:
-            self._emptied.remove(file)
-            self._order(file, flush)
+        self._order(file, flush)
 
     def _order(self, file: Contents, flush: Callable[[], None]) -> None:
         if file.pages:
@@ -190,8 +191,12 @@ class Ext4(CrashModel):
     def on_sync(self, inode: Inode) -> None:
         """Commit the whole journal."""
         self.commit()
-        if inode.contents is not None and self.replacements.get(inode.contents) == "truncation":
-            del self.replacements[inode.contents]
+        if (file := inode.contents) is None:
+            return
+        if file in self._emptied and file.length:
+            self._emptied[file] = True
+        if self.replacements.get(file) == "truncation":
+            del self.replacements[file]
 
     def keep_some(self, files: Sequence[Contents], random: Random) -> bool:
         """Keep a prefix of the journal, and some data that was written before the rest of it."""

@@ -105,6 +105,8 @@ def test_the_notes_name_the_model_and_what_was_lost(tmp_path):
         ("truncate f 0; write f 0 x; sync f; close f; sync .", None),
         ("truncate f 0; write f 0 x; close f; sync f", None),
         ("truncate f 0; write f 0 x; sync f; write f 1 y; close f", None),
+        ("truncate f 0; write f 0 x; sync f; write f 1 y; close f; sync .", None),
+        ("truncate f 0; sync f; write f 0 x; close f; sync .", "truncation"),
     ],
 )
 def test_a_replacement_that_only_some_kernels_keep_is_named_if_it_is_read(tmp_path, program, how):
