@@ -21,7 +21,7 @@ RUNTIME_SEEDS ?= 20
 PROTOCOLS ?= multipaxos mdl epaxos spaxos
 
 PROCESS_GROUPS := harness store virtual manual browser
-SLOW_GROUPS := slow-checker slow-other wheel
+SLOW_GROUPS := slow-checker slow-simulator slow-other wheel
 # These tests are rules of lint that read every source file, so `make check` runs them instead of `make test`.
 TIDY := tests/unit/test_tidy.py
 

@@ -8,7 +8,7 @@ from tests.support.paths import TESTS
 
 GROUPS = (
     *("fast", "harness", "store", "virtual", "manual", "browser"),
-    *("wheel", "slow-checker", "slow-other"),
+    *("wheel", "slow-checker", "slow-simulator", "slow-other"),
 )
 
 
@@ -24,6 +24,8 @@ def group_of(file, markers):
         return "fast"
     if file == "packaging/test_wheel.py":
         return "wheel"
+    if file.startswith("simulation/"):
+        return "slow-simulator"
     is_checker = file.partition("/")[2].startswith(("checker/", "history/"))
     return "slow-checker" if is_checker else "slow-other"
 
