@@ -5,6 +5,7 @@ of a snapshot still names the temporary directory in which it was written.
 """
 
 import io
+import re
 import tarfile
 from functools import cache
 from pathlib import Path
@@ -17,6 +18,8 @@ HERE = "/SAMPLE"
 VALUES = {f"key-{number}": f"välue {number}" for number in range(7)}
 """The contents of each stored cluster."""
 _LEFT_OUT = (".html", ".pyc", ".tar")
+_OF_THE_MACHINE = re.compile(rb"D:/(dev/shm/gong-files/work/machine/[^\0]*)?\0([^D][^\0]*\0)*")
+"""The listings that name the machine's own directories and mounts."""
 
 
 def with_samples(pattern):
@@ -38,6 +41,8 @@ def pack(folder, archive, placeholders):
             if path.is_symlink() or not path.is_file() or path.suffix in _LEFT_OUT:
                 continue
             data = _replaced(path.name, path.read_bytes(), {str(folder): HERE, **placeholders})
+            if path.name.endswith("listings"):
+                data = _OF_THE_MACHINE.sub(b"", data)
             entry = tarfile.TarInfo(str(path.relative_to(folder)))
             entry.size = len(data)
             tar.addfile(entry, io.BytesIO(data))
