@@ -63,6 +63,9 @@ def search(**parameters: Any) -> ExitCode:  # noqa: ANN401 - those of `gong run`
     return run.perform(**parameters)
 
 
+search.params.sort(key=lambda each: each.name != "search")  # the help begins with --time
+
+
 @click.command(
     "replay",
     epilog=_REPLAY_EPILOG,

@@ -203,7 +203,8 @@ class SystemCluster(Supervisor):
             if not is_supervised():  # in virtual time, computing takes no time
                 await self._wait_loaded(workers)
             await self._wait_started(workers, note_wait)  # this reports those that have exited
-        note_wait(_preparation_of(system, None) or f"the {terms_of(system).begin}")
+        terms = terms_of(system)
+        note_wait(_preparation_of(system, None) or f"the {terms.system}'s {terms.begin}")
         await prepare(system, system.begin, self.places)
         if restarted := sorted(layout.nodes_in(layout.restarted)):
             await self._nursery.start(self._restart_during_run, restarted)

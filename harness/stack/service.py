@@ -20,7 +20,7 @@ COUNT_MAX: Final = 10
 
 @dataclass(frozen=True)
 class Service:
-    """A program of the application. Raises InputError.
+    """A program of the application.
 
     Args:
         command: a shell command, or a list of arguments, that runs the program in the foreground.
@@ -36,6 +36,9 @@ class Service:
         directory: the working directory, relative to that of the stack.
         stop_signal: the signal with which `terminate` asks the service to shut down.
         stop_grace_s: the time that it then gets before it is killed. The default is Docker's.
+
+    Raises:
+        InputError: if an argument is invalid.
     """
 
     command: str | Sequence[str]

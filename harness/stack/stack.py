@@ -52,7 +52,7 @@ _HEALTH_TIMEOUT_S: Final = 2.0
 
 
 class Stack(WithRoles, Configurable):
-    """An application whose roles are the keyword arguments. Raises InputError.
+    """An application whose roles are the keyword arguments.
 
     Args:
         client: a subclass of `gong.StackClient` with one method for each operation.
@@ -73,6 +73,9 @@ class Stack(WithRoles, Configurable):
         allow_outside: the servers outside the test that services may reach in real time, each as
             `HOST:PORT`, `*:PORT` or the path of a Unix socket. `*` allows all.
         roles: each a `gong.Service`, or a dependency such as `gong.Postgres()`.
+
+    Raises:
+        InputError: if an argument is invalid.
     """
 
     _gong_module = "gong"  # the name of the system is `gong.Stack`, as its users write it

@@ -182,10 +182,10 @@ def _weak_kills(options: RunOptions, stats: FaultStats) -> list[str]:
         if kill.new_leader_s is None:
             found.append(f"gong saw no new leader after kill {number}, so it tested no failover")
         elif kill.in_flight < in_flight_min:
+            few = f"only {count_of(kill.in_flight, 'request')}" if kill.in_flight else "no request"
             found.append(
-                f"kill {number} of the leader interrupted only "
-                f"{count_of(kill.in_flight, 'request')}, and gong counts a kill as a test of "
-                f"unfinished requests if it interrupts {in_flight_min}; raise --rate"
+                f"kill {number} of the leader interrupted {few}, and gong counts a kill as a "
+                f"test of unfinished requests if it interrupts {in_flight_min}; raise --rate"
             )
     return found
 
