@@ -50,9 +50,9 @@ _ROUTINE: Final = ("Invariants checked: ", "gong waited ")
 """These lines are much the same in every pass."""
 _UNTESTED: Final = "not tested"
 _REUSED: Final = {
-    "migrations": "the dependencies' files from an earlier start, with its migrations",
+    "migrations": "the dependencies' files with their migrations, which runs share",
     "set-up": "the files of a whole set-up; what it left only in memory is lost",
-    "initial-data": "the files of a newly installed server",
+    "initial-data": "the files of a newly installed server, which runs share",
 }
 _PROSE: Final = ("system", "differences", "reused", "known", "faults", _UNTESTED, "ruled out")
 """The labels of the rows that may be broken between words. Paths and commands stay whole."""

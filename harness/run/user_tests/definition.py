@@ -29,7 +29,7 @@ from gong.harness.workloads import Workload
 
 @dataclass(frozen=True)
 class Test(Options):
-    """A whole test, which `gong.run`, `gong run FILE.py` and `gong suite FILE.py` perform.
+    """A complete test for `gong.run`, `gong run FILE.py` or `gong suite FILE.py`.
 
     The other fields are the options of `gong run`, such as `time_limit_s`, and the command line
     overrides them. A field that is not given is None, and takes the adapter's recommendation, or
