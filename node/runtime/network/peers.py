@@ -170,7 +170,10 @@ class Peers:
             self._links = links
             for peer in self._all.values():
                 links.start_soon(self._keep, peer)
-            await trio.sleep_forever()
+            try:
+                await trio.sleep_forever()
+            finally:
+                self._links = None  # the driver outlives the links, and may still add a member
 
     def _meet(self, info: ReplicaInfo, *, is_guest: bool) -> None:
         if self._links is not None:

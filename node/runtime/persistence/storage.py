@@ -205,7 +205,10 @@ class StorageStage:
         """Save queued work until `close`. Everything is durable on return. Raises StorageError."""
         with bare_errors(StorageError):
             async with trio.open_nursery() as self._tasks:
-                await self._save_all()
+                try:
+                    await self._save_all()
+                finally:
+                    self._tasks = None  # a cancelled driver may still take one more turn
         await trio.to_thread.run_sync(self._journal.sync, limiter=self._thread)
 
     async def _save_all(self) -> None:

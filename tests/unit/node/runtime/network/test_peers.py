@@ -4,6 +4,7 @@ from pathlib import Path
 from random import Random
 
 import pytest
+import trio
 
 from gong.node.config import ClusterConfig, ReplicaConfig
 from gong.node.errors import WrongPeer
@@ -65,6 +66,14 @@ def test_members_come_and_go(stage: Stage) -> None:
     assert list(outboxes) == [TWO, FOUR]
     assert stage.gone == [THREE]
     assert THREE not in stage.it.client_addresses
+
+
+async def test_a_member_may_be_added_after_the_links_have_closed(stage: Stage) -> None:
+    stage.it.turn_to([info(1)])
+    with trio.move_on_after(0):
+        await stage.it.run()
+    stage.it.turn_to([info(1), info(4)])
+    assert list(stage.it.outboxes) == [FOUR]
 
 
 def test_an_address_in_the_config_overrides_the_address_in_the_log(stage: Stage) -> None:

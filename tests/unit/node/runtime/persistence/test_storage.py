@@ -355,6 +355,14 @@ async def test_votes_go_on_while_a_journal_is_rewritten_and_are_in_both_journals
     assert stage.survivors() == [*TAIL, *map(promise, (3, *rounds))]
 
 
+async def test_a_compaction_after_a_cancellation_acknowledges_nothing() -> None:
+    stage = Stage()
+    with trio.move_on_after(0):
+        await stage.run()
+    stage.stage.compact(Work((promise(3),), (envelope(3),), TAIL), (promise(2),))
+    assert stage.released == stage.survivors() == []
+
+
 async def test_damage_to_what_was_carried_over_is_not_taken_for_a_torn_tail(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
