@@ -204,7 +204,8 @@ class StorageStage:
     async def run(self) -> None:
         """Save queued work until `close`. Everything is durable on return. Raises StorageError."""
         with bare_errors(StorageError):
-            async with trio.open_nursery() as self._tasks:
+            async with trio.open_nursery() as tasks:
+                self._tasks = tasks
                 try:
                     await self._save_all()
                 finally:
