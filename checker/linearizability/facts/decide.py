@@ -126,7 +126,10 @@ def guided(
     Raises:
         LimitReached: see `gong.checker.limits`.
     """
-    validate_against_model(operations, model)
+    try:
+        validate_against_model(operations, model)
+    except OperationError:
+        return None  # the plain search reports it, unless it finds a violation on another key first
     check = FactCheck(operations, model, facts)
     is_valid = check.advance(_TURN)
     if is_valid is None:

@@ -1,6 +1,7 @@
 """The order that a system's stamps imply is verified before it is accepted."""
 
 import pytest
+from msgspec import structs
 
 from gong.checker import (
     Action,
@@ -14,6 +15,7 @@ from gong.checker import (
     find_model,
 )
 from gong.checker.budget import Meter
+from gong.checker.errors import OperationError
 from gong.checker.limits import LimitReached, check_limits, limited
 from gong.checker.sequential import Consistency
 from gong.checker.sequential.precedence import PrecedenceGraph
@@ -108,6 +110,9 @@ def test_a_violation_is_explained_the_same_with_and_without_stamps(stamp: Stamp 
         *(operation(2 + n, "frob", call=4 + n, return_=20 + n, key="y") for n in range(6)),
     ]
     assert isinstance(check(history, KV, consistency="mdl"), NotLinearizable)
+    del history[1]
+    with pytest.raises(OperationError, match="no operation 'frob'"):
+        check([structs.replace(o, index=n) for n, o in enumerate(history)], KV, consistency="mdl")
 
 
 class Narrow(Model):
