@@ -141,7 +141,10 @@ class Downloader:
         self._came_at, self._offered_at = now, None
         self._patience = max(self._timer.ticks, 2 * self._settings.election_timeout_ticks)
         self._timer.start(now)
-        if chunk.offset <= len(download) + self._settings.chunks_in_flight_max * len(chunk.data):
+        # Every requested chunk must be kept, even a short one. Otherwise it is requested again at
+        # once, and its responses would keep the timer for a lost chunk from ever expiring.
+        ahead_max = self._settings.chunks_in_flight_max * download.chunk_bytes
+        if chunk.offset <= len(download) + ahead_max:
             download.add(chunk)
         return True
 

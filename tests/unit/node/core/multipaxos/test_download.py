@@ -18,9 +18,10 @@ CHUNKS = 200
 
 
 class Link:
-    def __init__(self, *, round_trip, chunk_ticks):
+    def __init__(self, *, round_trip, chunk_ticks, image=IMAGE, lost=()):
         self.round_trip, self.chunk_ticks = round_trip, chunk_ticks
-        self.store = SnapshotStore(Snapshot(7, IMAGE))
+        self.store = SnapshotStore(Snapshot(7, image))
+        self.lost = list(lost)
         self.downloader = Downloader(SETTINGS)
         self.now = self.free_at = self.longest_queue = 0
         self.sent = []
@@ -30,6 +31,9 @@ class Link:
     def send(self, wanted):
         chunk = self.store.chunk(wanted, SETTINGS.chunk_bytes_max, self.now)
         self.sent.append(chunk.offset)
+        if chunk.offset in self.lost:
+            self.lost.remove(chunk.offset)
+            return
         self.longest_queue = max(self.longest_queue, self.free_at - self.now)
         self.free_at = max(self.free_at, self.now) + self.chunk_ticks
         self.in_flight.append((self.free_at + self.round_trip, chunk))
@@ -76,6 +80,18 @@ def test_a_download_resumes_after_a_partition_although_there_is_a_newer_snapshot
     link.send(None)  # the offer of the newer snapshot arrives first
     assert link.run().image[:] == IMAGE
     assert min(link.sent[sent + 1 :]) == received > 0
+
+
+@pytest.mark.parametrize("last_bytes", [1, 5, 10])
+@pytest.mark.parametrize("lost_from_end", [1, 2, 8])
+def test_a_lost_chunk_is_requested_again_although_the_last_one_has_overtaken_it(
+    last_bytes, lost_from_end
+):
+    image = IMAGE[: 1000 + last_bytes]
+    link = Link(round_trip=2, chunk_ticks=0, image=image, lost=[1000 - 10 * lost_from_end])
+    snapshot = link.run(1000)
+    assert link.sent.count(1000) == 1
+    assert snapshot.image[:] == image
 
 
 def test_a_download_starts_over_if_the_source_has_only_another_snapshot():
