@@ -15,6 +15,9 @@ from gong.history.schema.fields import plain
 
 _IMMUTABLE: Final = frozenset({type(None), bool, int, float, str, bytes})
 
+_LOADS_OF_CONSTANT: Final = ("LOAD_CONST", "LOAD_COMMON_CONSTANT")
+"""Python 3.15 loads None with the second instruction."""
+
 _ANY_ARGUMENTS: Final = inspect.Signature([Parameter("arguments", Parameter.VAR_POSITIONAL)])
 
 Arguments = tuple[list[Value], dict[str, Value]]
@@ -134,7 +137,7 @@ def returns_nothing(function: object) -> bool:
     for before, one in pairwise(dis.get_instructions(function)):
         if one.opname == "RETURN_CONST" and one.argval is not None:
             return False
-        is_none = before.opname == "LOAD_CONST" and before.argval is None
+        is_none = before.opname in _LOADS_OF_CONSTANT and before.argval is None
         if one.opname == "RETURN_VALUE" and (one.is_jump_target or not is_none):
             return False
     return True
