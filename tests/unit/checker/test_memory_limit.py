@@ -2,7 +2,6 @@
 
 import os
 import re
-import subprocess
 import sys
 from pathlib import Path
 from typing import Any
@@ -14,7 +13,7 @@ from gong.checker.budget import Meter, resident_mb
 from gong.checker.limits import LimitReached, Watch, limited
 from gong.checker.linearizability.search.lowering import native_search
 from gong.history import Operation, Outcome
-from tests.support.paths import ROOT
+from tests.support.checker.memory import output_in_new_process
 from tests.support.strategies import operation
 
 Row = tuple[str, Any, Any, int, int | None]
@@ -64,10 +63,7 @@ def print_excess(room_mb: int) -> None:
 @pytest.mark.skipif("ASAN_OPTIONS" in os.environ, reason="the sanitizer adds memory of its own")
 @pytest.mark.parametrize("room_mb", [40, 70])
 def test_the_peak_stays_under_the_limit(room_mb: int) -> None:
-    code = f"from {__name__} import print_excess; print_excess({room_mb})"
-    root = ROOT
-    printed = subprocess.check_output([sys.executable, "-c", code], cwd=root, text=True)
-    assert float(printed) < 3
+    assert float(output_in_new_process(print_excess, room_mb)) < 3
 
 
 def test_a_stop_is_remembered_after_the_memory_is_freed(monkeypatch: pytest.MonkeyPatch) -> None:

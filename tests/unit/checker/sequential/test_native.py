@@ -3,8 +3,8 @@
 That all of it together agrees with the reference is in `tests/property/checker/sequential/test_native.py`.
 """
 
-import gc
 import random
+import sys
 import time
 from collections.abc import Sequence
 
@@ -28,6 +28,7 @@ from gong.checker.sequential import Consistency, validate_order
 from gong.checker.sequential.decide import search_history
 from gong.checker.sequential.native import native_orders
 from gong.history import Operation, load
+from tests.support.checker.memory import output_in_new_process
 from tests.support.checker.session_histories import (
     ask_register,
     lagging_history,
@@ -207,9 +208,7 @@ def test_the_time_limit_is_honoured() -> None:
     assert time.process_time() - started < 0.5 + SLACK_S
 
 
-@pytest.mark.slow
-def test_the_memory_limit_is_honoured() -> None:
-    gc.collect()
+def print_peak_over_limit() -> None:
     limit = peak_resident_mb() + 60
     verdict = check(
         appends(26),
@@ -219,4 +218,9 @@ def test_the_memory_limit_is_honoured() -> None:
     )
     assert isinstance(verdict, Undecided)
     assert "memory limit" in verdict.reason
-    assert peak_resident_mb() < limit * 1.1
+    sys.stdout.write(f"{peak_resident_mb() / limit}\n")
+
+
+@pytest.mark.slow
+def test_the_memory_limit_is_honoured() -> None:
+    assert float(output_in_new_process(print_peak_over_limit)) < 1.1

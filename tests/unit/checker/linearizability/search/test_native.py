@@ -7,6 +7,7 @@ large histories at the end are for, which nobody could decide without them.
 import gc
 import random
 import signal
+import sys
 import time
 from collections.abc import Callable, Iterator
 from operator import length_hint
@@ -35,6 +36,7 @@ from gong.checker.linearizability.search.lowering import native_search
 from gong.checker.model import several
 from gong.history import Operation, Outcome
 from tests.support.checker.brute_force import brute_force
+from tests.support.checker.memory import output_in_new_process
 from tests.support.strategies import (
     ask_cas_register,
     ask_unique_register,
@@ -205,15 +207,19 @@ def test_a_time_limit_is_honoured_and_the_event_that_was_reached_is_named() -> N
     assert "the time limit of 0.3 s was reached at the return of look returned" in verdict.reason
 
 
-@pytest.mark.slow
-def test_a_memory_limit_is_honoured_within_a_tenth() -> None:
+def print_peak_over_limit() -> None:
     limit = peak_resident_mb() + 60
     verdict = check(
         hopeless(), Bag(), engine="native", budget=Budget(memory_limit_mb=limit, time_limit_s=60)
     )
     assert isinstance(verdict, Undecided)
     assert "the memory limit of" in verdict.reason
-    assert peak_resident_mb() < 1.1 * limit
+    sys.stdout.write(f"{peak_resident_mb() / limit}\n")
+
+
+@pytest.mark.slow
+def test_a_memory_limit_is_honoured_within_a_tenth() -> None:
+    assert float(output_in_new_process(print_peak_over_limit)) < 1.1
 
 
 @pytest.mark.slow
