@@ -92,6 +92,7 @@ def test_every_stage_that_is_defined_has_a_place(ci):
     [
         ("LICENSE", ""),
         ("checker/check.py", "slow-checker"),
+        ("checker/models/classes/calls.py", "slow-checker python-3.13 python-3.14 python-newest"),
         ("history/pairing.py", "slow-checker"),
         ("checker/native/zones/order.cpp", "slow-checker sanitize"),
         ("tests/unit/checker/models/test_set.py", "slow-checker"),
@@ -158,8 +159,8 @@ def test_a_late_run_leaves_out_stages_and_names_them_but_tests_the_checker(ci, c
 @pytest.mark.usefixtures("ci")
 def test_the_paths_of_the_stages_exist():
     script = (TESTS.parent / ".ci" / "run").read_text()
-    rows = re.findall(r'(?m)^(?:  "[a-z-]+ |build=")(.*)"$', script)
-    paths = {path.removeprefix(":!") for row in rows for path in row.split()} - {"$build"}
+    rows = re.findall(r'(?m)^(?:  "\S+ |(?:build|bytecode)=")(.*)"$', script)
+    paths = {path.removeprefix(":!") for row in rows for path in row.split() if path[0] != "$"}
     assert "checker" in paths
     assert [path for path in paths if "*" not in path and not (TESTS.parent / path).exists()] == []
 
