@@ -329,7 +329,11 @@ def _failures(search: Searched) -> Iterator[tuple[str, str]]:
 
 def _extent(search: Searched) -> str:
     undecided = f" ({search.undecided:,} undecided)" if search.undecided else ""
-    unfinished = f"; {search.unfinished:,} more did not finish" if search.unfinished else ""
+    unfinished = (
+        f"; {search.unfinished:,} more had not finished when the search ended"
+        if search.unfinished
+        else ""
+    )
     return (
         f"{count_of(search.runs, 'run')}{undecided} in {search.seconds:,.0f} s, "
         f"starting with seed {search.first_seed}{unfinished}"

@@ -19,6 +19,7 @@ _OPERATIONS_COMPARED_MAX: Final = 6
 ERRORS: Final = "Errors"
 _ERRORS_MAX: Final = 12
 _UNKNOWN: Final = "-"
+_NO_END: Final = "no end"
 
 
 class Table(NamedTuple):
@@ -142,7 +143,7 @@ def _recoveries(summary: Summary) -> list[Table]:
 
     def recovery(found: Mapping[str, float | None], met: Mapping[str, bool]) -> list[str]:
         return [
-            _UNKNOWN if not met[kind] else "no end" if s is None else seconds_text(s)
+            _UNKNOWN if not met[kind] else _NO_END if s is None else seconds_text(s)
             for kind in kinds
             for s in [found[kind]]
         ]
@@ -178,6 +179,8 @@ def _recoveries(summary: Summary) -> list[Table]:
         "A recovery lasts from the fault's start to the end of its outage, if any. The last column "
         "is the part after the fault's end."
     )
+    if any(_NO_END in recovery(each.recovery_s, each.met_requests) for each in summary.faults):
+        note += f' A recovery has "{_NO_END}" if the load stopped during the outage.'
     if idle := sum(not any(fault.met_requests.values()) for fault in summary.faults):
         note += f" {count_of(idle, 'fault')} met no request."
     note += "".join(_outages_without_fault(summary, kind) for kind in kinds)

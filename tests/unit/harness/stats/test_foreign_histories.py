@@ -77,6 +77,12 @@ def test_a_fault_that_met_no_request_has_no_recovery(gong):
     assert group["recoveries_without_end"] == {"reads": 0, "writes": 0}
 
 
+@pytest.mark.parametrize(("seconds", "is_cut_short"), [(6, True), (15, False)])
+def test_a_recovery_without_an_end_is_explained(gong, seconds, is_cut_short):
+    text = " ".join(gong("stats", saved(*writes(seconds, down=(5, 7)), *KILL)).out.split())
+    assert ('"no end" if the load stopped during the outage' in text) == is_cut_short
+
+
 def test_a_fault_has_its_own_operations_and_a_recovery_after_its_end(gong):
     (fault,) = stats(gong, saved(*writes(15, down=(5, 12)), *KILL))["faults"]
     assert fault["after_end"] == {"reads": None, "writes": {"seconds": 1.995, "has_ended": True}}
