@@ -86,7 +86,7 @@ endif()
 
 # Containers get this library for the Antithesis SDKs. It links no C library, because theirs may be glibc or musl.
 if(CMAKE_SYSTEM_NAME STREQUAL "Linux")
-  add_library(voidstar MODULE harness/templates/native/voidstar.cpp)
+  add_library(voidstar MODULE harness/antithesis/native/voidstar.cpp)
   set_target_properties(voidstar PROPERTIES
     PREFIX "" SUFFIX .library LIBRARY_OUTPUT_DIRECTORY ${CMAKE_CURRENT_BINARY_DIR}/node)
   target_compile_options(voidstar PRIVATE -Wall -Wextra -O1 -fno-exceptions -fno-stack-protector)
@@ -97,7 +97,7 @@ endif()
 # Servers preload this library for clock faults. It is installed beside gong.node._native, under a name that is not a
 # module's. It links no C++ runtime, because it runs inside other people's programs.
 if(GONG_HAS_GLIBC)
-  file(GLOB sources CONFIGURE_DEPENDS harness/native/*.cpp)
+  file(GLOB sources CONFIGURE_DEPENDS harness/cluster/clocks/native/*.cpp)
   add_library(clock_shim MODULE ${sources})
   set_target_properties(clock_shim PROPERTIES
     PREFIX "" SUFFIX .preload LIBRARY_OUTPUT_DIRECTORY ${CMAKE_CURRENT_BINARY_DIR}/node)

@@ -16,7 +16,6 @@ from pathlib import Path
 
 import msgspec
 
-from gong.harness.remote.workers import open_workers
 from gong.harness.store.simulation.campaigns.campaign import (
     BATCH_MAX,
     Campaign,
@@ -25,6 +24,7 @@ from gong.harness.store.simulation.campaigns.campaign import (
 )
 from gong.harness.store.simulation.campaigns.pool import open_executor
 from gong.harness.store.simulation.worlds.world import Size
+from gong.harness.workers.dask.workers import open_workers
 
 
 def seeds_per_second(executor: Executor, jobs: int, seeds: int) -> tuple[float, str]:

@@ -15,7 +15,7 @@ from gong.harness.concurrency.futures import result_of
 from gong.harness.errors import InputError, WorkLost
 from gong.harness.exit_codes import ExitCode
 from gong.harness.formatting.terminal import echo
-from gong.harness.remote.workers import Workers
+from gong.harness.workers.dask.workers import Workers
 
 
 def on_workers(

@@ -14,10 +14,10 @@ from gong.harness.cli import ExitCode
 from gong.harness.cli.common_options import jobs_option
 from gong.harness.cli.numbers import SECONDS
 from gong.harness.concurrency.futures import processors
+from gong.harness.diagnosis.story import Story
 from gong.harness.formatting.terminal import echo
 from gong.harness.formatting.text import visible
 from gong.harness.report.explained import Branching
-from gong.harness.report.story import Story
 from gong.harness.shrink.branching import explain
 
 _EPILOG = """\b

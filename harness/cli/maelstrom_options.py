@@ -12,8 +12,8 @@ from gong.harness.adapters.maelstrom.settings import DEFAULT_NODES, Settings
 from gong.harness.adapters.maelstrom.workloads import WORKLOADS, Binding
 from gong.harness.errors import InputError
 from gong.harness.faults.selection import ALL, SWARM
+from gong.harness.maelstrom.options import CLIENTS_PER_NODE, as_options, check_names, levels
 from gong.harness.planning.episodes.maelstrom import FAULTS, kinds_of
-from gong.harness.run.maelstrom.options import CLIENTS_PER_NODE, as_options, check_names, levels
 
 CLIENTS_MAX: Final = 1000
 _OF_SSH: Final = ("username", "password", "ssh_private_key", "strict_host_key_checking", "no_ssh")

@@ -11,7 +11,7 @@ import click
 from gong.harness.errors import InputError
 
 if TYPE_CHECKING:
-    from gong.harness.remote.workers import Workers
+    from gong.harness.workers.dask.workers import Workers
 
 _Command = TypeVar("_Command", bound=Callable[..., Any])
 
@@ -46,7 +46,7 @@ def _require_scheduler(
 
 def portable_name(name: str) -> str:
     """Return the name of a system or a model with paths that are valid on the workers."""
-    from gong.harness.remote.files import portable  # noqa: PLC0415 - slow to import
+    from gong.harness.workers.dask.files import portable  # noqa: PLC0415 - slow to import
 
     return portable(name)[0]
 
@@ -57,7 +57,7 @@ def connect(
     """Connect to the workers, with the code of the named systems, models or protocols."""
     if find_spec("distributed") is None:
         raise InputError("--scheduler needs Dask: install gong with the extra [dask]")
-    from gong.harness.remote.files import portable  # noqa: PLC0415 - optional, and slow to import
-    from gong.harness.remote.workers import open_workers  # noqa: PLC0415
+    from gong.harness.workers.dask.files import portable  # noqa: PLC0415 - optional, and slow to import
+    from gong.harness.workers.dask.workers import open_workers  # noqa: PLC0415
 
     return open_workers(address, [*send, *(file for name in names for file in portable(name)[1])])

@@ -40,11 +40,11 @@ from gong.harness.cluster.network.proxies import Proxies
 from gong.harness.cluster.network.routed import RoutedProxies
 from gong.harness.cluster.network.traffic import traffic_of
 from gong.harness.cluster.polling import polling
+from gong.harness.cluster.processes import ChangeRefused, Member, Supervisor
 from gong.harness.cluster.roles import layout_of
 from gong.harness.cluster.run_keys import new_run_id
 from gong.harness.cluster.servers import Launch, LocalServer, Server, launch_of, prepare
 from gong.harness.cluster.session import Session
-from gong.harness.cluster.supervisor import ChangeRefused, Member, Supervisor
 from gong.harness.cluster.terms import terms_of
 from gong.harness.concurrency.waiting import note_disturbance, notify
 from gong.harness.containers.images import Image

@@ -23,7 +23,7 @@ import trio
 
 from gong.harness.cluster import assertions, fatal_signals, keeper
 from gong.harness.cluster.calling import ask
-from gong.harness.cluster.clocks import Clock
+from gong.harness.cluster.clocks.offsets import Clock
 from gong.harness.cluster.in_image import NodeContainers
 from gong.harness.cluster.interface import DEFECTS, Node, System, search_path
 from gong.harness.cluster.log_excerpt import excerpt

@@ -11,7 +11,7 @@ the built-in ones, and `selection`, `aimed` and `when` interpret the names in `-
 """
 
 from gong.harness.cluster.network.interface import Ability
-from gong.harness.cluster.supervisor import ChangeRefused
+from gong.harness.cluster.processes import ChangeRefused
 from gong.harness.faults.control import ClusterControl
 from gong.harness.faults.fault import Fault, Need, Placement, Role, Strategy
 from gong.harness.faults.interface import FaultStats, Kill, Nemesis, Target

@@ -11,7 +11,7 @@ from typing import Any, Final
 
 import trio
 
-from gong.harness.cluster.clocks import Clock
+from gong.harness.cluster.clocks.offsets import Clock
 from gong.harness.cluster.disk.mount import Disk
 from gong.harness.cluster.interface import DEFECTS, Node, System
 from gong.harness.cluster.leadership import Leadership

@@ -10,7 +10,7 @@ from typing import Protocol
 import trio
 
 from gong._compat.old_members import with_old_members
-from gong.harness.cluster.clocks import Clock
+from gong.harness.cluster.clocks.offsets import Clock
 from gong.harness.cluster.disk.mount import Disk
 from gong.harness.cluster.interface import Node, System
 from gong.harness.cluster.leadership import Leadership

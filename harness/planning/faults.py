@@ -5,7 +5,7 @@ from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import Final
 
-from gong.harness.cluster.clocks import why_not as why_no_clocks
+from gong.harness.cluster.clocks.offsets import why_not as why_no_clocks
 from gong.harness.cluster.disk.mount import why_not as why_no_disks
 from gong.harness.cluster.network.interface import Ability
 from gong.harness.cluster.network.namespaces import why_not

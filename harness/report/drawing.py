@@ -7,8 +7,9 @@ in the run. The picture is static SVG, so it prints and needs no script.
 
 from collections.abc import Sequence
 from dataclasses import dataclass
-from typing import Any, Final
+from typing import Final
 
+from gong.harness.formatting.operations import label, process_name, result_text
 from gong.harness.formatting.text import name_text, value_text
 from gong.harness.timeline.fault_context import active_during
 from gong.harness.timeline.faults import Fault
@@ -81,15 +82,6 @@ class Line:
     """The faults that were active during the operation."""
 
 
-def label(operation: Operation) -> str:
-    """Describe an operation briefly, as in `put 5`, `get → 3` or `cas [1,2] → ?`."""
-    words = name_text(operation.f)
-    if operation.value is not None:
-        words += f" {value_text(operation.value)}"
-    result = _result(operation)
-    return f"{words} → {result}" if result else words
-
-
 def picture(operations: Sequence[Operation]) -> Picture | None:
     """Lay out the first operations of a counterexample. Return None if there are none."""
     chosen = sorted(operations[:DRAWN_MAX], key=lambda o: o.call)
@@ -138,7 +130,7 @@ def table(
             f=name_text(o.f),
             key="" if o.key is None else name_text(o.key),
             value="" if o.value is None else value_text(o.value),
-            result=_result(o),
+            result=result_text(o),
             call=moment(o.call_time),
             return_="open" if o.outcome is Outcome.UNKNOWN else moment(o.return_time),
             line="" if o.line is None else str(o.line),
@@ -157,23 +149,3 @@ def _faults(active: Sequence[Fault]) -> str:
 
 def _cut(words: str) -> str:
     return words if len(words) <= LABEL_MAX else f"{words[: LABEL_MAX - 1]}…"
-
-
-def process_name(operation: Operation) -> str:
-    """Return the name by which every part of a report refers to the operation's process."""
-    process: Any = operation.process
-    return f"process {process}" if isinstance(process, int) else name_text(process)
-
-
-def _result(operation: Operation) -> str:
-    if operation.outcome is Outcome.UNKNOWN:
-        return "?"
-    if operation.outcome is Outcome.FAILED:
-        return "failed"
-    if operation.is_mismatch:
-        return "mismatch"
-    if operation.output is None and operation.f not in {"read", "get", "peek"}:
-        return ""
-    if operation.output == operation.value and operation.value is not None:
-        return ""
-    return value_text(operation.output)

@@ -8,13 +8,13 @@ from typing import Annotated, Any, Final, Literal, NamedTuple
 
 from msgspec import Meta, Struct
 
+from gong.harness.diagnosis.cause import cause_of
+from gong.harness.diagnosis.failure import Failure, locate_failure
+from gong.harness.diagnosis.sequence import RequestStory, request_story
+from gong.harness.diagnosis.story import Story, origin_of, story_between, story_of
 from gong.harness.files.stored_json import read_json
 from gong.harness.formatting.plurals import count_of
 from gong.harness.formatting.text import visible
-from gong.harness.report.cause import cause_of
-from gong.harness.report.failure import Failure, locate_failure
-from gong.harness.report.sequence import RequestStory, request_story
-from gong.harness.report.story import Story, origin_of, story_between, story_of
 from gong.harness.timeline.faults import faults_of
 from gong.harness.virtual.supervisor import START
 from gong.history import History

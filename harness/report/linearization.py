@@ -18,9 +18,10 @@ from gong.checker.guarantee import GuaranteeModel
 from gong.checker.input.suspect_answers import placeholders_as_values
 from gong.checker.models.by_name import BUILT_IN_NAMES
 from gong.harness.files.stored_json import read_json
+from gong.harness.formatting.operations import label, process_name
 from gong.harness.formatting.text import log_text, visible
 from gong.harness.report.columns import Strings
-from gong.harness.report.drawing import LABEL_MAX, label, process_name
+from gong.harness.report.drawing import LABEL_MAX
 from gong.harness.report.figures import evidence_of, is_suspected
 from gong.history import History
 

@@ -2,15 +2,15 @@
 
 from bisect import bisect_right
 from collections.abc import Mapping, Sequence
-from dataclasses import asdict, dataclass
+from dataclasses import asdict
 from math import inf
 from pathlib import Path
 from typing import Any, Final
 
+from gong.harness.diagnosis.logs import LOGS_MAX, LogRow, log_lines
+from gong.harness.formatting.operations import label, process_name
 from gong.harness.formatting.text import name_text, visible
 from gong.harness.report.coverage_table import COVERAGE_COLUMNS, coverage_row
-from gong.harness.report.drawing import label, process_name
-from gong.harness.report.logs import LOGS_MAX, log_lines
 from gong.harness.timeline.bands import Band, Faults
 from gong.harness.timeline.coverage import Coverage
 from gong.harness.timeline.faults import Fault
@@ -19,17 +19,6 @@ from gong.history.analysis import NS_PER_S, Outage
 
 _FOLLOWING_MAX: Final = 10_000
 """The number of lines, of all logs together, that the page can show next to its timeline."""
-
-
-@dataclass(frozen=True, slots=True, kw_only=True)
-class LogRow:
-    """A line of a log, or an event of the history that is shown among the lines."""
-
-    at: str
-    source: str
-    text: str
-    style: str
-    """The row's class in the style sheet."""
 
 
 def event_rows(faults: Faults, origin: float) -> list[dict[str, Any]]:

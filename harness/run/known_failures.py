@@ -21,9 +21,9 @@ from gong.checker.explain.explanation import Anomaly
 from gong.checker.follow_up.lost_writes import holds_values
 from gong.checker.input.suspect_answers import placeholders_as_values
 from gong.checker.values import token
+from gong.harness.diagnosis.failure import end_of, locate_failure
 from gong.harness.faults.kinds import KINDS
 from gong.harness.formatting.verdict_json import findings_json
-from gong.harness.report.failure import end_of, locate_failure
 from gong.harness.run.checks.findings import EndedRun, Finding, Level
 from gong.harness.run.checks.history import budget_of, check_model, guarantees_of, model_used
 from gong.harness.run.result import MISSED_WRITE, FindingKind, KnownFailure

@@ -9,8 +9,8 @@ from collections.abc import Iterator, Mapping, Sequence
 from typing import Final
 
 from gong.harness.cluster.calls.journal import CLIENT
+from gong.harness.diagnosis.sequence import RequestStory, Row
 from gong.harness.faults.plan import LOSING
-from gong.harness.report.sequence import RequestStory, Row
 from gong.harness.run.result import Signature
 from gong.harness.timeline.faults import Fault
 from gong.harness.workloads.effects import LOST, Effects

@@ -16,13 +16,13 @@ from gong.checker import Invalid, NotLinearizable, Valid, Verdict
 from gong.checker.guarantees.tally import Tally
 from gong.harness.cluster.assertions import output_file, read_assertions
 from gong.harness.cluster.client_assertions import reporting_assertions
+from gong.harness.diagnosis.cause import cause_of
+from gong.harness.diagnosis.sequence import request_story
 from gong.harness.faults.drills.drill import handover_of
 from gong.harness.faults.obstacle import advised
 from gong.harness.formatting.verdict_json import explanation_json, findings_json
 from gong.harness.planning.memory import with_injected
 from gong.harness.report import linearization
-from gong.harness.report.cause import cause_of
-from gong.harness.report.sequence import request_story
 from gong.harness.run.checks import CHECKS
 from gong.harness.run.checks.assertions import satisfaction
 from gong.harness.run.checks.coverage import do_nodes_talk, faults_without_effect

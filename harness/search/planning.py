@@ -12,6 +12,7 @@ from gong.harness.adapters.catalogue import MAELSTROM
 from gong.harness.errors import InputError, as_input_error
 from gong.harness.faults.exclusions import effects_of
 from gong.harness.faults.selection import needs_virtual_time, requested
+from gong.harness.maelstrom.options import CLIENTS_PER_NODE
 from gong.harness.planning.constraints import omitted_faults, ruled_out
 from gong.harness.planning.faults import registry_for
 from gong.harness.planning.memory import recipe_of
@@ -20,7 +21,6 @@ from gong.harness.planning.variation import VariedSystem, varied
 from gong.harness.run.factories.configuration import fault_names, settings_of
 from gong.harness.run.factories.from_options import load_system, load_test
 from gong.harness.run.job import Job
-from gong.harness.run.maelstrom.options import CLIENTS_PER_NODE
 from gong.harness.run.preparation import PreparedRun, prepare_job
 from gong.harness.run.supervised.inputs import read_shell
 from gong.harness.run.user_tests.definition import Test

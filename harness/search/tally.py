@@ -23,7 +23,6 @@ from gong.harness.planning.memory import (
     with_injected,
 )
 from gong.harness.planning.named_faults import NamedFaults
-from gong.harness.run.checks.application import untried_calls
 from gong.harness.run.checks.coverage import SPECIAL_FAULTS
 from gong.harness.run.checks.history import NOTHING_TO_CHECK
 from gong.harness.run.job import Allowance
@@ -37,6 +36,7 @@ from gong.harness.run.result import (
     same_failure,
 )
 from gong.harness.run.set_up.producing import SET_UP_PREFIX
+from gong.harness.run.stacks.checks import untried_calls
 from gong.harness.run.stored.directory import RunDirectory
 from gong.harness.run.supervised.child import read_progress
 from gong.harness.run.untested import skipped_in_search

@@ -6,8 +6,8 @@ from typing import Final
 
 import trio
 
+from gong.harness.diagnosis.sequence import request_story
 from gong.harness.errors import InputError, as_input_error
-from gong.harness.report.sequence import request_story
 from gong.harness.run.job import Job
 from gong.harness.run.result import RunResult, Violation
 from gong.harness.run.stored.directory import RunDirectory

@@ -20,6 +20,8 @@ from msgspec.structs import replace
 
 from gong.checker.budget import sharing_memory
 from gong.harness.concurrency.interrupts import until_signal
+from gong.harness.diagnosis.failure import locate_failure
+from gong.harness.diagnosis.story import Story, origin_of
 from gong.harness.errors import as_input_error
 from gong.harness.report import ReportError, write_run_report
 from gong.harness.report.explained import (
@@ -30,8 +32,6 @@ from gong.harness.report.explained import (
     Moment,
     window_stories,
 )
-from gong.harness.report.failure import locate_failure
-from gong.harness.report.story import Story, origin_of
 from gong.harness.run.preparation import prepare_replay
 from gong.harness.run.result import RunResult
 from gong.harness.run.stored.changes import Branch, read_changes

@@ -14,12 +14,12 @@ import trio
 from msgspec.structs import replace
 
 from gong.harness.concurrency.interrupts import until_signal
+from gong.harness.diagnosis.attribution import set_up_of
+from gong.harness.diagnosis.failure import locate_failure
+from gong.harness.diagnosis.sequence import request_story
 from gong.harness.faults.plan import FaultTimes, Plan
 from gong.harness.formatting.plurals import times
 from gong.harness.report import write_run_report
-from gong.harness.report.attribution import set_up_of
-from gong.harness.report.failure import locate_failure
-from gong.harness.report.sequence import request_story
 from gong.harness.run.result import FindingKind, RunResult
 from gong.harness.run.stored.changes import CHANGES, Changes, read_changes, read_requests
 from gong.harness.run.stored.directory import RunDirectory

@@ -9,9 +9,9 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Final
 
+from gong.harness.diagnosis.story import origin_of
 from gong.harness.errors import InputError, WorkLost
 from gong.harness.formatting.text import visible
-from gong.harness.report.story import origin_of
 from gong.harness.run.launch import perform
 from gong.harness.run.preparation import PreparedRun, prepare_replay
 from gong.harness.run.stored.directory import RunDirectory

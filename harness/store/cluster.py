@@ -26,8 +26,8 @@ from gong.clients.connection import CannotConnect, ask_status
 from gong.clients.trust import speaking_tls
 from gong.harness.cluster.network.interface import CLIENTS, Network
 from gong.harness.cluster.network.ports import free_ports
+from gong.harness.cluster.processes import Member, Supervisor
 from gong.harness.cluster.servers import Launch, LocalServer
-from gong.harness.cluster.supervisor import Member, Supervisor
 from gong.harness.errors import StartError as StartError  # noqa: PLC0414 - adapters import it here
 from gong.harness.store.certificates import make_certificates
 from gong.node.config import ClusterConfig, load_config

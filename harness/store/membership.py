@@ -10,7 +10,7 @@ import trio
 
 from gong.clients.admin.discovery import ANSWER_TIMEOUT_S, request_change
 from gong.clients.connection import CannotConnect, ask_status
-from gong.harness.cluster.supervisor import ChangeRefused
+from gong.harness.cluster.processes import ChangeRefused
 from gong.harness.concurrency.waiting import note_disturbance
 from gong.harness.store.cluster import LocalCluster
 from gong.harness.store.leader_observer import POLL_INTERVAL_S, Observer

@@ -13,7 +13,7 @@ from typing import Final, Literal, NamedTuple, TypeAlias, get_args
 import trio
 
 from gong.harness.cluster.calling import ask
-from gong.harness.cluster.clocks import Clock, Skew
+from gong.harness.cluster.clocks.offsets import Clock, Skew
 from gong.harness.cluster.disk.mount import Disk
 from gong.harness.cluster.hooks import missing_hooks
 from gong.harness.cluster.hosts.network import NO_CLIENT_LINKS, HostNetwork

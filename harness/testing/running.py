@@ -15,7 +15,7 @@ import trio
 
 from gong.checker import find_model
 from gong.harness.adapters.database import Database
-from gong.harness.cluster.clocks import Clock
+from gong.harness.cluster.clocks.offsets import Clock
 from gong.harness.cluster.disk.mount import Disk
 from gong.harness.cluster.interface import System
 from gong.harness.cluster.nodes import SystemCluster
@@ -217,7 +217,7 @@ class RunningSystem(ManualFaults):
         )
         if len(self._processes) < concurrency_of(options):
             raise Misuse(f"the loads of a test can have at most {_CLIENTS_MAX:,} clients")
-        topology, run_class, _ = assembly_for(self.cluster.system)
+        topology, run_class = assembly_for(self.cluster.system)
         tested = run_class(
             self.cluster, context, topology, served=self._served, processes=self._processes
         )
@@ -285,7 +285,7 @@ class RunningSystem(ManualFaults):
         if probes and not (observed.problem or observed.stuck or self._has_active_fault()):
             for tested in self._loads:
                 await tested.probe_recovery()
-        topology, run_class, _ = assembly_for(self.cluster.system)
+        topology, run_class = assembly_for(self.cluster.system)
         for tested in self._loads or [run_class(self.cluster, self.run.context, topology)]:
             tested.end()
         for found in (getattr(observed, each.name) for each in fields(observed)):

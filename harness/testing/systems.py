@@ -33,7 +33,7 @@ import pytest
 import trio
 
 from gong.harness.adapters.catalogue import UnknownSystem
-from gong.harness.cluster.clocks import why_not as why_no_clocks
+from gong.harness.cluster.clocks.offsets import why_not as why_no_clocks
 from gong.harness.cluster.disk.mount import why_not as why_no_disks
 from gong.harness.cluster.interface import System
 from gong.harness.cluster.network.interface import Ability

@@ -12,10 +12,10 @@ from typing import Final, Literal
 
 import trio
 
-from gong.harness.remote.files import pack, portable, unpack
 from gong.harness.run.factories.configuration import fault_names
 from gong.harness.run.job import Job
 from gong.harness.run.result import RunResult
+from gong.harness.workers.dask.files import pack, portable, unpack
 from gong.harness.workers.local import reusing_workers, run_in_child
 
 _MAY_NAME_FILES: Final[tuple[Literal["test", "system", "workload"], ...]] = (

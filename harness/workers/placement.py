@@ -14,7 +14,7 @@ from gong.harness.workers.local import run_in_child
 from gong.harness.workers.on_cluster import run_on
 
 if TYPE_CHECKING:  # Dask is optional
-    from gong.harness.remote.workers import Workers
+    from gong.harness.workers.dask.workers import Workers
 
 Performer: TypeAlias = Callable[[Job, Path], Awaitable[RunResult]]
 """Performs a job, stores the run in this directory, and returns its result."""

@@ -53,6 +53,7 @@ if TYPE_CHECKING:
     from gong.harness.adapters.database import Database as Database
     from gong.harness.adapters.embedded import Embedded as Embedded
     from gong.harness.adapters.program_client import ProgramClient as ProgramClient
+    from gong.harness.antithesis.definition import template_test as template_test
     from gong.harness.errors import InputError as InputError
     from gong.harness.faults.fault import Fault as Fault
     from gong.harness.faults.when import When as When
@@ -79,7 +80,6 @@ if TYPE_CHECKING:
         fault_columns as fault_columns,
         operation_columns as operation_columns,
     )
-    from gong.harness.templates.definition import template_test as template_test
     from gong.harness.workloads import Request as Request, Workload as Workload
     from gong.harness.workloads.effects import (
         at_least_once as at_least_once,
@@ -133,7 +133,7 @@ else:
             "harness.stack.stand_ins.provider": "Provider",
             "harness.stack.stack": "Stack",
             "harness.stats.frames": "fault_columns operation_columns",
-            "harness.templates.definition": "template_test",
+            "harness.antithesis.definition": "template_test",
             "harness.errors": "InputError",
             "harness.faults.fault": "Fault",
             "harness.faults.when": "When",

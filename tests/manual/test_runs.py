@@ -8,7 +8,7 @@ import pytest
 
 from gong.harness.adapters.catalogue import find_system
 from gong.harness.adapters.programs import find_program
-from gong.harness.cluster.clocks import why_not
+from gong.harness.cluster.clocks.offsets import why_not
 from gong.harness.cluster.network import namespaces
 from gong.harness.cluster.network.ports import free_ports
 from tests.support.harness.disks import need_disks

@@ -20,7 +20,7 @@ pytestmark = [
 ]
 
 ROOT = Path(__file__).parents[2]
-PROGRAMS = ("harness/cluster/native", "harness/native", "harness/virtual/native")
+PROGRAMS = ("harness/cluster/native", "harness/cluster/clocks/native", "harness/virtual/native")
 FIRST_NEW_CALL = 424
 """Linux 4.18, the kernel of RHEL 8, has only the system calls below this number."""
 
@@ -46,7 +46,7 @@ def test_a_part_that_fails_to_build_leaves_the_others_and_its_reason(tmp_path):
     """The project has gong's build files, tiny sources, and no headers of Python."""
     for name in ("pyproject.toml", "CMakeLists.txt", "README.md", "LICENSE"):
         shutil.copy(ROOT / name, tmp_path)
-    for name in ("cmake", "harness/templates/native"):
+    for name in ("cmake", "harness/antithesis/native"):
         shutil.copytree(ROOT / name, tmp_path / name)
     for package in ("checker", "history", "node", "."):
         (folder := tmp_path / "src/gong" / package).mkdir(parents=True, exist_ok=True)
@@ -54,7 +54,11 @@ def test_a_part_that_fails_to_build_leaves_the_others_and_its_reason(tmp_path):
     shutil.copy(ROOT / "src/gong/native_parts.py", folder)
     for name in PROGRAMS:
         (tmp_path / name).mkdir(parents=True)
-        text = "#error the header is too old" if name == "harness/native" else "int main() {}"
+        text = (
+            "#error the header is too old"
+            if name == "harness/cluster/clocks/native"
+            else "int main() {}"
+        )
         (tmp_path / name / "keeper.cpp").write_text(text)
 
     install = [sys.executable, "-m", "pip", "install", "--no-deps", "--target=site", "."]

@@ -2,7 +2,7 @@
 
 `network` relays the messages, `services` answers those that are sent to Maelstrom's services, and
 `adapter` connects both to `gong run`. `workloads` has the workloads of `gong maelstrom test`,
-which `gong.harness.run.maelstrom` runs.
+which `gong.harness.maelstrom` runs.
 """
 
 from gong.harness.adapters.maelstrom.adapter import (

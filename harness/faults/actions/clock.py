@@ -8,7 +8,7 @@ from typing import Final
 
 import trio
 
-from gong.harness.cluster.clocks import Clock, Skew
+from gong.harness.cluster.clocks.offsets import Clock, Skew
 from gong.harness.faults.control import ClusterControl
 from gong.harness.faults.fault import Fault, Need, Role
 

@@ -6,7 +6,7 @@ from typing import Final
 
 import trio
 
-from gong.harness.cluster.supervisor import ChangeRefused
+from gong.harness.cluster.processes import ChangeRefused
 from gong.harness.errors import StartError, UserCodeError
 from gong.harness.faults.actions.process import KillAll, NodeFault
 from gong.harness.faults.control import ClusterControl

@@ -6,7 +6,7 @@ from math import inf
 from typing import Final, NamedTuple
 
 from gong.harness.adapters.catalogue import MAELSTROM, MAELSTROM_TEST
-from gong.harness.cluster.clocks import UNHANDLED_CALLS
+from gong.harness.cluster.clocks.offsets import UNHANDLED_CALLS
 from gong.harness.cluster.roles import CLIENTS_ROLE
 from gong.harness.faults.control import IN_FLIGHT_MIN
 from gong.harness.faults.interface import FaultStats

@@ -1,25 +1,23 @@
 """Load the test, the workload and the faults that options name, and create the system's factory."""
 
 import sys
-from collections.abc import Callable
 from dataclasses import replace
-from importlib import import_module
-from typing import Any, Final
+from typing import Any
 
 from gong.checker import Model
-from gong.harness.adapters.catalogue import MAELSTROM, MAELSTROM_TEST, OWN, UnknownSystem
+from gong.harness.adapters.catalogue import MAELSTROM, MAELSTROM_TEST
 from gong.harness.adapters.maelstrom.workloads import WORKLOADS as MAELSTROM_WORKLOADS
-from gong.harness.errors import InputError, UserCodeError, as_input_error
+from gong.harness.errors import InputError
 from gong.harness.faults.fault import Fault
 from gong.harness.planning.options import PartialOptions
 from gong.harness.planning.situation import is_transactional
-from gong.harness.run.factories.assembly import assembly_for
 from gong.harness.run.factories.configuration import fault_names
 from gong.harness.run.factories.images import images_chosen_by
+from gong.harness.run.factories.kinds import factory_for, test_of_compose_file
 from gong.harness.run.job import Job
 from gong.harness.run.stored import secret_settings
 from gong.harness.run.system_under_test import SystemFactory
-from gong.harness.run.user_tests.definition import Test, adapter_of
+from gong.harness.run.user_tests.definition import Test
 from gong.harness.run.user_tests.pickling import unpickled_test
 from gong.harness.run.user_tests.references import (
     PYTEST,
@@ -29,12 +27,6 @@ from gong.harness.run.user_tests.references import (
     load_reference,
 )
 from gong.harness.workloads import Workload
-
-_FACTORIES: Final = {
-    OWN: ("gong.harness.store.system", "OwnReplicas"),
-    MAELSTROM_TEST: ("gong.harness.run.maelstrom.exercise", "Exercise"),
-}
-"""The systems that are not adapters, by the part of their names before any colon."""
 
 
 def load_test(job: Job) -> Test:
@@ -63,7 +55,7 @@ def load_system(
     with images_chosen_by(given):
         options = test.options | given
         test, options = _with_named_parts(test, options)
-        system = factory(test) if factory else _system_of(options["system"], test)
+        system = factory(test) if factory else factory_for(options["system"], test)
     return system, options
 
 
@@ -79,8 +71,7 @@ def named_test(given: PartialOptions) -> Test:
         )
     with images_chosen_by(given):
         if reference is not None and is_compose_file(reference):
-            test: Test = import_module("gong.harness.templates.definition").test_of_file(reference)
-            return test
+            return test_of_compose_file(reference)
         return Test() if reference is None else load_reference(reference, Test)
 
 
@@ -142,16 +133,3 @@ def _asks_for_transactions(given: PartialOptions) -> bool:
         return is_transactional(str(workload))
     checks_isolation = given.get("consistency") not in (None, *Model.guarantees)
     return checks_isolation or given.get("isolation") is not None
-
-
-def _system_of(name: str, test: Test) -> SystemFactory:
-    if place := _FACTORIES.get(name.partition(":")[0]):
-        return _imported(*place)(test)
-    with as_input_error(UnknownSystem, UserCodeError, where="--system"):
-        adapter = adapter_of(test.system)
-    return _imported(*assembly_for(adapter).factory)(test, adapter)
-
-
-def _imported(module: str, name: str) -> Callable[..., SystemFactory]:
-    factory: type[SystemFactory] = getattr(import_module(module), name)
-    return factory

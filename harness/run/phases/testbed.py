@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from gong.harness.cluster.assertions import collecting_assertions
 from gong.harness.cluster.calls.journal import CLIENT, Journal
 from gong.harness.cluster.calls.tracking import Calls
-from gong.harness.cluster.clocks import Clock, open_clocks, why_clock_faults_are_unavailable
+from gong.harness.cluster.clocks.offsets import Clock, open_clocks, why_clock_faults_are_unavailable
 from gong.harness.cluster.disk.mount import Disk, open_disks
 from gong.harness.cluster.network.proxies import Proxies
 from gong.harness.cluster.nodes import SystemCluster

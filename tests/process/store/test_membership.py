@@ -12,7 +12,7 @@ import trio
 
 from gong.checker import VerdictKind
 from gong.harness.cluster.network.ports import free_ports
-from gong.harness.cluster.supervisor import ChangeRefused
+from gong.harness.cluster.processes import ChangeRefused
 from gong.harness.store.fault_targets import Replicas
 from gong.node.types import ReplicaId
 from tests.process.store.load import loaded

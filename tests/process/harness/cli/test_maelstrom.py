@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 
 from gong.harness.faults.plan import PlannedFault
-from gong.harness.run.maelstrom import running
+from gong.harness.maelstrom import running
 from gong.harness.run.preparation import prepare_replay
 from gong.harness.run.stored.directory import RunDirectory
 from gong.harness.workloads import limit
@@ -226,7 +226,7 @@ for line in sys.stdin:
 @pytest.mark.parametrize(("mode", "code"), [("a+", 0), ("w", 1)])
 def test_only_a_durable_node_survives_a_kill(tmp_path, capsys, monkeypatch, mode, code):
     kill = PlannedFault(kind="kill", start_s=1.0, length_s=0.1, seed=1)
-    monkeypatch.setattr("gong.harness.run.maelstrom.exercise.plan_faults", lambda *_: (kill,))
+    monkeypatch.setattr("gong.harness.maelstrom.exercise.plan_faults", lambda *_: (kill,))
     options = f"-w broadcast {ALONE} --nemesis kill --time-limit 2 --rate 200 --seed 1 --json"
     node = ("--bin", sys.executable, "--", "-c", DURABLE.replace("a+", mode))
     done = caller(capsys)("maelstrom", "test", *options.split(), "--out", tmp_path, *node)

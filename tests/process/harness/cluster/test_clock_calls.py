@@ -15,7 +15,7 @@ from pathlib import Path
 
 import pytest
 
-from gong.harness.cluster.clocks import open_clocks, why_not
+from gong.harness.cluster.clocks.offsets import open_clocks, why_not
 from tests.support.compiled import compiled
 from tests.support.needed import is_missing
 from tests.support.paths import ROOT

@@ -11,7 +11,7 @@ import pytest
 import gong
 from gong.harness.adapters.programs import find_program
 from gong.harness.cluster.nodes import open_system
-from gong.harness.cluster.supervisor import ChangeRefused
+from gong.harness.cluster.processes import ChangeRefused
 from gong.harness.errors import StartError
 from tests.support.processes import wait_until
 

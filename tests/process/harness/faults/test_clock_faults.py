@@ -8,7 +8,12 @@ import time
 
 import pytest
 
-from gong.harness.cluster.clocks import Skew, open_clocks, why_clock_faults_are_unavailable, why_not
+from gong.harness.cluster.clocks.offsets import (
+    Skew,
+    open_clocks,
+    why_clock_faults_are_unavailable,
+    why_not,
+)
 from tests.support.needed import is_missing
 from tests.support.paths import ROOT
 from tests.support.processes import gong

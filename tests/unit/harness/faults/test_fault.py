@@ -7,7 +7,7 @@ import pytest
 import trio
 
 import gong
-from gong.harness.cluster.supervisor import ChangeRefused
+from gong.harness.cluster.processes import ChangeRefused
 from gong.harness.errors import UserCodeError
 from gong.harness.faults import Role
 from tests.support.harness.fault_schedule import Cluster, Run, fault

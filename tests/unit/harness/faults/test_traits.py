@@ -64,14 +64,14 @@ MAY_NAME_ACTIONS = (
     "faults/traits.py",
     "report/faults.py",
     "run/factories/adapter.py",
-    "run/maelstrom/diagram.py",
+    "maelstrom/diagram.py",
 )
 HOMONYMS = {
     "faults/plan.py": {*CALL_ACTIONS},
     "faults/coverage/calls.py": {"pause-caller", "calls"},
     "report/page.py": {"calls"},
     "report/run.py": {"calls"},
-    "run/checks/application.py": {"calls"},
+    "run/stacks/checks.py": {"calls"},
     "search/record/contents.py": {"calls"},
     "search/record/page.py": {"calls"},
     "search/record/reached.py": {"calls"},

@@ -5,9 +5,9 @@ from itertools import count
 
 import pytest
 
+from gong.harness.diagnosis.logs import LINES_MAX, log_lines
 from gong.harness.files.log_times import read_arrivals, times_file, timing_logs
 from gong.harness.report.history_page import write_report
-from gong.harness.report.logs import LINES_MAX, log_lines
 from gong.history import load
 from tests.support.harness.scripted_run import ScriptedRun
 

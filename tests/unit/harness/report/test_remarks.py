@@ -7,14 +7,14 @@ from xml.etree.ElementTree import fromstring
 import pytest
 import trio
 
-from gong.harness.cluster.clocks import UNHANDLED_CALLS
+from gong.harness.cluster.clocks.offsets import UNHANDLED_CALLS
 from gong.harness.cluster.log_excerpt import LastWords, excerpt
+from gong.harness.diagnosis.failure import locate_failure
 from gong.harness.errors import InputError
 from gong.harness.faults import KINDS
 from gong.harness.faults.interface import FaultStats
 from gong.harness.planning.options import validate
 from gong.harness.report import write_run_report
-from gong.harness.report.failure import locate_failure
 from gong.harness.run.checks.logs import log_findings
 from gong.harness.run.display import show_progress, showing_phase
 from gong.harness.run.job import Job

@@ -5,8 +5,8 @@ from types import SimpleNamespace
 
 import gong
 from gong.harness.run.factories.assembly import assembly_for
-from gong.harness.run.factories.stack import Stacked
 from gong.harness.run.preparation import prepare
+from gong.harness.run.stacks.factory import Stacked
 from gong.harness.run.topology import REPLICAS, Topology
 from gong.harness.timeline.fault_context import faults_in_words
 from gong.harness.timeline.faults import faults_of
@@ -16,15 +16,14 @@ from tests.support.paths import ROOT
 HARNESS = ROOT / "harness"
 OF_STACKS = (
     "stack/",
-    "templates/",
-    "run/phases/application.py",
+    "antithesis/",
+    "run/stacks/",
     "run/factories/assembly.py",
-    "run/factories/stack.py",
-    "run/phases/stack.py",
+    "run/factories/kinds.py",
     "run/stored/masking.py",  # it lists the names of all stored fields
 )
 QUESTIONS = re.compile(
-    r"^ *from gong.harness.(?:stack.stack|run.(?:phases.application|\w+.stack)) "
+    r"^ *from gong.harness.(?:stack.stack|run.stacks.(?:application|factory|phases)) "
     r"|(?<!class )WithRoles|is(?:instance|subclass)\(.*Stack\b|(?:is|is not|==|!=) REPLICAS"
     r"""|"roles"|"gong\.(?:Stack"|harness\.stack)|is_(?:stack|application)\b""",
     re.MULTILINE,

@@ -3,7 +3,7 @@
 import pytest
 
 import gong
-from gong.harness.report.sequence import RequestStory, Row
+from gong.harness.diagnosis.sequence import RequestStory, Row
 from gong.harness.run.result import RunResult, Violation
 from gong.harness.run.signatures import signature_of
 from gong.harness.search.tally import Tally

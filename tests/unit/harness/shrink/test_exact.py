@@ -9,11 +9,11 @@ import pytest
 import trio
 
 from gong.harness.cli.shrink import summary
+from gong.harness.diagnosis.failure import locate_failure
+from gong.harness.diagnosis.story import ROWS_MAX, story_of
 from gong.harness.faults.plan import PlannedFault, Step
 from gong.harness.planning.options import RunOptions
 from gong.harness.report.explained import Branching
-from gong.harness.report.failure import locate_failure
-from gong.harness.report.story import ROWS_MAX, story_of
 from gong.harness.run.observations import Progress
 from gong.harness.run.result import Found, RunResult
 from gong.harness.run.stored.changes import (

@@ -9,8 +9,8 @@ import gong
 from gong.harness.faults.aimed import aimed, confined_needs
 from gong.harness.faults.fault import Need
 from gong.harness.planning.faults import registry_for
-from gong.harness.run.phases.application import Application
 from gong.harness.run.preparation import prepare
+from gong.harness.run.stacks.application import Application
 from tests.support.pages import blocks, read
 
 STACK = gong.Stack(

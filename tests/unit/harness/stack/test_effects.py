@@ -10,8 +10,8 @@ import gong
 from gong.harness.errors import UserCodeError
 from gong.harness.run.checks.invariants import check_invariants
 from gong.harness.run.observations import Quiet
-from gong.harness.run.phases.application import Application
 from gong.harness.run.phases.quiet import Patience, patience_for, wait_quiet
+from gong.harness.run.stacks.application import Application
 from gong.harness.workloads.order import until_ok
 from gong.harness.workloads.simulating import simulate
 from gong.history.history import history_of

@@ -9,10 +9,10 @@ from types import SimpleNamespace
 import pytest
 
 from gong.harness.cluster.lifetimes import Lifetimes, OwnExit, Suspect
-from gong.harness.run.checks.application import why_suspect
 from gong.harness.run.checks.findings import Level
 from gong.harness.run.checks.hangs import hung_requests
-from gong.harness.run.phases.application import ApplicationRun
+from gong.harness.run.stacks.application import ApplicationRun
+from gong.harness.run.stacks.checks import why_suspect
 from gong.harness.timeline.faults import Fault
 from gong.history import Operation, Outcome
 

@@ -7,8 +7,8 @@ import pytest
 import trio
 
 import gong
-from gong.harness.run.checks.application import untried_calls
 from gong.harness.run.phases.recovery import Recovery, answer_of
+from gong.harness.run.stacks.checks import untried_calls
 from gong.harness.stack.handles import HttpResponse
 from gong.harness.workloads import play
 from gong.harness.workloads.load import load_of

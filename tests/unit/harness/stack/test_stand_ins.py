@@ -16,8 +16,8 @@ import pytest
 import gong
 from gong.harness.adapters import NotExecuted
 from gong.harness.adapters.postgres_client import _encoded as as_parameter
-from gong.harness.run.factories.stack import _check_stand_ins
 from gong.harness.run.observations import MissedIds, Observed
+from gong.harness.run.stacks.factory import _check_stand_ins
 from gong.harness.stack.handles import (
     HttpError,
     HttpHandle,

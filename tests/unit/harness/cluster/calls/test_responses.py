@@ -7,7 +7,7 @@ from gong.harness.cluster.calls.tracking import Calls, Conversation
 from gong.harness.faults.coverage.calls import CallCoverage, at_empty_poll, point_of
 from gong.harness.faults.moments.watch import Event
 from gong.harness.faults.plan import Moment
-from gong.harness.run.checks.application import untried_calls
+from gong.harness.run.stacks.checks import untried_calls
 from tests.support.harness.wire_messages import postgres, resp
 
 SECOND = 10**9

@@ -1,0 +1,1 @@
+"""Clock faults: gong sets the `offsets`, and servers preload the library in `native`."""

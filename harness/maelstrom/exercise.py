@@ -1,0 +1,306 @@
+"""Maelstrom nodes with one of Maelstrom's workloads, as the system `maelstrom-test:PROGRAM`."""
+
+import re
+import shlex
+from collections.abc import AsyncIterator, Iterator, Mapping, Sequence
+from contextlib import asynccontextmanager, suppress
+from dataclasses import replace
+from pathlib import Path
+from typing import Any, Final
+
+import msgspec
+import trio
+
+from gong.checker import find_model
+from gong.harness.adapters.maelstrom.adapter import Program
+from gong.harness.adapters.maelstrom.journal import JOURNAL, Journal
+from gong.harness.adapters.maelstrom.network import Wiring
+from gong.harness.adapters.maelstrom.workloads import WORKLOADS, registers_for
+from gong.harness.cluster.log_excerpt import excerpt
+from gong.harness.cluster.log_findings import scan_logs
+from gong.harness.cluster.nodes import SystemCluster
+from gong.harness.errors import InputError, as_input_error
+from gong.harness.faults.fault import Kind, Need
+from gong.harness.faults.obstacle import advised
+from gong.harness.faults.plan import Plan
+from gong.harness.faults.selection import SWARM
+from gong.harness.faults.when import standing_plan
+from gong.harness.files.watching import watching_files
+from gong.harness.formatting.plurals import count_of
+from gong.harness.formatting.terminal import echo
+from gong.harness.formatting.text import visible
+from gong.harness.maelstrom.clients import Reactions
+from gong.harness.maelstrom.diagram import write_message_diagram
+from gong.harness.maelstrom.options import as_options, as_settings
+from gong.harness.maelstrom.repertoire import FOR_MAELSTROM
+from gong.harness.maelstrom.running import Running
+from gong.harness.planning.episodes.maelstrom import BASIC, PARTITIONS, left_out, plan_faults
+from gong.harness.planning.options import PartialOptions, RunOptions, validate
+from gong.harness.run.checks.coverage import why_faults_proved_nothing
+from gong.harness.run.checks.findings import EndedRun, Finding, Level, findings
+from gong.harness.run.factories.adapter import Adapted
+from gong.harness.run.factories.configuration import (
+    refuse_isolation,
+    settings_of,
+    with_defaults,
+    with_guarantee,
+)
+from gong.harness.run.phases.adapter import AdapterRun
+from gong.harness.run.result import FindingKind, RunResult
+from gong.harness.run.system_under_test import RunContext
+from gong.harness.run.user_tests.definition import Test
+from gong.harness.streams import stream
+from gong.history.analysis import counts
+
+_OWN_RANGES: Final = ("replicas", "rate", "keys")
+"""Maelstrom allows more nodes and keys than `gong run`, and the rate 0."""
+_REQUESTS_MIN: Final = 50
+"""With fewer requests, the rate can be far from its mean by chance."""
+_TRACEBACK: Final = re.compile(
+    rb"Traceback \(most recent|Exception in thread|panicked at|terminated with exception"
+)
+"""How Python, Java, Rust and Ruby report an exception that ends only one thread or task."""
+_SEARCHED_BYTES: Final = 1 << 20
+_BATCH_S: Final = 0.1
+"""The lines that a node logs within this time are shown together."""
+
+
+class Exercise(Adapted):
+    """The nodes of one test, with Maelstrom's defaults, its rhythm of faults and its requirements."""
+
+    requires_stress = False
+
+    def __init__(self, test: Test) -> None:
+        with as_input_error(ValueError, where="--system"):
+            self._command = shlex.split(str(test.system).partition(":")[2])
+        if not self._command:
+            raise InputError(
+                "the run does not name its program; if an earlier version of `gong maelstrom test` "
+                "made it, use the command under `replay` in its result.json"
+            )
+        super().__init__(test, Program(self._command))
+        self.checks = (self._implements_workload, self._requirements, self._warnings)
+        self.varied_faults = (SWARM,)  # `configure` leaves out the rest, and says why
+        self.repertoire = FOR_MAELSTROM
+        self._reactions = Reactions()
+        self._availability: float | None = None
+        """The share of operations that must succeed."""
+        self._overflows = 0
+
+    def configure(self, given: PartialOptions) -> RunOptions:
+        """Derive Maelstrom's settings from the options."""
+        validate(given, without_range=_OWN_RANGES)
+        if self.test.own_workload or given.get("hosts"):
+            raise InputError("a Maelstrom test runs one of Maelstrom's workloads, and only locally")
+        if missing := self.adapter.missing():
+            raise InputError(missing)
+        settings = as_settings(self._command, given, settings_of(RunOptions.of(given)))
+        if "keys" not in given and settings.workload == "lin-kv":
+            settings = msgspec.structs.replace(settings, key_count=registers_for(settings))
+        chosen = as_options(settings) | {"nemesis_interval_s": given.get("nemesis_interval_s")}
+        chosen["write_once_keys"] = None
+        chosen["consistency"] = chosen["consistency"] or given.get("consistency")
+        options = with_defaults(given | chosen, {}, without_range=_OWN_RANGES)
+        refuse_isolation(options)
+        if options.mixes_faults and not options.drawn_faults:
+            names = dict.fromkeys((*options.nemesis, *(f"-{name}" for name in left_out(settings))))
+            options = replace(options, nemesis=tuple(names))
+        workload = WORKLOADS[settings.workload](settings).workload
+        return with_guarantee(options, find_model(workload.model))
+
+    def apply(self, options: RunOptions) -> None:
+        """Create the nodes' program and its network for the settings that the options have."""
+        settings = as_settings(self._command, options.as_partial(), settings_of(options))
+        if options.mixes_faults:
+            reasons = left_out(settings).items()
+            self.left_out = {n: why for n, why in reasons if why and f"-{n}" in options.nemesis}
+        self.settings = settings
+        self._binding = WORKLOADS[settings.workload](settings)
+        self._journal = Journal(
+            log_sent=_log if settings.log_net_send else None,
+            log_received=_log if settings.log_net_recv else None,
+        )
+        wiring = Wiring(
+            names=settings.nodes,
+            latency_s=settings.latency_ms / 1000,
+            distribution=settings.latency_distribution,
+            journal=self._journal,
+        )
+        self.adapter = self._program = Program(self._command, wiring)
+
+    def plan(self, options: RunOptions, kinds: Mapping[str, Kind]) -> Plan | None:
+        """Plan named faults in Maelstrom's rhythm, which is too slow for a varied run."""
+        if options.mixes_faults or (options.vary and options.replicas > 2):
+            return None
+        standing = standing_plan([kinds[name] for name in options.named_faults], options.seed)
+        return (*standing, *plan_faults(self.settings, stream(options.seed, "plan"), kinds))
+
+    def node_names(self, options: RunOptions) -> Sequence[str]:
+        """Return the names that the settings give."""
+        del options
+        return self.settings.nodes
+
+    def header(self, options: RunOptions) -> Mapping[str, Any]:
+        """Return the model and the settings."""
+        model, settings = self._binding.workload.model, msgspec.to_builtins(self.settings)
+        return {"model": model, "nodes": options.replicas, "maelstrom": settings}
+
+    @asynccontextmanager
+    async def open(self, context: RunContext) -> AsyncIterator[AdapterRun]:
+        """Also store the messages, and show the nodes' logs if the settings ask for that."""
+        may_exit = Need.KILL in context.needs or Need.DISK in context.needs
+        self._reactions = Reactions(expects_exits=may_exit)
+        self._availability = self.settings.availability
+        if self._availability is None and not (may_exit or context.options.mixes_faults):
+            self._availability = self._binding.availability
+        with self._journal.storing(context.directory.path / JOURNAL):
+            async with super().open(context) as running, trio.open_nursery() as showing:
+                for name in self.settings.nodes if self.settings.log_stderr else ():
+                    showing.start_soon(_follow, running.cluster.logs / f"{name}.log")
+                try:
+                    yield running
+                finally:
+                    self._overflows = self._program.messages.overflows
+                showing.cancel_scope.cancel()
+
+    def _running(self, cluster: SystemCluster, context: RunContext) -> AdapterRun:
+        return Running(
+            cluster,
+            context,
+            settings=self.settings,
+            binding=self._binding,
+            messages=self._program.messages,
+            reactions=self._reactions,
+        )
+
+    def state_for_checks(self) -> object:
+        """Return the nodes' reactions, and the counts of messages."""
+        return self._reactions, self._journal, self._overflows
+
+    def restore_state(self, state: Any) -> None:  # noqa: ANN401
+        """Take over the result of `state_for_checks`."""
+        self._reactions, self._journal, self._overflows = state
+
+    def _implements_workload(self, run: EndedRun) -> Iterator[Finding]:
+        """The history says nothing about nodes that were written for another workload."""
+        settings, observed = self.settings, run.observed
+        if evidence := self._reactions.mismatch():
+            # The last lines of a node that has exited usually say which request it did not expect.
+            exits = [each.text for each in observed.last_words.exits]
+            reason = (
+                f"the node does not implement the workload {settings.workload}: {evidence}. If it "
+                "was written for another workload, pass that one with -w."
+            )
+            yield Finding(
+                Level.MEANINGLESS, "\n  ".join((reason, *exits[:1])), kind=FindingKind.MISTAKE
+            )
+        if run.is_violated and (dropped := self._overflows):
+            yield Finding(
+                Level.MEANINGLESS,
+                f"gong dropped {count_of(dropped, 'message')} because the nodes sent messages "
+                "faster than they could be delivered; lower --rate or --node-count",
+                kind=FindingKind.NOT_CHECKED,
+            )
+        if not settings.rate and observed.problem is None and not observed.unexpected_ends:
+            reason = "the nodes ran without errors, but --rate 0 leaves no operations to check"
+            yield Finding(Level.MEANINGLESS, reason, kind=FindingKind.TOO_QUIET)
+
+    def _requirements(self, run: EndedRun) -> Iterator[Finding]:
+        """Enough operations must succeed, and a fault that waits for something must happen."""
+        tally, required, observed = counts(run.timeline.timings), self._availability, run.observed
+        is_cut_short = observed.problem or observed.unexpected_ends
+        if required is not None and tally.ok < required * tally.total and not is_cut_short:
+            yield Finding(
+                Level.FAILURE,
+                f"unavailable: {tally.ok:,} of {count_of(tally.total, 'operation')} succeeded, but "
+                f"{'all' if required == 1 else f'{required * 100:g}%'} must succeed",
+                kind=FindingKind.UNAVAILABLE,
+            )
+        # Maelstrom's own faults may find no traffic, and so may those that a search puts in their place.
+        excused = (*BASIC, *PARTITIONS, *run.options.drawn_faults)
+        if aimed := tuple(n for n in run.options.named_faults if n not in excused):
+            why = why_faults_proved_nothing(
+                replace(run.options, nemesis=aimed), observed.fault_stats
+            )
+            why = why and advised(why, run.more_time)
+            yield from findings(Level.INCONCLUSIVE, [why], kind=FindingKind.TOO_QUIET)
+
+    def _warnings(self, run: EndedRun) -> Iterator[Finding]:
+        """Point at the usual causes of a disappointing result."""
+        observed, sent, rate = run.observed, len(run.history.operations), self.settings.rate
+        if crash := self._reactions.crash:
+            advice = "if the node was written for another workload, pass that one with -w"
+            yield Finding(Level.WARNING, f"{crash}; {advice}")
+        is_slow = rate * observed.load_s >= _REQUESTS_MIN and sent < rate * observed.load_s / 2
+        if is_slow and not run.options.vary:
+            yield Finding(
+                Level.WARNING,
+                f"the clients sent only {sent / observed.load_s:,.0f} of {rate:g} requests per "
+                "second, because they waited for responses or for the CPU",
+            )
+        # A node that survived an exception usually explains a missing response. `check_logs` quotes
+        # most of them, but not a traceback that the node has wrapped in a line of its own.
+        logs = (run.directory.path / "logs" / f"{node}.log" for node in self.settings.nodes)
+        unquoted = (log for log in logs if log.name not in observed.last_words.lines)
+        log = next(filter(_has_traceback, unquoted), None)
+        if log and not observed.unexpected_ends and not scan_logs(log.parent):
+            text = f"{log.stem} logged an exception: {excerpt(log)}"
+            yield Finding(Level.WARNING, text, outcomes=["failed", "undecided"])
+
+    def complete(self, run: EndedRun, result: RunResult) -> RunResult:
+        """Add the counts of messages and the availability, and write the diagram of messages."""
+        follow_ups = self._binding.follow_ups  # Maelstrom does not count these as operations
+        messages = self._journal.statistics(
+            sum(o.f not in follow_ups for o in run.history.operations)
+        )
+        share = result.ok / result.operations if result.operations else None
+        details = {
+            "messages": messages,
+            "availability": {"ok_fraction": share, "required": self._availability},
+        }
+        result = msgspec.structs.replace(result, details=result.details | details)
+        if share is not None:
+            servers = messages["servers"]
+            figures = {
+                "messages": f"{servers['per_operation']:,.2f} per operation between servers "
+                f"({count_of(servers['sent'], 'message')}), "
+                f"{messages['all']['per_operation']:,.2f} including clients",
+                "availability": f"{int(share * 10_000) / 100:g}% of the operations succeeded",
+            }
+            result = msgspec.structs.replace(result, system_figures=figures)
+        if result.outcome != "passed" or not run.options.vary:  # a search discards those runs
+            write_message_diagram(run.directory, run.history, self.settings, result)
+        return result
+
+
+def _has_traceback(log: Path) -> bool:
+    with suppress(FileNotFoundError), log.open("rb") as file:  # the node may not have started
+        return bool(_TRACEBACK.search(file.read(_SEARCHED_BYTES)))
+    return False
+
+
+def _log(line: str) -> None:
+    echo(line, err=True)
+
+
+async def _follow(path: Path) -> None:
+    """Show each line that is appended to a node's log, until cancelled."""
+    shown = 0
+
+    def show_new_lines() -> None:
+        nonlocal shown
+        with suppress(FileNotFoundError), path.open("rb") as file:  # the node may not have started
+            file.seek(shown)
+            lines, newline, _ = file.read().rpartition(b"\n")
+            shown += len(lines + newline)
+            for line in lines.decode(errors="replace").splitlines():
+                _log(f"{path.stem} {visible(line)}")
+
+    try:
+        with watching_files(path.parent) as watch:
+            while True:
+                show_new_lines()
+                await watch.wait()
+                await trio.sleep(_BATCH_S)
+    finally:
+        show_new_lines()

@@ -1,0 +1,54 @@
+"""Find the code for each kind of system.
+
+That code builds on `run`, so this module imports upwards. It does so inside its functions, because a
+run should load only the kind that it uses.
+"""
+
+# ruff: noqa: PLC0415
+
+from gong.harness.adapters.catalogue import MAELSTROM_TEST, OWN, UnknownSystem
+from gong.harness.cluster.interface import System
+from gong.harness.cluster.roles import WithRoles
+from gong.harness.errors import UserCodeError, as_input_error
+from gong.harness.run.system_under_test import SystemFactory
+from gong.harness.run.user_tests.definition import Test, adapter_of
+
+
+def factory_for(system_name: str, test: Test) -> SystemFactory:
+    """Create the factory of a test's system. Raises InputError."""
+    kind = system_name.partition(":")[0]
+    if kind == OWN:
+        from gong.harness.store.system import OwnReplicas
+
+        return OwnReplicas(test)
+    if kind == MAELSTROM_TEST:
+        from gong.harness.maelstrom.exercise import Exercise
+
+        return Exercise(test)
+    with as_input_error(UnknownSystem, UserCodeError, where="--system"):
+        adapter = adapter_of(test.system)
+    if isinstance(adapter, WithRoles):
+        return _factory_for_stack(test, adapter)
+    from gong.harness.run.factories.adapter import Adapted
+
+    return Adapted(test, adapter)
+
+
+def _factory_for_stack(test: Test, adapter: System) -> SystemFactory:
+    from gong.harness.antithesis.stack import TemplateStack
+    from gong.harness.run.stacks.factory import Stacked
+    from gong.harness.stack.stack import Stack
+
+    if isinstance(adapter, TemplateStack):
+        from gong.harness.antithesis.system import Templated
+
+        return Templated(test, adapter)
+    assert isinstance(adapter, Stack), "only stacks have roles"
+    return Stacked(test, adapter)
+
+
+def test_of_compose_file(path: str) -> Test:
+    """Return the test that runs the test templates of a Compose file. Raises InputError."""
+    from gong.harness.antithesis.definition import test_of_file
+
+    return test_of_file(path)
