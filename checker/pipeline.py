@@ -44,7 +44,7 @@ from gong.checker.linearizability.engine import (
 )
 from gong.checker.linearizability.witness import interleave, replay
 from gong.checker.model import CAUSAL, Model, defines
-from gong.checker.models.built_in import is_built_in, load, traits_of
+from gong.checker.models.built_in import is_built_in, traits_of
 from gong.checker.support.progress import preferring
 from gong.checker.values import IncomparableError
 from gong.checker.verdict import (
@@ -169,15 +169,21 @@ def _check_guarantee(
 
 def _start_meter(budget: Budget, model: Model, options: Options) -> Meter:
     if budget.time_limit_s is not None:  # the limit is for checking, not for imports
-        plan.preload(model)
-        load("linearizability.shrink.cut_down:cut_down_within")
-        load("linearizability.excerpts.later_results:with_later_results")
-        if not options.allows_columns:
-            load("sequential.proposed:verified")
-        if not is_built_in(model):
-            load("linearizability.confirmation:confirmed")
-            load("input.model_mistakes:reject_mistakes")
+        _preload(model, options)
     return Meter(budget)
+
+
+def _preload(model: Model, options: Options) -> None:
+    """Import what the check of this model may need."""
+    plan.preload(model)
+    from gong.checker.linearizability.excerpts import later_results  # noqa: F401, PLC0415
+    from gong.checker.linearizability.shrink import cut_down  # noqa: F401, PLC0415
+
+    if not options.allows_columns:
+        from gong.checker.sequential import proposed  # noqa: F401, PLC0415
+    if not is_built_in(model):
+        from gong.checker.input import model_mistakes  # noqa: F401, PLC0415
+        from gong.checker.linearizability import confirmation  # noqa: F401, PLC0415
 
 
 def _decide(
@@ -197,9 +203,13 @@ def _decide(
                 _validated(history, operations, model, options), model, names
             )
             if options.distrusts_model and not is_built_in(model):
-                load("input.model_mistakes:reject_mistakes")(_listed(valid), model)
+                from gong.checker.input.model_mistakes import reject_mistakes  # noqa: PLC0415 - see above
+
+                reject_mistakes(_listed(valid), model)
             if options.assumptions and why_nothing_to_check(valid) is None:
-                load("linearizability.facts.decide:reject_missing_facts")(
+                from gong.checker.linearizability.facts.decide import reject_missing_facts  # noqa: PLC0415
+
+                reject_missing_facts(
                     _listed(valid),
                     options.assumptions,
                     has_times=getattr(history, "has_times", True),
@@ -350,8 +360,9 @@ def _without_engines(
         validate_against_model(operations, model)
         return Undecided(reason, Statistics.of(operations), lacks_operations=True)
     recheck = partial(_recheck, history, options)
-    if (choose := plan.plan_of(model).variants) is not None:
-        chosen: Model | Verdict = load(choose)(history, model, meter, recheck)
+    if (variants := plan.plan_of(model).variants) is not None:
+        choose = plan.VARIANTS[variants]()
+        chosen = choose(history, model, meter, recheck)
     else:
         chosen = model.reading(history.operations if isinstance(history, History) else history)
     if not isinstance(chosen, Model):
@@ -449,7 +460,7 @@ def run_plan(task: Task, engines: Iterable[str]) -> Linearizable | Undecided | U
         if entry.is_open_ended and not is_input_checked:
             reject_ambiguous_results(task.history, task.model)
             is_input_checked = True
-        engine: Engine = load(entry.place)
+        engine = entry.load()
         result = engine(task) if trace is None else _traced(name, engine, task, trace)
         if isinstance(result, Progress):
             task.progress = result

@@ -24,6 +24,7 @@ from gong.checker.guarantees.final_reads import last_update
 from gong.checker.guarantees.rows import Row, by_key, rows_of, tokens
 from gong.checker.guarantees.tally import Tally, tokens_in
 from gong.checker.limits import watched
+from gong.checker.models.built_in import BUILT_IN, has_record
 from gong.checker.models.names import an_operation
 from gong.checker.values import Value, show, token
 from gong.checker.verdict import Invalid, Undecided, Valid
@@ -35,6 +36,7 @@ _FINAL_DEQUEUE: Final = "final-dequeue"
 _DEQUEUES: Final = ("dequeue", _FINAL_DEQUEUE)
 
 
+@has_record(BUILT_IN["at-least-once-queue"])
 class AtLeastOnceQueue(GuaranteeModel):
     """`enqueue` sends a message, `dequeue` returns one, a list or null, and `drain` all the rest."""
 

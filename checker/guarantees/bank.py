@@ -16,6 +16,7 @@ from gong.checker.guarantees.final_reads import READS
 from gong.checker.guarantees.rows import Row, by_key, rows_of
 from gong.checker.guarantees.tally import Tally, integer, member_name, refusal
 from gong.checker.limits import watched
+from gong.checker.models.built_in import BUILT_IN, has_record
 from gong.checker.values import Value, show
 from gong.checker.verdict import Invalid, Undecided, Valid
 from gong.history import History
@@ -33,6 +34,7 @@ class _Opening(NamedTuple):
     accounts: frozenset[Hashable] | None = None
 
 
+@has_record(BUILT_IN["bank"])
 class Bank(GuaranteeModel):
     """`transfer` moves an amount between two accounts, and `read` returns all balances."""
 

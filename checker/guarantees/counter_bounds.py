@@ -16,12 +16,14 @@ from gong.checker.guarantees.final_reads import READS
 from gong.checker.guarantees.rows import Row, by_key, rows_of
 from gong.checker.guarantees.tally import Tally
 from gong.checker.limits import watched
+from gong.checker.models.built_in import BUILT_IN, has_record
 from gong.checker.verdict import Invalid, Undecided, Valid
 from gong.history import History, Outcome
 
 OUT_OF_BOUNDS: Final = "read out of bounds"
 
 
+@has_record(BUILT_IN["counter-bounds"])
 class CounterBounds(GuaranteeModel):
     """`add` adds an integer to a counter that starts at zero, and `read` returns the total."""
 

@@ -6,6 +6,7 @@ from gong.checker.guarantee import GuaranteeModel
 from gong.checker.guarantees.rows import Row, rows_of
 from gong.checker.guarantees.tally import Tally
 from gong.checker.limits import watched
+from gong.checker.models.built_in import BUILT_IN, has_record
 from gong.checker.values import show, token
 from gong.checker.verdict import Invalid, Undecided, Valid
 from gong.history import History
@@ -13,6 +14,7 @@ from gong.history import History
 WRONG_ECHO: Final = "wrong echo"
 
 
+@has_record(BUILT_IN["echo"])
 class Echo(GuaranteeModel):
     """`echo` returns its argument. Operations that do not succeed are only counted."""
 

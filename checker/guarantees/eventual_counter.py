@@ -21,6 +21,7 @@ from gong.checker.guarantees.final_reads import NO_FINAL_READ, READS, declared_f
 from gong.checker.guarantees.rows import Row, by_key, rows_of
 from gong.checker.guarantees.tally import Tally, integer
 from gong.checker.limits import check_limits, watched
+from gong.checker.models.built_in import BUILT_IN, has_record
 from gong.checker.verdict import Invalid, Undecided, Valid
 from gong.history import History, Outcome
 
@@ -32,6 +33,7 @@ _SUMS_MAX: Final = 1 << 19
 """The largest number of sums that is held as a set, if their range is too large for a bit set."""
 
 
+@has_record(BUILT_IN["eventual-counter"])
 class EventualCounter(GuaranteeModel):
     """`add` adds an integer, and `read` returns the total that one node has."""
 

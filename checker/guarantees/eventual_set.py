@@ -23,6 +23,7 @@ from gong.checker.guarantees.final_reads import NO_FINAL_READ, READS, declared_f
 from gong.checker.guarantees.rows import Row, by_key, rows_of, tokens
 from gong.checker.guarantees.tally import Line, Tally, tokens_in
 from gong.checker.limits import watched
+from gong.checker.models.built_in import BUILT_IN, has_record
 from gong.checker.values import show, token
 from gong.checker.verdict import Invalid, Undecided, Valid
 from gong.history import History
@@ -38,6 +39,7 @@ _LAST_RULE: Final = (
 )
 
 
+@has_record(BUILT_IN["eventual-set"])
 class EventualSet(GuaranteeModel):
     """`add` (or `broadcast`) adds an element, and `read` returns the elements that one node has."""
 

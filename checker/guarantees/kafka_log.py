@@ -22,6 +22,7 @@ from gong.checker.guarantees.kafka.order import (
 )
 from gong.checker.guarantees.kafka.reading import OPERATIONS, logs_of
 from gong.checker.guarantees.tally import Tally
+from gong.checker.models.built_in import BUILT_IN, has_record
 from gong.checker.verdict import Invalid, Undecided, Valid
 from gong.history import History
 
@@ -29,6 +30,7 @@ _WRITE_ISOLATED: Final = "write-isolated"
 """Also forbids transactions to interleave their writes, which Kafka itself allows."""
 
 
+@has_record(BUILT_IN["kafka-log"])
 class KafkaLog(GuaranteeModel):
     """`send` appends a message, `poll` reads from an offset, and consumers commit their offsets."""
 

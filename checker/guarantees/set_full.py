@@ -3,8 +3,10 @@
 from typing import Final
 
 from gong.checker.guarantees.eventual_set import EventualSet
+from gong.checker.models.built_in import BUILT_IN, has_record
 
 
+@has_record(BUILT_IN["set-full"])
 class SetFull(EventualSet):
     """If no read is marked as final, the last read is final even if adds follow it."""
 

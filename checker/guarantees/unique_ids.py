@@ -8,6 +8,7 @@ from gong.checker.guarantee import GuaranteeModel
 from gong.checker.guarantees.rows import Row, by_key, rows_of, tokens
 from gong.checker.guarantees.tally import Tally
 from gong.checker.limits import watched
+from gong.checker.models.built_in import BUILT_IN, has_record
 from gong.checker.values import show
 from gong.checker.verdict import Invalid, Undecided, Valid
 from gong.history import History
@@ -15,6 +16,7 @@ from gong.history import History
 DUPLICATE_ID: Final = "duplicate id"
 
 
+@has_record(BUILT_IN["unique-ids"])
 class UniqueIds(GuaranteeModel):
     """`generate` returns an ID, which may be any value but null. Each key is a separate generator."""
 

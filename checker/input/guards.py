@@ -36,7 +36,7 @@ from gong.checker.input.transactions import reject_transactions
 from gong.checker.input.unkeyed import ObjectNames, reject_unkeyed
 from gong.checker.input.value_flow import Flow, flow_of, has_rows_in_map, may_update
 from gong.checker.model import Model
-from gong.checker.models.built_in import is_built_in, load, traits_of
+from gong.checker.models.built_in import is_built_in, traits_of
 from gong.checker.models.versioned_store import VersionedStore
 from gong.checker.values import Value, show, token
 from gong.checker.verdict import Counterexample
@@ -72,9 +72,10 @@ def reject_false_violation(
     reject_sentinel_values(history, model)
     is_unwrapped = isinstance(history, History) and history.format == porcupine.NAME
     if not is_built_in(model) and not isinstance(model, GuaranteeModel):
+        from gong.checker.input.false_rejections import reject_false_rejection  # noqa: PLC0415 - slow to import
+
         operations = _operations(interpreted(history, model))
-        examine = load("input.false_rejections:reject_false_rejection")
-        examine(operations, model, found, budget, is_unwrapped=is_unwrapped)
+        reject_false_rejection(operations, model, found, budget, is_unwrapped=is_unwrapped)
     elif is_unwrapped and model.initial == "":
         raise OperationError(
             f'gong reads "" in these operations of Porcupine as null, so the model {model.name} '

@@ -9,7 +9,7 @@ from typing import Final, NamedTuple
 
 from gong.checker.input.beginning import InputRow
 from gong.checker.model import Model
-from gong.checker.models.built_in import load, record_of
+from gong.checker.models.built_in import Nesting, record_of
 from gong.checker.models.predicates import RowReader
 from gong.checker.values import Value
 from gong.history import Operation
@@ -159,8 +159,20 @@ REGISTER_TRANSACTIONS: Final = Flow(_micro_writes, _micro_reads)
 NOTHING: Final = Flow(lambda _: (), lambda _: ())
 """For the models whose results are not values that were written."""
 
+_FLOWS: Final = {
+    Nesting.VERSIONS: VERSIONS,
+    Nesting.ELEMENTS: ELEMENTS,
+    Nesting.SWAPS: SWAPS,
+    Nesting.RANGES: RANGES,
+    Nesting.REVISIONS: REVISIONS,
+    Nesting.NOTHING: NOTHING,
+    Nesting.MESSAGES: MESSAGES,
+    Nesting.LIST_TRANSACTIONS: LIST_TRANSACTIONS,
+    Nesting.REGISTER_TRANSACTIONS: REGISTER_TRANSACTIONS,
+}
+
 
 def flow_of(model: Model) -> Flow | None:
     """Return the flow that the record of a built-in model names. Traits describe the other models."""
-    name = record_of(model).flow
-    return None if name is None else load(f"input.value_flow:{name}")
+    nesting = record_of(model).flow
+    return None if nesting is None else _FLOWS[nesting]

@@ -1,8 +1,7 @@
 """The engines that a plan can name, and the order in which they check a history.
 
 Each built-in model has its plan in `gong.checker.models.built_in`, and `gong.checker.pipeline` carries it
-out. Engines are named by strings and imported on first use, because importing all of them takes longer than
-checking a small history. `docs/internals/engines.md` describes each engine.
+out. `docs/internals/engines.md` describes each engine.
 """
 
 from collections.abc import Callable
@@ -11,9 +10,10 @@ from typing import TYPE_CHECKING, Final
 
 from msgspec import Struct
 
-from gong.checker.linearizability.engine import Task
+from gong.checker.linearizability import lazy_engines
+from gong.checker.linearizability.engine import Engine, Task
 from gong.checker.model import Model
-from gong.checker.models.built_in import load, record_of
+from gong.checker.models.built_in import record_of
 from gong.checker.models.routes import Plan, Route
 from gong.history.columns import Columns
 
@@ -25,9 +25,9 @@ _FEW_SUSPECTS: Final = 100
 
 
 class Entry(Struct, frozen=True):
-    """Where an engine is defined, and what it needs."""
+    """How to import an engine, and what it needs."""
 
-    place: str
+    load: Callable[[], Engine]
     needs: Callable[[Task], bool] | None = None
     """The engine is skipped, and not imported, unless this returns true."""
     is_open_ended: bool = False
@@ -54,58 +54,56 @@ def _suspects(least: int, most: float = float("inf")) -> Entry:
     def needs(task: Task) -> bool:
         return task.progress.stuck is not None and least <= len(task.stuck.suspects) <= most
 
-    return Entry("linearizability.excerpts.suspects:run", needs, is_open_ended=True)
+    return Entry(lazy_engines.suspects, needs, is_open_ended=True)
 
 
 ENGINES: Final[dict[str, Entry]] = {
-    "zones": Entry("linearizability.columnar.zones:run"),
-    "register-search": Entry("linearizability.columnar.search:run"),
-    "dive": Entry("linearizability.columnar.sweeps:dive"),
-    "beam": Entry("linearizability.columnar.sweeps:beam"),
-    "dive-and-beam": Entry("linearizability.columnar.sweeps:dive_and_beam"),
-    "sweep": Entry("linearizability.columnar.sweeps:run"),
-    "resume-sweep": Entry(
-        "linearizability.columnar.sweeps:resume", _is_cut_short, is_open_ended=True
-    ),
-    "contradiction": Entry("linearizability.excerpts.contradiction:run", _has_contradiction),
-    "window": Entry("linearizability.excerpts.windows:run", _has_culprit),
+    "zones": Entry(lazy_engines.zones),
+    "register-search": Entry(lazy_engines.register_search),
+    "dive": Entry(lazy_engines.dive),
+    "beam": Entry(lazy_engines.beam),
+    "dive-and-beam": Entry(lazy_engines.dive_and_beam),
+    "sweep": Entry(lazy_engines.sweep),
+    "resume-sweep": Entry(lazy_engines.resume_sweep, _is_cut_short, is_open_ended=True),
+    "contradiction": Entry(lazy_engines.contradiction, _has_contradiction),
+    "window": Entry(lazy_engines.window, _has_culprit),
     "suspects": _suspects(1),
     "few-suspects": _suspects(1, _FEW_SUSPECTS),
     "many-suspects": _suspects(_FEW_SUSPECTS + 1),
-    "versions": Entry("linearizability.versioned.engine:run"),
-    PER_KEY: Entry("linearizability.per_key.all_keys:run", is_open_ended=True),
+    "versions": Entry(lazy_engines.versions),
+    PER_KEY: Entry(lazy_engines.per_key, is_open_ended=True),
 }
-"""Each is a `gong.checker.linearizability.engine.Engine`."""
+"""The engines that check a whole history."""
 
-KEY_ENGINES: Final = {
-    "register-zones": "linearizability.specialized.registers.register:RegisterZones",
-    "appended-text": "linearizability.specialized.lists.appends:AppendedText",
-    "equal-pieces": "linearizability.specialized.lists.equal_pieces:EqualPieces",
-    "appended-list": "linearizability.specialized.lists.appends:AppendedList",
-    "prefixes": "linearizability.specialized.lists.prefixes:ListPrefixes",
-    "distinct-queue": "linearizability.specialized.collections.fifo_queue:DistinctQueue",
-    "retried-queue": "linearizability.specialized.collections.retries:RetriedQueue",
-    "distinct-stack": "linearizability.specialized.collections.stack:DistinctStack",
-    "distinct-priority-queue": (
-        "linearizability.specialized.collections.priority_queue:DistinctPriorityQueue"
-    ),
-    "exact-collection": (
-        "linearizability.specialized.collections.exact_search:ExactCollectionSearch"
-    ),
-    "greedy-queue": "linearizability.specialized.collections.greedy_matching:for_fifo_queue",
-    "greedy-priority-queue": (
-        "linearizability.specialized.collections.greedy_matching:for_priority_queue"
-    ),
-    "set-elements": "linearizability.specialized.set.by_element:SetElements",
-    "set-reads": "linearizability.specialized.set.reads:SetReads",
-    "few-elements": "linearizability.specialized.set.few_elements:FewElements",
-    "silent-elements": "linearizability.variants.silent_set:SilentElements",
-    "unowned-mutex": "linearizability.specialized.mutex:UnownedMutex",
-    "owned-mutex": "linearizability.specialized.mutex:OwnedMutex",
-    "equal-steps": "linearizability.specialized.counters.equal_steps:EqualSteps",
-    "different-steps": "linearizability.specialized.counters.different_steps:DifferentSteps",
+KEY_ENGINES: Final[dict[str, Callable[[], "KeyEngine"]]] = {
+    "register-zones": lazy_engines.register_zones,
+    "appended-text": lazy_engines.appended_text,
+    "equal-pieces": lazy_engines.equal_pieces,
+    "appended-list": lazy_engines.appended_list,
+    "prefixes": lazy_engines.prefixes,
+    "distinct-queue": lazy_engines.distinct_queue,
+    "retried-queue": lazy_engines.retried_queue,
+    "distinct-stack": lazy_engines.distinct_stack,
+    "distinct-priority-queue": lazy_engines.distinct_priority_queue,
+    "exact-collection": lazy_engines.exact_collection,
+    "greedy-queue": lazy_engines.greedy_queue,
+    "greedy-priority-queue": lazy_engines.greedy_priority_queue,
+    "set-elements": lazy_engines.set_elements,
+    "set-reads": lazy_engines.set_reads,
+    "few-elements": lazy_engines.few_elements,
+    "silent-elements": lazy_engines.silent_elements,
+    "unowned-mutex": lazy_engines.unowned_mutex,
+    "owned-mutex": lazy_engines.owned_mutex,
+    "equal-steps": lazy_engines.equal_steps,
+    "different-steps": lazy_engines.different_steps,
 }
-"""Each is called without arguments and returns a `gong.checker.linearizability.key_engine.KeyEngine`."""
+"""The engines that check one key."""
+
+VARIANTS: Final[dict[str, Callable[[], lazy_engines.VariantChooser]]] = {
+    "silent-adds": lazy_engines.silent_adds,
+    "counter-sums": lazy_engines.counter_sums,
+}
+"""The functions that choose among the variants of a model."""
 
 
 def plan_of(model: Model) -> Plan:
@@ -128,7 +126,7 @@ def key_engines(model: Model) -> tuple["KeyEngine", ...]:
 
 @cache
 def _key_engines(names: tuple[str, ...]) -> tuple["KeyEngine", ...]:
-    return tuple(load(KEY_ENGINES[name])() for name in names)
+    return tuple(KEY_ENGINES[name]() for name in names)
 
 
 def preload(model: Model) -> None:
@@ -136,5 +134,5 @@ def preload(model: Model) -> None:
     plan = plan_of(model)
     for route in (*plan.on_columns, Route((*plan.first, PER_KEY))):
         for name in route.engines:
-            load(ENGINES[name].place)
+            ENGINES[name].load()
     key_engines(model)

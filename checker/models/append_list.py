@@ -5,6 +5,7 @@ from typing import ClassVar, Final
 from gong.checker.answers import Answer, Answers
 from gong.checker.errors import ModelError
 from gong.checker.model import ANYWHERE, ILLEGAL, UNKNOWN, Action, Model, Running, State
+from gong.checker.models.built_in import BUILT_IN, has_record
 from gong.checker.models.starting import BaseModel
 from gong.checker.values import Value, show, token, value_of
 
@@ -26,6 +27,7 @@ class _RunningList(Running):
         )
 
 
+@has_record(BUILT_IN["append-list"])
 class AppendList(BaseModel):
     """`append v`; `read` → list. Null is the empty list."""
 

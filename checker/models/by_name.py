@@ -8,7 +8,8 @@ from typing import Any, Final
 
 from gong.checker.errors import ModelError
 from gong.checker.model import Model, as_written
-from gong.checker.models.built_in import BUILT_IN, is_built_in, load
+from gong.checker.models.built_in import BUILT_IN, is_built_in
+from gong.checker.models.instances import INSTANCES
 from gong.checker.support.spelling import closest
 from gong.checker.support.user_code import described, module_from_file, place_in_user_code
 from gong.methods import public_methods
@@ -37,8 +38,7 @@ def find_model(name: str) -> Model:
         return models[name]
     name = ALIASES.get(name, name)
     if name in BUILT_IN_NAMES:
-        ours: Model = load(f"{BUILT_IN[name].place.partition(':')[0]}:MODEL")
-        return ours
+        return INSTANCES[name]()
     is_file_alone = name.removesuffix(":").endswith(".py")
     place, _, attribute = (
         (name.removesuffix(":"), "", "") if is_file_alone else name.rpartition(":")
@@ -114,7 +114,9 @@ def _instance(found: Any) -> Model:  # noqa: ANN401 - whatever the user named
             raise ModelError(f"{found.__name__} lacks the method {missing}")
         found = found()
     elif isinstance(found, type):
-        found = load("models.classes.model:model_of")(found)
+        from gong.checker.models.classes.model import model_of  # noqa: PLC0415 - slow to import
+
+        found = model_of(found)
     if not isinstance(found, Model):
         raise ModelError(f"expected a gong.Model, found {found!r}; name a class or a model")
     if not hasattr(found, "name"):

@@ -8,6 +8,7 @@ from typing import ClassVar, Final
 
 from gong.checker.answers import Answer, Answers
 from gong.checker.model import ANYWHERE, ILLEGAL, UNKNOWN, Action, State
+from gong.checker.models.built_in import BUILT_IN, has_record
 from gong.checker.models.register import Register
 from gong.checker.values import show, token
 
@@ -55,6 +56,7 @@ def describe_cas(action: Action) -> str:
     return f"{words} that found another value" if action.output is False else words
 
 
+@has_record(BUILT_IN["cas-register"])
 class CasRegister(Register):
     """`write v`; `read` → v; `cas [old, new]` → true or false."""
 

@@ -10,6 +10,7 @@ from gong.checker.answers import Answer, Answers, is_number
 from gong.checker.errors import ModelError
 from gong.checker.limits import watched
 from gong.checker.model import ANYWHERE, ILLEGAL, UNKNOWN, Action, Model, State, copy_with
+from gong.checker.models.built_in import BUILT_IN, SUMS, has_record
 from gong.checker.models.float_sum import FloatSum
 from gong.checker.models.starting import BaseModel
 from gong.checker.values import Value, show
@@ -22,6 +23,7 @@ _EXACT_MAX: Final = 2**53
 """Floats hold every integer up to this one."""
 
 
+@has_record(BUILT_IN["counter"])
 class Counter(BaseModel):
     """`add n`; `read` → n. The initial value is zero.
 
@@ -144,6 +146,7 @@ def _is_finite(value: Value) -> bool:
     return is_number(value) and value - value == 0
 
 
+@has_record(BUILT_IN["counter"])
 class SilentCounter(Counter):
     """A counter that ignores the results of adds."""
 
@@ -151,6 +154,7 @@ class SilentCounter(Counter):
         self.initial = initial
 
 
+@has_record(SUMS)
 class SumAfter(SilentCounter):
     """A counter whose `add`, if it returns a number, returns the sum after the add."""
 
@@ -199,6 +203,7 @@ class SumAfter(SilentCounter):
         return f"{words} returned {show(action.output)}" if has_sum else words
 
 
+@has_record(SUMS)
 class SumBefore(SumAfter):
     """A counter whose `add` returns the sum before the add."""
 

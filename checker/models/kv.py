@@ -9,6 +9,7 @@ from typing import ClassVar, Final
 
 from gong.checker.answers import Answer, Answers
 from gong.checker.model import ANYWHERE, CAUSAL, ILLEGAL, UNKNOWN, Action, Model, State
+from gong.checker.models.built_in import BUILT_IN, has_record
 from gong.checker.models.cas_register import (
     cas_not_in,
     cas_only_in,
@@ -27,6 +28,7 @@ _DELETE: Final = "delete"
 """The argument that marks a get as a converted delete."""
 
 
+@has_record(BUILT_IN["kv"])
 class KeyValue(BaseModel):
     """`put v`; `get` → v; `cas [old, new]`; `delete`; `append s`. Null is an absent key."""
 

@@ -13,6 +13,7 @@ from msgspec import structs
 from gong.checker.answers import Answer, Answers
 from gong.checker.errors import ModelError
 from gong.checker.model import ILLEGAL, UNKNOWN, Action, State
+from gong.checker.models.built_in import BUILT_IN, has_record
 from gong.checker.models.starting import BaseModel
 from gong.checker.values import Value, show
 from gong.history import Operation
@@ -22,6 +23,7 @@ HELD: Final = "held"
 """Held by an unknown owner. A lock that a session holds has the state `(HELD, session)`."""
 
 
+@has_record(BUILT_IN["mutex"])
 class Mutex(BaseModel):
     """`acquire`; `release`. With sessions, released by its holder only."""
 

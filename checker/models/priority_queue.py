@@ -15,6 +15,7 @@ from typing import ClassVar, Final
 from gong.checker.answers import Answer, Answers, is_number
 from gong.checker.errors import ModelError
 from gong.checker.model import ILLEGAL, UNKNOWN, Action, Running, State
+from gong.checker.models.built_in import BUILT_IN, has_record
 from gong.checker.models.collection import Collection
 from gong.checker.values import Token, Value, show, token
 
@@ -35,6 +36,7 @@ def _sorting(item: Hashable) -> tuple[Rank, str]:
     return rank(item), repr(item)
 
 
+@has_record(BUILT_IN["priority-queue"])
 class PriorityQueue(Collection):
     """`insert v`; `poll` → greatest v or null; `peek` → v or null."""
 

@@ -4,10 +4,12 @@ from typing import ClassVar, Final
 
 from gong.checker.answers import Answer, Answers
 from gong.checker.model import ANYWHERE, CAUSAL, ILLEGAL, UNKNOWN, Action, Model, State
+from gong.checker.models.built_in import BUILT_IN, has_record
 from gong.checker.models.starting import BaseModel
 from gong.checker.values import show, token
 
 
+@has_record(BUILT_IN["register"])
 class Register(BaseModel):
     """`write v`; `read` → v. Null until the first write."""
 

@@ -4,11 +4,13 @@ from collections.abc import Hashable
 from typing import Final
 
 from gong.checker.model import Action
+from gong.checker.models.built_in import BUILT_IN, has_record
 from gong.checker.models.versioned_store import VersionedStore
 from gong.checker.values import show
 from gong.history import Operation
 
 
+@has_record(BUILT_IN["revisioned-kv"])
 class RevisionedKeys(VersionedStore):
     """All keys share one sequence of revisions, as in etcd."""
 

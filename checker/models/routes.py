@@ -1,6 +1,6 @@
 """The vocabulary of plans, and the routes that several built-in models share.
 
-A plan names its engines by strings, which `gong.checker.linearizability.plan` resolves.
+A plan has the names by which the manual knows its engines. `gong.checker.linearizability.plan` resolves them.
 """
 
 from collections.abc import Callable
@@ -31,7 +31,7 @@ class Plan(Struct, frozen=True):
     per_key: tuple[str, ...] = ()
     """Names in `plan.KEY_ENGINES`. Each key that is left goes to these, then to the general search."""
     variants: str | None = None
-    """The function that chooses among variants of the model, if `Model.reading` is not enough."""
+    """A name in `plan.VARIANTS`, if `Model.reading` is not enough to choose a variant of the model."""
     first: tuple[str, ...] = ()
     """Names in `plan.ENGINES`. These need no columns, and run before all others."""
 

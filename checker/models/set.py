@@ -16,7 +16,7 @@ from gong.checker.answers import Answer, Answers
 from gong.checker.errors import ModelError
 from gong.checker.limits import watched
 from gong.checker.model import ANYWHERE, ILLEGAL, UNKNOWN, Action, Model, Running, State, copy_with
-from gong.checker.models.built_in import is_built_in
+from gong.checker.models.built_in import BUILT_IN, SILENT_SET, has_record, is_built_in
 from gong.checker.models.starting import BaseModel
 from gong.checker.values import Value, show, token, value_of
 from gong.history import Operation, Outcome
@@ -43,6 +43,7 @@ class _RunningSet(Running):
         return output is UNKNOWN or does_change is not (output is False)
 
 
+@has_record(BUILT_IN["set"])
 class Set(BaseModel):
     """`add v` → true or false; `remove v` → true or false; `contains v`; `read` → sorted list."""
 
@@ -173,6 +174,7 @@ def _same(output: Value, state: AbstractSet[Hashable]) -> bool:
     return len(output) == len(state) and frozenset(map(token, output)) == state
 
 
+@has_record(BUILT_IN["set"])
 class AlwaysChangingSet(Set):
     """A set in which every result other than false means that the operation changed the set."""
 
@@ -185,6 +187,7 @@ class AlwaysChangingSet(Set):
         return self
 
 
+@has_record(SILENT_SET)
 class SilentSet(AlwaysChangingSet):
     """A set in which a result of null, or of the element, does not say whether the set changed."""
 

@@ -3,9 +3,11 @@
 from typing import ClassVar, Final
 
 from gong.checker.answers import Answer, Answers
+from gong.checker.models.built_in import BUILT_IN, has_record
 from gong.checker.models.collection import Collection
 
 
+@has_record(BUILT_IN["stack"])
 class Stack(Collection):
     """`push v`; `pop` → v or null; `peek` → v or null."""
 

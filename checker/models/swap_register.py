@@ -9,13 +9,14 @@ from collections.abc import Iterable
 from typing import ClassVar, Final
 
 from gong.checker.model import Action, Model
-from gong.checker.models.built_in import is_built_in
+from gong.checker.models.built_in import BUILT_IN, has_record, is_built_in
 from gong.checker.models.kv import KeyValue
 from gong.checker.models.swaps import SWAPS, as_register_operation
 from gong.checker.values import value_of
 from gong.history import Operation
 
 
+@has_record(BUILT_IN["swap-register"])
 class SwapRegister(KeyValue):
     """`put v` (or `swap v`) → the previous value; `write v`; `get` → v; `cas [old, new]`; `delete`."""
 

@@ -25,6 +25,7 @@ from gong.checker.guarantees.rows import Row, RowStream
 from gong.checker.guarantees.tally import Tally
 from gong.checker.limits import watched
 from gong.checker.linearizability.search import REFERENCE
+from gong.checker.models.built_in import BUILT_IN, has_record
 from gong.checker.mvcc.findings import MvccFinding, line
 from gong.checker.mvcc.gaps import unseen_revisions
 from gong.checker.mvcc.guesses import LogSearch
@@ -51,6 +52,7 @@ _MAY_BE_INITIAL: Final = (
 )
 
 
+@has_record(BUILT_IN["mvcc-kv"])
 class MvccStore(GuaranteeModel):
     """Writes return their revision, and reads return a revision with the rows at that revision."""
 

@@ -13,6 +13,7 @@ from gong.checker.answers import Answer, Answers
 from gong.checker.errors import ModelError, OperationError
 from gong.checker.limits import watched
 from gong.checker.model import ILLEGAL, UNKNOWN, Action, Model, State, copy_with
+from gong.checker.models.built_in import BUILT_IN, has_record
 from gong.checker.models.kv import KeyValue
 from gong.checker.models.names import OVERWRITES
 from gong.checker.models.starting import BaseModel
@@ -36,6 +37,7 @@ _LOWEST: Final = (0, 0)
 _HIGHEST: Final = (3, 0)
 
 
+@has_record(BUILT_IN["range-kv"])
 class RangeStore(BaseModel):
     """The operations of `kv`; `range {start, end, limit}` → rows; `delete-range {start, end}`."""
 

@@ -3,9 +3,11 @@
 from typing import ClassVar, Final
 
 from gong.checker.guarantees.tally import Tally
+from gong.checker.models.built_in import BUILT_IN, has_record
 from gong.checker.mvcc.mvcc_kv import MvccStore
 
 
+@has_record(BUILT_IN["watch"])
 class ChangeFeed(MvccStore):
     """The operations of `mvcc-kv`. Revisions need not follow real time, and writes may lack them."""
 

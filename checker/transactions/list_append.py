@@ -2,10 +2,12 @@
 
 from typing import Final
 
+from gong.checker.models.built_in import BUILT_IN, has_record
 from gong.checker.transactions.model import TransactionModel
 from gong.checker.transactions.parsing import LIST_APPEND
 
 
+@has_record(BUILT_IN["txn-list-append"])
 class ListAppend(TransactionModel):
     """Micro-operations are `["append", key, value]` and `["r", key, list]`."""
 

@@ -2,6 +2,7 @@
 
 from typing import Final
 
+from gong.checker.models.built_in import BUILT_IN, has_record
 from gong.checker.models.isolation import CAUSAL, CycleClass
 from gong.checker.transactions.found import Effort, Occurrences, Unresolved
 from gong.checker.transactions.model import TransactionModel
@@ -9,6 +10,7 @@ from gong.checker.transactions.parsing import RW_REGISTER
 from gong.history import History
 
 
+@has_record(BUILT_IN["txn-rw-register"])
 class RwRegister(TransactionModel):
     """Micro-operations are `["w", key, value]` and `["r", key, value]`."""
 

@@ -15,8 +15,7 @@ from gong.checker.support.shrink_steps import Rule, Step
 from gong.checker.values import token
 from gong.checker.verifier import additions
 from gong.checker.verifier.items import Item
-from gong.checker.verifier.known_models import ELEMENTARY, class_of
-from gong.checker.verifier.versions import has_versions
+from gong.checker.verifier.known_models import is_elementary, is_versioned
 from gong.history import Operation, Outcome
 
 _HOLDS_ONE_VALUE: Final = ("register", "cas-register", "kv")
@@ -31,7 +30,7 @@ class RemainingHistory:
 
     def __init__(self, operations: list[Operation], model: Model) -> None:
         self.model: Final = model
-        self.kind: Final = model.name if class_of(model) in ELEMENTARY else None
+        self.kind: Final = model.name if is_elementary(model) else None
         self.initial: State = model.initial
         self.is_counted = False
         """Whether the state has been reduced to a count (`additions.count_step`)."""
@@ -198,7 +197,7 @@ class RemainingHistory:
     # Deletions of operations on which nothing depends.
 
     def _is_observer(self, action: Action) -> bool:
-        if has_versions(self.model):  # these only rule out versions
+        if is_versioned(self.model):  # these only rule out versions
             return action.f in ("get", "read") or action.output is False
         return self.model.is_observer(action) or (self.kind in _HOLDS_MANY and action.f == "peek")
 

@@ -48,8 +48,9 @@ from gong.checker.verifier.certificate import (
 )
 from gong.checker.verifier.conditions import RemainingHistory
 from gong.checker.verifier.facts import TooLarge, flaw_under_facts, has_order_under_facts
+from gong.checker.verifier.known_models import is_versioned
 from gong.checker.verifier.transactions.verdicts import flaw_of
-from gong.checker.verifier.versions import has_versions, is_contradiction
+from gong.checker.verifier.versions import is_contradiction
 from gong.history import Operation, Outcome
 from gong.history.ranks import with_distinct_ranks
 
@@ -207,7 +208,7 @@ def flaw_of_core(
     if misfit is not None:
         return Flaw(misfit)
     rest = RemainingHistory(on_it, model)
-    if has_versions(model) and [step.rule for step in core.steps[1:]] == [Rule.VERSIONS]:
+    if is_versioned(model) and [step.rule for step in core.steps[1:]] == [Rule.VERSIONS]:
         return _flaw_of_versions(rest, core)
     steps = list(enumerate(core.steps, start=1))[1:]
     if steps and steps[0][1].rule is Rule.PART:

@@ -17,15 +17,9 @@ from typing import Final, NamedTuple
 from gong.checker.model import UNKNOWN, Model
 from gong.checker.values import token
 from gong.checker.verifier.items import Item
-from gong.checker.verifier.known_models import VERSIONED, class_of
 
 _READS: Final = ("get", "read")
 _SOME_VALUE: Final = object()
-
-
-def has_versions(model: Model) -> bool:
-    """Return whether the model is one of the built-in models with versions."""
-    return class_of(model) in VERSIONED
 
 
 class _Fact(NamedTuple):

@@ -54,15 +54,18 @@ def find_system(name: str) -> System:
     if place == MAELSTROM:
         if not rest.strip():
             raise UnknownSystem("maelstrom: specify the program, such as maelstrom:./node.py")
-        adapter: System = import_module(f"{_PACKAGE}.maelstrom").System(rest)
-        return adapter
+        from gong.harness.adapters import maelstrom  # noqa: PLC0415 - few runs need it
+
+        return maelstrom.System(rest)
     if place == MAELSTROM_TEST:
         raise UnknownSystem(
             f"{MAELSTROM_TEST} is a whole test and not an adapter; run it with gong.Test, or use "
             f"{MAELSTROM}:PROGRAM for a lin-kv node"
         )
     if name == OWN:
-        return _instantiate(import_module("gong.harness.store.adapter"), "OwnStore", name)
+        from gong.harness.store.adapter import OwnStore  # noqa: PLC0415 - it builds on this package
+
+        return OwnStore()
     if place in SYSTEMS:
         module = import_module(f"{_PACKAGE}.{SYSTEMS[place]}")
         return _instantiate(module, rest or _DEFAULTS.get(place, ""), name)

@@ -13,7 +13,7 @@ import click
 import msgspec
 
 from gong.harness.adapters.catalogue import built_in_adapters
-from gong.harness.cluster import clocks
+from gong.harness.cluster.clocks import offsets
 from gong.harness.cluster.disk import mount
 from gong.harness.cluster.network import namespaces
 from gong.harness.containers.images import cache as image_cache
@@ -86,7 +86,7 @@ _FEATURES: Final[dict[str, tuple[str, Callable[[], str]]]] = {
     "other_users": ("other users in virtual time", supervisor.why_no_other_user),
     f"{_TRAPPED}_trap": (f"trapping {_TRAPPED}", _why_no_trap),
     "partitions": ("partitions in real time", namespaces.why_not),
-    "clock_faults": ("clock faults in real time", clocks.why_not),
+    "clock_faults": ("clock faults in real time", offsets.why_not),
     "disk_faults": ("disk faults", lambda: mount.why_not(Path("runs"))),
     "image_engine": ("Docker or Podman installed", _why_no_engine),
     "image_cache": ("unpacking images", _why_no_image_cache),

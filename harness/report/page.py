@@ -10,7 +10,7 @@ from typing import Any, Final, TypeVar
 from markupsafe import Markup
 from msgspec.structs import replace
 
-from gong.harness.diagnosis.logs import LINES_MAX
+from gong.harness.diagnosis.logs import LINES_MAX, LogRow
 from gong.harness.formatting.text import name_text, visible
 from gong.harness.report.anomalies import drawings
 from gong.harness.report.assembly import asset, content_hash, data_block, script_of, template
@@ -29,7 +29,6 @@ from gong.harness.report.linearization import Linearization, Source, dead_end, e
 from gong.harness.report.remarks import remarks_of
 from gong.harness.report.selection import ANCHORS_MAX, Selection, evenly, select, totals
 from gong.harness.report.tables import (
-    LogRow,
     coverage_rows,
     event_rows,
     log_data,

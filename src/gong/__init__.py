@@ -34,10 +34,10 @@ if TYPE_CHECKING:
         VerdictKind as VerdictKind,
         assert_consistent as assert_consistent,
         assert_linearizable as assert_linearizable,
-        check as check,
         find_model as find_model,
         model_of as model_of,
     )
+    from gong.checker.check import check as check
     from gong.clients import (
         Client as Client,
         ClientError as ClientError,

@@ -14,6 +14,7 @@ from gong.checker.limits import watched
 from gong.checker.linearizability.key_engine import Accepted, Refuted
 from gong.checker.linearizability.witness import merge, validate_order
 from gong.checker.model import ILLEGAL, Action, Model, Several, State, several
+from gong.checker.models.built_in import Record, has_record
 from gong.checker.values import show, token
 from gong.history import Operation
 
@@ -21,6 +22,7 @@ KeyCheck = Callable[[list[Operation], Model], tuple[str, Accepted | Refuted | ob
 """A function that checks one subhistory and returns the engine's label and its result."""
 
 
+@has_record(Record())
 class CoupledKeys(Model):
     """One `part` object per key, combined into a single state: a set of (key, state) pairs."""
 

@@ -4,6 +4,8 @@ The result of a removal may depend on an insertion long before it, which is hard
 for the built-in collections take polynomial time. Their order is replayed against the user's model.
 """
 
+# ruff: noqa: PLC0415
+
 from collections.abc import Iterator
 from typing import Final
 
@@ -15,17 +17,8 @@ from gong.checker.linearizability.search.guesses import replayed
 from gong.checker.linearizability.search.prepare import Problem
 from gong.checker.linearizability.search.wing_gong import SearchAccepted
 from gong.checker.model import UNKNOWN, Model
-from gong.checker.models.built_in import load
 from gong.checker.values import Value
 from gong.history import Operation
-
-_COLLECTIONS: Final = (
-    ("fifo_queue:FifoQueue", "fifo_queue:DistinctQueue", "enqueue", "dequeue", 1),
-    ("stack:Stack", "stack:DistinctStack", "push", "pop", 1),
-    ("priority_queue:PriorityQueue", "priority_queue:DistinctPriorityQueue", "insert", "poll", 1),
-    ("priority_queue:PriorityQueue", "priority_queue:DistinctPriorityQueue", "insert", "poll", -1),
-)
-"""The model, its engine, its insertion and its removal. The sign -1 stands for removing the least number."""
 
 _EXACT_WORK: Final = 500_000
 """The work of the exact search of a collection, if the polynomial engine declines the history."""
@@ -55,7 +48,7 @@ class AsCollection:
         items = [one.value if one.f in self._inserting else one.output for one in actions]
         items = [None if one is UNKNOWN else one for one in items]
         are_numbers = all(one is None or type(one) in (int, float) for one in items)
-        for model, engine, insertion, removal, sign in _COLLECTIONS:
+        for model, engine, insertion, removal, sign in _collections():
             if sign < 0 and not are_numbers:
                 continue
             signed = items if sign > 0 else [one and -one for one in items]
@@ -84,16 +77,38 @@ class AsCollection:
         return sorted(part, key=lambda one: one.call)
 
 
+def _collections() -> list[tuple[Model, KeyEngine, str, str, int]]:
+    """Return each model with its engine, its insertion and its removal.
+
+    The sign -1 stands for removing the least number. Few searches get here, so the imports are local.
+    """
+    from gong.checker.linearizability.specialized.collections.fifo_queue import DistinctQueue
+    from gong.checker.linearizability.specialized.collections.priority_queue import (
+        DistinctPriorityQueue,
+    )
+    from gong.checker.linearizability.specialized.collections.stack import DistinctStack
+    from gong.checker.models.fifo_queue import FifoQueue
+    from gong.checker.models.priority_queue import PriorityQueue
+    from gong.checker.models.stack import Stack
+
+    return [
+        (FifoQueue(), DistinctQueue(), "enqueue", "dequeue", 1),
+        (Stack(), DistinctStack(), "push", "pop", 1),
+        (PriorityQueue(), DistinctPriorityQueue(), "insert", "poll", 1),
+        (PriorityQueue(), DistinctPriorityQueue(), "insert", "poll", -1),
+    ]
+
+
 def _check_as(
-    part: list[Operation], model_place: str, engine_place: str
+    part: list[Operation], model: Model, engine: KeyEngine
 ) -> Accepted | Refuted | Declined:
-    model: Model = load(f"models.{model_place}")()
-    engine: KeyEngine = load(f"linearizability.specialized.collections.{engine_place}")()
     if not isinstance(found := engine.decide(part, model), Declined):
         return found
-    exact: KeyEngine = load(
-        "linearizability.specialized.collections.exact_search:ExactCollectionSearch"
-    )()
+    from gong.checker.linearizability.specialized.collections.exact_search import (
+        ExactCollectionSearch,
+    )
+
+    exact = ExactCollectionSearch()
     try:
         with limited(current_meter().allowing(_EXACT_WORK)):
             return exact.decide(part, model)

@@ -32,7 +32,7 @@ from typing import Final
 from gong.checker.linearizability.shrink import knowledge
 from gong.checker.linearizability.shrink.work import CountState, Facts, Work, cut, is_optional
 from gong.checker.model import ILLEGAL, UNKNOWN, Action, Model, State
-from gong.checker.models.built_in import traits_of
+from gong.checker.models.built_in import Record, has_record, traits_of
 from gong.checker.models.mutex import FREE
 from gong.checker.support.shrink_steps import Step
 from gong.history import Operation
@@ -57,6 +57,7 @@ def _seen(action: Action) -> int | None:
     return int(action.f in _UPS)
 
 
+@has_record(Record())
 class CountModel(Model):
     """A lock or one element of a set, with only its count as the state."""
 

@@ -20,6 +20,7 @@ from gong.checker.linearizability.search import general
 from gong.checker.linearizability.specialized.ranks import end
 from gong.checker.linearizability.specialized.set.evidence import elements_of, of_repetition
 from gong.checker.model import ANYWHERE, ILLEGAL, UNKNOWN, Action, Model, State
+from gong.checker.models.built_in import Record, has_record
 from gong.checker.values import show, token, value_of
 from gong.history import Operation
 
@@ -66,6 +67,7 @@ class SilentElements:
         return _merged(orders, part)
 
 
+@has_record(Record())
 class _Element(Model):
     """One element of a set."""
 

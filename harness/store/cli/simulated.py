@@ -25,7 +25,7 @@ def refuse_what_is_not_there(
             f"--mutant: {protocol} has no mutant {mutant!r}; expected one of {', '.join(bugs)}"
             + suggestion(mutant, bugs)
         )
-    if mutant is not None and floor == "runtime" and bugs[mutant].client_name:
+    if mutant is not None and floor == "runtime" and bugs[mutant].load_client:
         raise InputError(
             f"--mutant: {mutant} is a bug in the simulated clients, but --floor runtime uses real "
             "clients; use --floor core"

@@ -5,7 +5,7 @@ D numbers are implementation bugs, and F numbers are gaps in the published proto
 
 from typing import Final
 
-from gong.harness.store.mutants import mdl
+from gong.harness.store.mutants import lazy_clients, mdl
 from gong.harness.store.mutants.catalogue_requests import PLACE_REJECTED, TAKE_ANY_KEY
 from gong.harness.store.mutants.mutant import Mutant
 
@@ -59,7 +59,7 @@ MDL: Final = (
         name="return-as-they-arrive",
         number="D7",
         protocol="mdl",
-        client_name="mdl_clients.ReturnAsTheyArrive",
+        load_client=lazy_clients.return_as_they_arrive,
         removes="Responses are delivered in issue order.",
         seen_as=(
             "a client acts on a response before its earlier operations are visible to other clients"
@@ -85,7 +85,7 @@ MDL: Final = (
         name="number-from-one-again",
         number="D10",
         protocol="mdl",
-        client_name="mdl_clients.NumberFromOneAgain",
+        load_client=lazy_clients.number_from_one_again,
         removes="A session never uses a number twice.",
         seen_as="a write is acknowledged but never executed",
     ),
@@ -125,7 +125,7 @@ MDL: Final = (
         name="go-on-after-failure",
         number="F5",
         protocol="mdl",
-        client_name="mdl_clients.GoOnAfterFailure",
+        load_client=lazy_clients.go_on_after_failure,
         removes=(
             "After a failed operation, a client opens a new session, because the old one's "
             "numbers are used up."

@@ -2,7 +2,6 @@
 
 from collections.abc import Awaitable, Callable, Iterable, Mapping
 from dataclasses import dataclass
-from importlib import import_module
 from random import Random
 from typing import Any, Final
 
@@ -80,10 +79,8 @@ class Mutant:
     is_looked_for: bool = True
     """Whether the simulator compares replica states. If not, the replicas must detect divergence.
     """
-    client_name: str = ""
-    """A class in `gong.harness.store.mutants`, such as `clients.AnyAnswer`. It is given by name to avoid
-    an import cycle through the simulator.
-    """
+    load_client: Callable[[], type] | None = None
+    """Returns the class that replaces the simulator's client. See `lazy_clients`."""
     needs_runtime: bool = False
     """Whether the bug involves something that simulated cores lack: connections or a full disk."""
     needs_cores: bool = False
@@ -94,21 +91,18 @@ class Mutant:
     @property
     def is_of_storage(self) -> bool:
         """Whether the bug is in a component that all protocols share."""
-        return self.core is None and self.machine is None and not self.client_name
+        return self.core is None and self.machine is None and not self.load_client
 
     def shows(self, floor: str) -> bool:
         """Whether that simulator runs the broken component. `runtime` uses the real clients."""
         if floor == "runtime":
-            return not (self.client_name or self.needs_cores)
+            return not (self.load_client or self.needs_cores)
         return not self.needs_runtime
 
     @property
     def client(self) -> Any:  # noqa: ANN401 - a class that the simulator of its protocol understands
         """The class that replaces the simulator's client, if this mutant has one."""
-        if not self.client_name:
-            return None
-        module, _, name = self.client_name.partition(".")
-        return getattr(import_module(f"gong.harness.store.mutants.{module}"), name)
+        return self.load_client() if self.load_client else None
 
 
 NO_MUTANT: Final = Mutant(name="", number="", removes="", seen_as="")

@@ -14,7 +14,7 @@ from gong.checker.linearizability.columnar import IS_NATIVE
 from gong.checker.linearizability.key_engine import Accepted
 from gong.checker.linearizability.search import general
 from gong.checker.linearizability.specialized.registers.register import RegisterZones
-from gong.checker.models.built_in import BUILT_IN, load, record_of
+from gong.checker.models.built_in import BUILT_IN, record_of
 from gong.checker.models.by_name import MODEL_NAMES
 from gong.checker.models.register import Register
 from gong.checker.models.set import SilentSet
@@ -64,17 +64,15 @@ def test_every_model_has_a_plan_and_every_engine_is_used_and_exists() -> None:
         plan.ENGINES
     )
     assert {name for its in plans for name in its.per_key} == set(plan.KEY_ENGINES)
-    assert all(callable(load(entry.place)) for entry in plan.ENGINES.values())
+    assert all(callable(entry.load()) for entry in plan.ENGINES.values())
     assert all(plan.key_engines(find_model(name)) for name in MODEL_NAMES)
 
 
-def test_code_that_is_named_by_a_string_exists_under_that_name() -> None:
-    """Neither mypy nor the import rules follow these strings, and an old path would still import."""
+def test_no_string_names_a_class_or_a_function() -> None:
+    """Neither mypy, the import rules nor an editor would follow such a string."""
     sources = (path.read_text() for path in Path(pipeline.__file__).parent.rglob("*.py"))
     places = {place for text in sources for place in re.findall(r'"(\w+\.[\w.]+:\w+)"', text)}
-    assert places > {*plan.KEY_ENGINES.values(), *(record.place for record in BUILT_IN.values())}
-    for place in sorted(places - {"package.module:NAME"}):  # this one is in an error message
-        assert load(place).__module__ == f"gong.checker.{place.partition(':')[0]}"
+    assert places == {"package.module:NAME"}  # this one is in an error message
 
 
 @pytest.mark.parametrize("name", BUILT_IN)

@@ -44,7 +44,7 @@ def run(world: World, *, trace: Trace | None = None, core: CoreFactory | None = 
     trace = trace or Trace()
     marks.reset()
     bug = mutant_of(world)
-    if bug.client_name:
+    if bug.load_client:
         raise ValueError(
             f"{world.mutant} is a bug of the simulated clients, but this simulator runs the "
             "real clients"

@@ -132,7 +132,8 @@ def test_a_subclass_is_a_users_model_whatever_its_module_is_called(name):
     mine = type("Mine", (kind,), {"__module__": kind.__module__})()
     assert is_built_in(gong.find_model(name))
     assert not is_built_in(mine)
-    assert known_models.class_of(mine) not in {*known_models.ELEMENTARY, *known_models.VERSIONED}
+    assert not known_models.is_elementary(mine)
+    assert not known_models.is_versioned(mine)
 
 
 @pytest.mark.parametrize(
