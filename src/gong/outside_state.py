@@ -1,0 +1,195 @@
+"""Notice when the methods of a class change state that lies outside its instances.
+
+The checker copies an object, and a replica restores one from a snapshot. Neither covers a class
+attribute, a variable of a module or of a closure, or a mutable default argument. `OutsideState` finds
+those that the methods can reach by name, and compares their contents with what they were at first.
+
+Only the user's own code is searched, so a logger, a metric or a library's cache may change. Files,
+clocks and names that are computed at run time are not observed.
+"""
+
+import dis
+import itertools
+import sys
+from collections import Counter, UserDict, UserList, deque
+from collections.abc import Callable, Iterator
+from contextlib import suppress
+from enum import Enum
+from functools import cached_property, lru_cache, partial
+from gc import get_referents
+from types import CodeType, FunctionType, ModuleType, SimpleNamespace
+from typing import Any, Final
+
+_ATOMS: Final = frozenset({type(None), bool, int, float, complex, str, bytes})
+
+_FIRST_CALLS: Final = 16
+"""The number of calls of each method after which the state is always compared."""
+
+_GLOBAL_ACCESSES: Final = frozenset({"LOAD_GLOBAL", "STORE_GLOBAL", "DELETE_GLOBAL"})
+
+_LIBRARY_FOLDERS: Final = ("site-packages", "dist-packages")
+
+
+class OutsideState:
+    """The state outside the instances of `kind`, as it is now. Create this before the first call."""
+
+    def __init__(self, kind: type) -> None:
+        self._package = str(kind.__module__).partition(".")[0]
+        self._is_own_module: dict[str, bool] = {}
+        self._classes: list[type] = []
+        self._variables: dict[str, Callable[[], object]] = {}
+        """A function that reads each variable, by the words for it."""
+        self._searched: dict[int, object] = {}
+        self._search(kind)
+        self._alive: list[object] = []
+        """What `_first` knows by its identity, which must not be reused."""
+        self._first = self._contents(self._alive)
+        self._size = len(self._classes) + sum(map(len, self._first.values()))
+        self._calls = Counter[str]()
+        self._calls_since_comparison = 0
+
+    def changed(self) -> str | None:
+        """Return the first thing that has changed, such as `the class attribute Seats.taken`."""
+        self._calls_since_comparison = 0
+        now = self._contents([])
+        names = self._first | now
+        return next((name for name in names if self._first.get(name) != now.get(name)), None)
+
+    def after_call(self, method: str) -> str | None:
+        """Like `changed`, but after a method's first calls it compares only now and then.
+
+        The average cost of a call is then constant, even if the methods name a large table.
+        """
+        self._calls[method] += 1
+        self._calls_since_comparison += 1
+        if self._calls[method] <= _FIRST_CALLS or self._calls_since_comparison >= self._size:
+            return self.changed()
+        return None
+
+    def _is_own(self, module: object) -> bool:
+        """Whether a module is the user's: neither in the standard library, nor another installed package."""
+        name = str(module)
+        if name not in self._is_own_module:
+            package = name.partition(".")[0]
+            file = str(getattr(sys.modules.get(name), "__file__", ""))
+            is_library = package == "gong" or any(folder in file for folder in _LIBRARY_FOLDERS)
+            is_standard = package in sys.stdlib_module_names
+            self._is_own_module[name] = not is_standard and (
+                package == self._package or not is_library
+            )
+        return self._is_own_module[name]
+
+    def _search(self, start: object) -> None:
+        """Find the classes and variables that code can reach from `start`."""
+        left = [start]
+        while left:
+            value = left.pop()
+            if id(value) not in self._searched:
+                self._searched[id(value)] = value
+                left += self._reached_from(value)
+
+    def _reached_from(self, value: object) -> Iterator[object]:
+        if isinstance(value, type):
+            if self._is_own(value.__module__) and not issubclass(value, Enum):
+                self._classes.append(value)
+                yield from list(vars(value).values())
+            yield from value.__bases__
+        elif isinstance(value, staticmethod | classmethod):
+            yield value.__func__
+        elif isinstance(value, property):
+            yield from (value.fget, value.fset, value.fdel)
+        elif isinstance(value, cached_property):
+            yield value.func
+        elif isinstance(value, FunctionType):
+            yield getattr(value, "__wrapped__", None)
+            if self._is_own(value.__globals__.get("__name__")):
+                for name, read in self._variables_of(value):
+                    self._variables[name] = read
+                    yield read()
+        elif self._is_own(type(value).__module__):
+            yield type(value)
+
+    def _variables_of(self, function: FunctionType) -> Iterator[tuple[str, Callable[[], object]]]:
+        code, namespace, owner = function.__code__, function.__globals__, function.__qualname__
+        variables, attributes = _names_in(code)
+        for name in variables:
+            yield f"the variable {namespace['__name__']}.{name}", partial(namespace.get, name)
+            module = namespace.get(name)
+            if isinstance(module, ModuleType) and self._is_own(module.__name__):
+                for attribute in attributes:
+                    read = partial(vars(module).get, attribute)
+                    yield f"the variable {module.__name__}.{attribute}", read
+        for name, cell in zip(code.co_freevars, function.__closure__ or (), strict=True):
+            yield f"the variable {name} that {owner} captures", partial(_content_of, cell)
+        if function.__defaults__ or function.__kwdefaults__:
+            defaults = function.__defaults__, function.__kwdefaults__
+            yield f"a default argument of {owner}", lambda: defaults
+
+    def _contents(self, alive: list[object]) -> dict[str, list[object]]:
+        values = {
+            f"the class attribute {kind.__qualname__}.{name}": value
+            for kind in self._classes
+            for name, value in list(vars(kind).items())
+            # Python and libraries keep caches under names such as `__slotnames__`.
+            if not name.startswith("__") and not _is_plain_function(value)
+        }
+        values |= {name: read() for name, read in self._variables.items()}
+        return {name: self._flattened(value, alive) for name, value in values.items()}
+
+    def _flattened(self, value: object, alive: list[object]) -> list[object]:
+        """Return a list that differs after any change of the value. It calls no `__eq__` of the user's."""
+        found: list[object] = []
+        left, seen = [value], set[int]()
+        while left:
+            one = left.pop()
+            if type(one) in _ATOMS:
+                found.append((type(one), one))
+                continue
+            alive.append(one)
+            parts = None if id(one) in seen else self._parts(one)
+            seen.add(id(one))
+            found.append(id(one) if parts is None else (id(type(one)), len(parts)))
+            left += parts or ()
+        return found
+
+    def _parts(self, value: Any) -> list[object] | None:  # noqa: ANN401 - any value
+        """Return what a value contains, or None if only its identity is compared."""
+        kind = type(value)
+        if issubclass(kind, dict):
+            return [*dict.keys(value), *dict.values(value)]
+        if issubclass(kind, list | tuple | set | frozenset | deque | bytearray):
+            return list(value)
+        if kind is itertools.count:
+            return [repr(value)]
+        if kind.__module__ == "random" and kind.__name__ == "Random":
+            return [hash(value.getstate()[1])]
+        if kind is FunctionType:
+            return [id(value), vars(value)] if self._is_own(value.__module__) else None
+        is_record = issubclass(kind, SimpleNamespace | UserDict | UserList)
+        if issubclass(kind, type | Enum) or not (is_record or self._is_own(kind.__module__)):
+            return None
+        with suppress(TypeError):  # an object of an extension type
+            return [object.__getstate__(value), getattr(value, "__dict__", None)]
+        return None
+
+
+def _is_plain_function(value: object) -> bool:
+    return type(value) is FunctionType and not vars(value)
+
+
+def _content_of(cell: object) -> object:
+    """Return the content of a closure's cell, which may be empty."""
+    return next(iter(get_referents(cell)), None)
+
+
+@lru_cache(maxsize=1024)
+def _names_in(code: CodeType) -> tuple[tuple[str, ...], tuple[str, ...]]:
+    """Return the global variables that some code names, and all of its names."""
+    instructions = dis.get_instructions(code)
+    variables = [one.argval for one in instructions if one.opname in _GLOBAL_ACCESSES]
+    names = list(code.co_names)
+    for inner in code.co_consts:
+        if isinstance(inner, CodeType):
+            variables += _names_in(inner)[0]
+            names += _names_in(inner)[1]
+    return tuple(dict.fromkeys(variables)), tuple(dict.fromkeys(names))
