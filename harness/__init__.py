@@ -4,3 +4,10 @@ Start with `run` for tests of real processes, `simulation` for deterministic sim
 for the commands. `store` holds what serves only gong's own store. The modules beside the
 packages are what every layer may use: errors, exit codes, calls of a user's code and random streams.
 """
+
+from typing import TYPE_CHECKING
+
+from gong.on_demand import submodules_of
+
+if not TYPE_CHECKING:
+    __getattr__ = submodules_of(__name__)

@@ -4,3 +4,10 @@ Start with `runtime.replica` for the tasks of a replica, and with `core.interfac
 protocol implements. `config` describes the configuration file, and `embedded` provides `open_log`.
 `commands` has `gong node`, `gong master` and `gong simplesvr`.
 """
+
+from typing import TYPE_CHECKING
+
+from gong.on_demand import submodules_of
+
+if not TYPE_CHECKING:
+    __getattr__ = submodules_of(__name__)

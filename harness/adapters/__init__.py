@@ -4,11 +4,17 @@ The included adapters reach the rest of the harness only through the names below
 adapters may import too.
 """
 
+from typing import TYPE_CHECKING
+
 from gong.harness.cluster.in_image import ContainerImage
 from gong.harness.cluster.interface import DEFECTS, Node, NotExecuted, System, search_path
 from gong.harness.cluster.session import DualMethod
 from gong.harness.errors import StartError
 from gong.history.recording.stamps import set_stamp
+from gong.on_demand import submodules_of
+
+if not TYPE_CHECKING:
+    __getattr__ = submodules_of(__name__)
 
 __all__ = [
     "DEFECTS",

@@ -9,7 +9,7 @@ import importlib
 import os
 import sys
 from functools import partial
-from typing import Final
+from typing import TYPE_CHECKING, Final
 
 import click
 
@@ -18,6 +18,10 @@ from gong.harness.cli.short_help import add_short_help, is_short, short_help
 from gong.harness.errors import InputError as InputError, as_input_error
 from gong.harness.exit_codes import ExitCode as ExitCode, exit_code_of
 from gong.harness.formatting.terminal import echo
+from gong.on_demand import submodules_of
+
+if not TYPE_CHECKING:
+    __getattr__ = submodules_of(__name__)
 
 _PACKAGES: Final = {
     **dict.fromkeys(("node", "master", "simplesvr"), "gong.node.commands"),

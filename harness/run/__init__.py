@@ -4,3 +4,10 @@ Start with `job`, whose values describe a run, and `preparation`, which decides 
 performed by `runner`, either directly or in a `supervised` process. `system_under_test` is the
 interface that the runner drives, and `verdicts` decides what the run proved.
 """
+
+from typing import TYPE_CHECKING
+
+from gong.on_demand import submodules_of
+
+if not TYPE_CHECKING:
+    __getattr__ = submodules_of(__name__)

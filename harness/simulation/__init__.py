@@ -2,3 +2,10 @@
 
 The simulation of gong's own replicas builds on this, and is in `gong.harness.store.simulation`.
 """
+
+from typing import TYPE_CHECKING
+
+from gong.on_demand import submodules_of
+
+if not TYPE_CHECKING:
+    __getattr__ = submodules_of(__name__)

@@ -4,3 +4,10 @@
 `gong.harness.timeline`, `comparison` groups them, and `limits` judges them. `tables` lays all that out
 once, for `terminal` and for the pages in `gong.harness.report`. `frames` offers the operations and the faults as columns for pandas and Polars.
 """
+
+from typing import TYPE_CHECKING
+
+from gong.on_demand import submodules_of
+
+if not TYPE_CHECKING:
+    __getattr__ = submodules_of(__name__)

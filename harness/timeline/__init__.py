@@ -5,3 +5,10 @@ The checks of a run, the report and `gong stats` read this, and none interprets 
 `bands`, `declared` and `faults` read the annotations, and `access` says which operations are reads.
 `client_errors` groups the errors with which operations have ended.
 """
+
+from typing import TYPE_CHECKING
+
+from gong.on_demand import submodules_of
+
+if not TYPE_CHECKING:
+    __getattr__ = submodules_of(__name__)

@@ -12,8 +12,10 @@ the submodule sets a package attribute of that name, after which Python no longe
 
 import sys
 from collections.abc import Callable, Mapping
+from functools import partial
 from importlib import import_module
 from importlib.util import find_spec
+from types import ModuleType
 from typing import Any
 
 
@@ -31,12 +33,24 @@ def names_of(
             found = getattr(import_module(f"{package}.{modules[name]}"), name)
             setattr(sys.modules[package], name, found)
             return found
-        if not name.startswith("_") and find_spec(f"{package}.{name}") is not None:
-            return import_module(f"{package}.{name}")
-        raise AttributeError(f"module {package!r} has no attribute {name!r}")
+        return _submodule(package, name)
 
     def everything() -> list[str]:
         parts = (module.partition(".")[0] for module in modules.values())
         return sorted({*vars(sys.modules[package]), *modules, *parts})
 
     return find, everything, list(modules)
+
+
+def submodules_of(package: str) -> Callable[[str], ModuleType]:
+    """Return a `__getattr__` with which `package.module` works before the module is imported.
+
+    Hide it from type checkers, which would otherwise accept any name in the package.
+    """
+    return partial(_submodule, package)
+
+
+def _submodule(package: str, name: str) -> ModuleType:
+    if name.startswith("_") or find_spec(f"{package}.{name}") is None:
+        raise AttributeError(f"module {package!r} has no attribute {name!r}")
+    return import_module(f"{package}.{name}")
