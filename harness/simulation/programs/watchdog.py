@@ -50,6 +50,14 @@ class Hung(BaseException):
         """The virtual time, in nanoseconds."""
 
 
+class TooManyEvents(Hung):
+    """A run has reached its limit on events, although virtual time may still advance."""
+
+    def __init__(self, events: int, *, at: int) -> None:
+        what = f"the run reached its limit of {events:,} events, as a storm of messages would"
+        super().__init__(what, steps=events, at=at)
+
+
 class Watchdog:
     """Watches one run."""
 
@@ -74,6 +82,8 @@ class Watchdog:
         """The steps of each task, counted only when the limit is near."""
         self._hung: Hung | None = None
         self._has_alarm = False
+        self.events_max: int | None = None
+        """The limit on the task steps of the whole run."""
 
     def on_ready(self, task: trio.lowlevel.Task) -> None:
         """Count a step that `task` is about to take."""
@@ -105,6 +115,9 @@ class Watchdog:
     def _look(self) -> None:
         self._wind_up()
         now = self._now()
+        if self.events_max is not None and self._steps >= self.events_max:
+            self.events_max = None  # ending the run takes further steps
+            self._end(TooManyEvents(self._steps, at=now))
         if now != self._seen_at:
             self._seen_at, self._looks, self._busy = now, 0, None
             return

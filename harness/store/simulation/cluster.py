@@ -73,6 +73,8 @@ class SimulatedCluster(ABC):
         """Whether the fault phase has ended."""
         self.is_unavailable = False
         """Whether too many disks are damaged for a quorum to start in the liveness phase."""
+        self.why_cut_short = ""
+        """If the run has reached a limit, the reason. It can then fail, but not pass."""
 
     @abstractmethod
     def core(self, member: Host) -> Core[Any, Any] | None:
@@ -171,8 +173,10 @@ class SimulatedCluster(ABC):
                 operations,
                 at=self.agenda.now,
                 orders=self.orders,
-                is_settled=not self.is_unavailable,
+                is_settled=not (self.is_unavailable or self.why_cut_short),
             )
+        if failure is None and self.why_cut_short:
+            undecided = self.why_cut_short
         disks = dict.fromkeys(map(self.disk, self.members))  # replicas may share a machine
         effects = sum((disk.effects for disk in disks), self.effects)
         return Outcome(

@@ -10,6 +10,8 @@ from msgspec import structs
 from gong.harness.simulation.programs import Hung, Simulation, simulate
 from gong.harness.simulation.programs.rates import SECOND
 from gong.harness.simulation.programs.trace import Trace
+from gong.harness.simulation.programs.watchdog import TooManyEvents
+from gong.harness.store.simulation import event_limit
 from gong.harness.store.simulation.faults.injector import failpoints_heard
 from gong.harness.store.simulation.group import groups_of, orders_of
 from gong.harness.store.simulation.judging.outcome import Failure, FailureKind, Outcome
@@ -66,6 +68,8 @@ def run(world: World, *, trace: Trace | None = None, core: CoreFactory | None = 
                 trace=trace,
                 limit_s=world.horizon / SECOND + _AFTER_HORIZON_S,
             )
+        except TooManyEvents as error:
+            played.cluster.why_cut_short = str(error)
         except Hung as error:
             hung = error
     cluster = played.cluster
@@ -104,6 +108,7 @@ class _Played:
     async def main(self, simulation: Simulation) -> None:
         """Start the cluster and clients, inject the faults, and run the liveness phase."""
         world = self._world
+        simulation.watchdog.events_max = event_limit.events_max(world)
         simulation.describe = partial(describe, parts_of(protocol_of(world)).peer_codec)
         self.cluster = Cluster(world, simulation, self.probes)
         simulated_clients = SimulatedClients if self.cluster.orders is None else SessionClients
