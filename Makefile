@@ -9,10 +9,15 @@ CXX_FILES := $(shell find $(NATIVE) -name '*.[ch]pp')
 
 # Each target installs what it needs when it first runs: gong, and dependency groups from pyproject.toml.
 GONG := $(VENV)/.installed
+# gong without its native parts, which is enough for the demo. gong.native_parts reads this file.
+PURE := $(VENV)/.not-compiled-yet
 TEST := $(VENV)/.group-test
 LINT := $(VENV)/.group-lint
 PACKAGE := $(VENV)/.group-package
 DOCS := $(VENV)/.group-docs
+
+# A shell command that succeeds if native parts are installed. make's own functions would miss a build in the same call.
+HAS_NATIVE := ls $(VENV)/lib/*/site-packages/gong/*/_native*.so >/dev/null 2>&1
 
 # The first seed comes from the commit's hash, so each commit runs different seeds, reproducibly.
 FIRST_SEED ?= $(shell printf '%d' "0x$$(git rev-parse HEAD 2>/dev/null | cut -c1-8 | grep . || echo 0)")
@@ -30,12 +35,13 @@ unexport PYTHONDONTWRITEBYTECODE
 
 .DEFAULT_GOAL := help
 .NOTPARALLEL:  # two runs of pip must not share an environment
-.PHONY: help install stubs demo test test-slow test-all simulate check format docs dist clean
+.PHONY: help install native stubs demo test test-slow test-all simulate check format docs dist clean
 .PHONY: $(addprefix test-,$(PROCESS_GROUPS) $(SLOW_GROUPS))
 
 help:
 	@echo "make demo      run five replicas, kill their leader repeatedly, and check the history"
-	@echo "make test      run the fast tests"
+	@echo "make test      compile the native parts, and run the fast tests"
+	@echo "make native    only compile the native parts, or try again after a compiler was installed"
 	@echo "make test-slow run the tests that make test leaves out"
 	@echo "make test-all  run every test"
 	@echo "make test-NAME run one group of those tests: $(PROCESS_GROUPS) $(SLOW_GROUPS)"
@@ -49,8 +55,14 @@ help:
 
 install: $(GONG) $(TEST) $(LINT) $(PACKAGE) $(DOCS)
 
-demo: $(GONG)
-	@$(BIN)/gong run --nodes 5 --clients 20 --rate 400 --time-limit 25 --faults kill-leader --fault-interval 3 --verbose
+native: | $(BIN)/python
+	@$(BIN)/python -m gong.native_parts >/dev/null 2>&1 || rm -f $(GONG)
+	@$(MAKE) --silent $(GONG)
+
+# The demo does not wait for the compiler. Once a checkout has been built, though, its native parts are kept up to date.
+demo:
+	@if [ -e $(GONG) ] || $(HAS_NATIVE); then $(MAKE) --silent $(GONG); else $(MAKE) --silent $(PURE); fi
+	@$(BIN)/gong run --nodes 5 --clients 20 --rate 400 --time-limit 20 --faults kill-leader --fault-interval 3 --verbose
 
 test: $(GONG) $(TEST)
 	@$(BIN)/pytest -q -n auto --dist loadfile --ignore $(TIDY)
@@ -123,7 +135,8 @@ $(BIN)/python:
 $(GONG): pyproject.toml CMakeLists.txt $(shell find cmake $(NATIVE)) | $(BIN)/python stubs
 	@echo "Installing gong and compiling its C++ modules (two to three minutes on two cores; log: build/install.log)"
 	@mkdir -p build && rm -f $@
-	@{ $(PIP) install --verbose --editable . 2>&1 && touch $@; } | tee build/install.log | \
+	@! $(HAS_NATIVE) || export GONG_KEEP_NATIVE=1; \
+	  { $(PIP) install --verbose --editable . 2>&1 && touch $@ && rm -f $(PURE); } | tee build/install.log | \
 	  { $(BIN)/python -m compileall -q src/gong/*/; while read -r first rest; do case "$$first $$rest" in \
 	    \[*\]\ Building*) unit=$${rest#*CMakeFiles/}; echo "  $$first compiled $${unit%%.dir/*}";; \
 	    \[*\]\ Linking*) echo "  $$first linked $${rest##* }";; \
@@ -131,6 +144,12 @@ $(GONG): pyproject.toml CMakeLists.txt $(shell find cmake $(NATIVE)) | $(BIN)/py
 	  esac; done; }
 	@test -e $@ || { tail -n 40 build/install.log; exit 1; }
 	@$(BIN)/python -m gong.native_parts || echo "gong runs without these parts, but is slower or lacks features. See build/install.log."
+
+# The demo imports only a part of what is installed, so pip does not compile the bytecode of all of it.
+$(PURE): pyproject.toml | $(BIN)/python
+	@echo "Installing gong without its C++ modules"
+	@$(PIP) install --quiet --no-compile --editable . --config-settings wheel.cmake=false
+	@pwd >$@
 
 # Dependency groups need pip >= 25.1, which Python 3.11 to 3.13 do not bundle.
 $(VENV)/.group-%: pyproject.toml | $(BIN)/python

@@ -79,6 +79,18 @@ _IN_HUGE_PAGES: Final = ("node", "simplesvr", "bench")
 Huge pages must be requested before their modules are imported.
 """
 
+_FASTER_IF_NATIVE: Final = (
+    "bench",
+    "check",
+    "convert",
+    "report",
+    "run",
+    "search",
+    "stats",
+    "suite",
+)
+"""Commands that are much slower without the native parts, except on small inputs."""
+
 _PORTABLE: Final = ("check", "verify", "convert")
 _UNIX_MODULES: Final = ("fcntl", "pwd", "resource", "termios")
 
@@ -156,6 +168,18 @@ class _LazyGroup(click.Group):
 @click.version_option(package_name="gong", prog_name="gong")
 def group() -> None:
     """A linearizability checker and Jepsen-style test harness."""
+
+
+@group.result_callback()
+@click.pass_context
+def _advise_to_compile(ctx: click.Context, code: int | None) -> int | None:
+    """This follows the result, so that an error in the input remains the only line."""
+    if ctx.invoked_subcommand in _FASTER_IF_NATIVE:
+        from gong.native_parts import pending_build  # noqa: PLC0415 - other commands do not need it
+
+        if command := pending_build():
+            echo(f"gong is much faster with its native parts; run `{command}` once.", err=True)
+    return code
 
 
 add_short_help(group)

@@ -5,6 +5,7 @@
 
 import platform
 import re
+import shlex
 import sys
 from importlib.util import find_spec
 from pathlib import Path
@@ -32,8 +33,21 @@ def path_of(part: str) -> Path | None:
     return Path(module.origin) if module and module.origin else None
 
 
+def pending_build() -> str | None:
+    """Return the command that builds the native parts, if `make demo` has left that for later."""
+    stamp = Path(sys.prefix, ".not-compiled-yet")
+    if not stamp.exists() or path_of("checker_native") is not None:
+        return None
+    checkout = Path(stamp.read_text().removesuffix("\n"))
+    if checkout.resolve() == Path.cwd():
+        return "make native"
+    return f"make -C {shlex.quote(str(checkout))} native"
+
+
 def why_missing(part: str) -> str:
     """Return why a part was not built, and what to do about it."""
+    if command := pending_build():
+        return f"gong's native parts are not compiled yet; run `{command}`"
     if (log := _installed(f"{part}.failed")) is None:
         return (
             "gong was installed without it; check that a C++20 compiler works, and reinstall gong "
