@@ -16,7 +16,12 @@ import gong
 from gong.checker.errors import UnsupportedError
 from tests.support.needed import is_missing
 
-pytest_plugins = ["tests.support.groups", "tests.support.needed", "tests.support.tries"]
+pytest_plugins = [
+    "tests.support.fast_rule",
+    "tests.support.groups",
+    "tests.support.needed",
+    "tests.support.tries",
+]
 
 _EXAMPLES_MAX: Final = 50
 

@@ -1,10 +1,12 @@
-# Runs the stages of every commit and those of the changed paths, or all stages on request. CONTRIBUTING.md lists them.
+# Runs the stages of every commit and those of the changed paths, or all stages once a week and on request. CONTRIBUTING.md lists them.
 name: Tests
 
 on:
   push:
     branches: [main]
   pull_request:
+  schedule:
+    - cron: "17 3 * * 0"
   workflow_dispatch:
 
 permissions:
@@ -18,7 +20,7 @@ concurrency:
 jobs:
   tests:
     runs-on: ubuntu-24.04
-    timeout-minutes: 180
+    timeout-minutes: 360
     steps:
       - uses: actions/checkout@v5
         with:
@@ -31,5 +33,5 @@ jobs:
           docker run --rm --init --privileged --shm-size 1g --env LANG=C.UTF-8 --volume "$PWD:/checkout:ro"
           buildpack-deps:bookworm-scm
           sh -c 'cp -r /checkout /gong && /gong/.ci/run "$@"' -
-          ${{ github.event_name == 'workflow_dispatch' && '--all' ||
+          ${{ (github.event_name == 'schedule' || github.event_name == 'workflow_dispatch') && '--all' ||
           format('--base {0}', github.event.pull_request.base.sha || github.event.before) }}

@@ -14,7 +14,7 @@ from tests.support.paths import TESTS
 
 pytest_plugins = ["pytester"]
 
-EVERY_COMMIT = ["install", "check", "test", "demo", "released", "harness"]
+EVERY_COMMIT = ["install", "check", "test", "demo", "released"]
 
 
 @pytest.fixture
@@ -82,7 +82,7 @@ def test_every_stage_that_is_defined_has_a_place(ci):
     defined = re.findall(r"(?m)^stage_(\S+)\(\)", (TESTS.parent / ".ci" / "run").read_text())
     defined.remove("aarch64")  # it runs only on request
     assert ci("--list", "aarch64").stdout == "aarch64\n"
-    assert sorted(listed(ci("--list"))) == sorted(defined)
+    assert sorted(listed(ci("--list"))) == sorted(defined)  # outside a repository, all has changed
     assert sorted(ci("--list", "--all").stdout.split()) == sorted(defined)
 
 
@@ -94,23 +94,23 @@ def test_every_stage_that_is_defined_has_a_place(ci):
         ("checker/check.py", "slow-checker"),
         ("checker/models/classes/calls.py", "slow-checker python-3.13 python-3.14 python-newest"),
         ("history/pairing.py", "slow-checker"),
-        ("checker/native/zones/order.cpp", "slow-checker sanitize"),
+        ("checker/native/zones/order.cpp", "slow-checker sanitize-checker"),
         ("tests/unit/checker/models/test_set.py", "slow-checker"),
         ("tests/property/node/test_digests.py", "slow-other"),
         ("tests/process/store/test_tls.py", "store"),
         ("node/core/log.py", "store simulate slow-simulator slow-other"),
         ("tests/simulation/test_mutants.py", "slow-simulator"),
-        ("harness/report/static/charts.js", "browser virtual slow-other"),
+        ("harness/report/static/charts.js", "harness browser virtual slow-other"),
         ("README.md", "docs manual"),
     ],
 )
-def test_the_stages_of_a_changed_path_come_first(ci, commit, path, stages):
+def test_only_the_stages_of_a_changed_path_run(ci, commit, path, stages):
     commit(path)
     commit("LICENSE", hour=102)
     done = ci("--list")
     changed = listed(done, "changed since")
     assert set(changed) == set(stages.split())
-    assert listed(done)[: len(EVERY_COMMIT + changed)] == EVERY_COMMIT + changed
+    assert listed(done) == EVERY_COMMIT + changed
 
 
 @pytest.mark.slow
@@ -120,7 +120,7 @@ def test_an_old_change_of_the_checker_is_tested_unless_the_base_has_it(ci, commi
     commit("LICENSE")
     done = ci("--list")
     assert listed(done, "always") == ["slow-checker"]
-    assert set(listed(done, "changed earlier")) == {"browser", "docs"}
+    assert listed(done) == [*EVERY_COMMIT, "slow-checker"]
     assert listed(ci("--list", "--base", base), "changed since") == ["browser"]
 
 
@@ -130,36 +130,48 @@ def test_an_unknown_base_counts_as_a_change_of_everything(ci, commit):
     done = ci("--list", "--base", "0" * 40)
     assert "every path counts as changed" in done.stderr
     assert listed(done) == EVERY_COMMIT + listed(done, "(changed)")
-    assert listed(done, "always") == ["slow-checker"]
+    assert set(listed(done, "always")) == {"slow-checker", "harness"}
 
 
-def test_wide_changes_give_each_stage_a_turn_after_the_checker(ci, tmp_path):
+def test_wide_changes_give_each_stage_a_turn_after_the_required_ones(ci, tmp_path):
     stages = listed(ci("--list", "--all"))[len(EVERY_COMMIT) :]
     first = set()
     for number in range(len(stages)):
         (tmp_path / "git").write_text(f'#!/bin/sh\n[ "$1" = log ] && echo {number:08x}abc 0\n')
         (tmp_path / "git").chmod(0o755)
-        first.update(listed(ci("--list"))[len(EVERY_COMMIT) :][:2])
+        first.update(listed(ci("--list"))[len(EVERY_COMMIT) :][:3])
     assert first == set(stages)
 
 
 @pytest.mark.slow
 def test_a_late_run_leaves_out_stages_and_names_them_but_tests_the_checker(ci, commit):
     def ran(done):
-        return re.findall(r"(?m)^=== (\S+)$", done.stdout)
+        return set(re.findall(r"(?m)^=== (\S+)$", done.stdout))
 
     commit("checker/check.py", "tests/browser/test_page.py")
-    assert ran(ci(minute=26)) == [*EVERY_COMMIT, "slow-checker", "browser", "docs"]
+    assert ran(ci(minute=40)) == {*EVERY_COMMIT, "slow-checker", "browser"}
     late = ci(minute=80)
-    assert (late.returncode, ran(late)) == (0, [*EVERY_COMMIT, "slow-checker"])
-    assert "their paths have changed: browser docs\n" in late.stdout
-    assert ran(ci("browser", minute=80)) == ["browser"]
+    assert (late.returncode, ran(late)) == (0, {*EVERY_COMMIT, "slow-checker"})
+    assert "their paths have changed: browser\n" in late.stdout
+    assert ran(ci("browser", minute=80)) == {"browser"}
+
+
+@pytest.mark.slow
+def test_a_small_stage_runs_beside_the_others_and_can_fail_the_run(ci, tmp_path):
+    # `docs` ends only after `browser` has begun, although it comes first.
+    wait = "for _ in $(seq 600); do [ -e began ] && echo overlapped && exit 1; sleep 0.1; done"
+    script = f"case $1 in test-browser) touch began;; docs) {wait};; esac"
+    (tmp_path / "make").write_text(f"#!/bin/sh\n{script}\n")
+    done = ci("install", "docs", "browser")
+    assert done.returncode == 1
+    assert "overlapped" in done.stdout
+    assert re.search(r"docs +\S+  FAILED\nbrowser +\S+  passed\ntotal.*FAILED", done.stdout)
 
 
 @pytest.mark.usefixtures("ci")
 def test_the_paths_of_the_stages_exist():
     script = (TESTS.parent / ".ci" / "run").read_text()
-    rows = re.findall(r'(?m)^(?:  "\S+ |(?:build|bytecode)=")(.*)"$', script)
+    rows = re.findall(r'(?m)^(?:  "\S+ |(?:build|bytecode|compiling)=")(.*)"$', script)
     paths = {path.removeprefix(":!") for row in rows for path in row.split() if path[0] != "$"}
     assert "checker" in paths
     assert [path for path in paths if "*" not in path and not (TESTS.parent / path).exists()] == []
@@ -228,3 +240,36 @@ def test_extra_tries_are_listed_and_a_missing_package_fails_in_ci(pytester, monk
     result = pytester.runpytest_subprocess(*plugins, "-n", "1")
     result.assert_outcomes(passed=1, failed=1, errors=1, skipped=1)
     result.stdout.fnmatch_lines(["*needed extra tries*", "*::test_again: the bug was missed"])
+
+
+@pytest.mark.slow
+def test_a_fast_test_may_wait_but_not_compute_for_long(pytester, monkeypatch):
+    monkeypatch.setenv("GONG_FAST_RULE", "1")
+    monkeypatch.setenv("PYTHONPATH", str(TESTS.parent))
+    pytester.makeini("[pytest]\nmarkers = slow")
+    pytester.makepyfile(
+        """
+        import time
+        import pytest
+        from tests.support import fast_rule
+
+        fast_rule.LIMIT_S = fast_rule._USUAL_LOOP_S
+
+        def compute():
+            for _ in range(5):
+                fast_rule._slowness()
+
+        def test_computing():
+            compute()
+
+        @pytest.mark.slow
+        def test_marked():
+            compute()
+
+        def test_kept_from_the_processor():
+            time.sleep(0.5)
+        """
+    )
+    result = pytester.runpytest_subprocess("-p", "tests.support.fast_rule")
+    assert result.ret == 1
+    assert re.findall(r"(?m)^[\d.]+ s  .*::(\w+)$", result.stdout.str()) == ["test_computing"]
