@@ -14,6 +14,7 @@ from gong.harness.errors import UserCodeError
 
 _CALLERS: Final = {"gong", "outcome", "trio", *sys.stdlib_module_names}
 """The packages through which gong calls a user's code."""
+_INSTALLED: Final = frozenset({"site-packages", "dist-packages"})
 
 
 @contextmanager
@@ -34,6 +35,60 @@ def with_place(error: BaseException, called: object = None) -> str:
     """
     place = place_of(error) or place_of_definition(called)
     return described(error) + (f" ({place})" if place else "")
+
+
+def raised_by(hook: object, error: BaseException) -> str:
+    """Describe an exception of an adapter's method or of a client, with the user's line if it has one.
+
+    If gong has defined the hook, the first foreign code is often a driver, whose line would mislead.
+    """
+    if is_users(hook):
+        return with_place(error, hook)
+    place = place_of(error)
+    is_named = place and _INSTALLED.isdisjoint(Path(place).parts)
+    return described(error) + (f" ({place})" if is_named else "")
+
+
+def is_users(code: object) -> bool:
+    """Return whether a function or a class is defined outside gong."""
+    return str(getattr(code, "__module__", "gong")).partition(".")[0] not in _CALLERS
+
+
+@contextmanager
+def blaming_methods(
+    of: type, owner: str, raises: type[Exception], expected: tuple[type[Exception], ...] = ()
+) -> Iterator[None]:
+    """Turn an exception that has escaped from a user's method into `raises`, with its line.
+
+    This covers each method and property of a subclass of `of`, wherever the block calls it. Without
+    it, the exception would be reported as a bug in gong. `owner` is a noun, such as "adapter". The
+    `expected` errors pass unchanged.
+    """
+    try:
+        yield
+    except (raises, *expected):
+        raise
+    except (Exception, SystemExit, BaseExceptionGroup) as caught:
+        for error in _leaves(caught):
+            if name := _method_that_raised(error, of):
+                raise raises(f"the {owner}'s {name}() raised {with_place(error)}") from error
+        raise
+
+
+def _leaves(error: BaseException) -> Iterator[BaseException]:
+    if isinstance(error, BaseExceptionGroup):
+        for each in error.exceptions:
+            yield from _leaves(each)
+    elif isinstance(error, Exception | SystemExit):
+        yield error
+
+
+def _method_that_raised(error: BaseException, of: type) -> str | None:
+    for frame, _ in walk_tb(error.__traceback__):
+        package = str(frame.f_globals.get("__name__")).partition(".")[0]
+        if package not in _CALLERS and isinstance(frame.f_locals.get("self"), of):
+            return frame.f_code.co_name
+    return None
 
 
 def syntax_of(function: object) -> ast.AST | None:

@@ -50,6 +50,7 @@ from gong.harness.concurrency.waiting import note_disturbance, notify
 from gong.harness.containers.images import Image
 from gong.harness.containers.instance import Instance
 from gong.harness.errors import NeverHealthy, StartError
+from gong.harness.user_code import raised_by
 from gong.harness.virtual.supervisor import is_supervised
 from gong.node.runtime.nursery import bare_errors
 
@@ -484,7 +485,7 @@ class SystemCluster(Supervisor):
             except Exception as error:  # for example, the node exited during the request
                 name = "client" if question == self._can_connect else question.__name__
                 owner = terms_of(self.system).system
-                said = f"the {owner}'s {name}() raised {type(error).__name__}: {error}"
+                said = f"the {owner}'s {name}() raised {raised_by(question, error)}"
                 self._last_errors[node] = said
                 if isinstance(error, DEFECTS) and said not in self.defects:
                     self.defects.append(said)

@@ -15,24 +15,26 @@ import subprocess
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
+from inspect import ismethod
 from pathlib import Path
 from signal import SIGCONT, SIGKILL, SIGSTOP, SIGTERM
 from typing import Any, Final, Protocol
 
 import trio
 
+from gong.checker.support.user_code import place_of_definition
 from gong.harness.cluster import assertions, fatal_signals, keeper
 from gong.harness.cluster.calling import ask
 from gong.harness.cluster.clocks.offsets import Clock
 from gong.harness.cluster.in_image import NodeContainers
-from gong.harness.cluster.interface import DEFECTS, Node, System, search_path
+from gong.harness.cluster.interface import Node, System, search_path
 from gong.harness.cluster.log_excerpt import excerpt
 from gong.harness.cluster.network.interception import interception_prefix
 from gong.harness.cluster.shutdown import Shutdown, shutdown_of
 from gong.harness.cluster.terms import terms_of
 from gong.harness.containers.instance import OUTPUT, Instance
 from gong.harness.errors import StartError
-from gong.harness.user_code import with_place
+from gong.harness.user_code import is_users, raised_by
 from gong.harness.virtual.supervisor import is_supervised
 from gong.native_parts import why_missing
 
@@ -89,14 +91,13 @@ async def prepare(system: System, method: Callable[..., Any], *arguments: object
             return await ask(method, *arguments)
         except StartError:
             raise
-        except Exception as error:
-            said = f"{type(error).__name__}: {error}"
-            if isinstance(error, (LookupError, *DEFECTS)):
-                said = with_place(error, method)
+        except (Exception, SystemExit) as error:
+            said = raised_by(method, error)
             raise StartError(f"the {terms.system}'s {name}() raised {said}") from error
     step = terms.begin if name == "begin" else f"{name}()"
+    place = f" ({place_of_definition(method)})" if is_users(method) and ismethod(method) else ""
     raise StartError(
-        f"the {terms.system}'s {step} took more than {limit_s:.0f} s, its `start_timeout_s`"
+        f"the {terms.system}'s {step} took more than {limit_s:.0f} s, its `start_timeout_s`{place}"
     )
 
 

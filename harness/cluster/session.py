@@ -18,6 +18,7 @@ import trio
 from gong.harness.cluster.async_library import needs_asyncio, uses_asyncio
 from gong.harness.cluster.calling import ask, on_loop, result_of
 from gong.harness.cluster.interface import Node, System
+from gong.harness.user_code import with_place
 from gong.harness.virtual.client_stalls import client_thread, release_threads
 from gong.harness.virtual.usage import as_client
 
@@ -123,7 +124,7 @@ class Session:
         try:
             node = self.made.served_by
         except Exception as error:
-            raise TypeError(f"served_by raised {type(error).__name__}: {error}") from error
+            raise TypeError(f"served_by raised {with_place(error)}") from error
         if node is None or isinstance(node, str):
             return node or None
         if isinstance(node, Node):

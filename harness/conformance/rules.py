@@ -30,6 +30,7 @@ from gong.harness.conformance.processes import (
     written_by,
 )
 from gong.harness.errors import StartError
+from gong.harness.user_code import with_place
 from gong.node.runtime.nursery import bare_errors
 
 NO_NODES: Final = "nodes do not start"
@@ -124,7 +125,7 @@ class Examination:
         except NotTried as why:
             return "not tried", str(why)
         except Exception as error:
-            return "wrong", f"the adapter raised {type(error).__name__}: {error}"
+            return "wrong", f"the adapter raised {with_place(error)}"
         return "ok", None
 
     async def _tidy(self) -> str:
@@ -461,7 +462,7 @@ class Examination:
         if error := await caller.close(times=2):
             # gong closes a client once, so an error from a driver does no harm.
             raise (Wrong if isinstance(error, DEFECTS) else Advice)(
-                f"closing a client twice raised {type(error).__name__}: {error}"
+                f"closing a client twice raised {with_place(error)}"
             )
 
     # ---- helpers

@@ -1,6 +1,7 @@
 """What a fault can do to a cluster. Each action is recorded, and is undone when the fault ends."""
 
 import os
+import time
 from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
@@ -31,6 +32,7 @@ from gong.harness.faults.moments.watch import Choice, Event, Watch
 from gong.harness.faults.plan import Step
 from gong.harness.faults.record import FaultRecord
 from gong.harness.faults.traits import Traits
+from gong.harness.timeline.faults import EXITS_ALLOWED_UNTIL
 from gong.harness.user_code import user_code
 from gong.harness.workloads.steering import Burst, Steering
 
@@ -356,7 +358,13 @@ class ClusterControl(FaultRecord):
     def allow_exit(self, *nodes: int, is_allowed: bool = True) -> None:
         """Set whether the nodes may exit during this fault without failing the run."""
         self._state.keeps_down = True
-        self._may_exit += nodes
+        if is_allowed:
+            self._may_exit += nodes
+            self.results.pop(EXITS_ALLOWED_UNTIL, None)
+        else:
+            self._may_exit = [each for each in self._may_exit if each not in nodes]
+            if not self._may_exit:
+                self.results[EXITS_ALLOWED_UNTIL] = time.monotonic_ns()
         for node in nodes:
             self._cluster.allow_exit(node, is_allowed=is_allowed)
 
@@ -440,6 +448,8 @@ class ClusterControl(FaultRecord):
         await self.set_links(None)
         self._end_silence()
         await self.resume()
+        if self._may_exit:
+            self.results[EXITS_ALLOWED_UNTIL] = time.monotonic_ns()
         while self._may_exit:
             self._cluster.allow_exit(self._may_exit.pop(), is_allowed=False)
         if self._state.keeps_down:

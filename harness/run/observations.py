@@ -114,6 +114,8 @@ class Progress:
     unknown: int = 0
     writes: int = 0
     """The successful operations that are not known to be reads. They show the end of a failover."""
+    worked: set[str] = field(default_factory=set)
+    """The operations that an adapter's clients have performed with success."""
     leader: str = "none"
     """A description of the leader, or the empty string if the system does not report one."""
     fault_stats: FaultStats = field(default_factory=FaultStats)

@@ -13,6 +13,7 @@ from typing import Any
 
 from msgspec import structs
 
+from gong.harness.cluster.interface import System
 from gong.harness.errors import InputError, as_input_error
 from gong.harness.faults.fault import Kind
 from gong.harness.faults.plan import Plan
@@ -33,6 +34,7 @@ from gong.harness.run.stored.directory import RunDirectory
 from gong.harness.run.stored.replay import replayed_options, replayed_plan
 from gong.harness.run.system_under_test import SystemFactory
 from gong.harness.run.user_tests.definition import Test
+from gong.harness.user_code import blaming_methods
 from gong.harness.virtual.supervisor import why_not as why_no_virtual_time
 
 
@@ -144,7 +146,7 @@ def prepare_job(
     if job.replay is not None:
         return _prepare_replay(job, job.replay, test)
     test = test or load_test(job)
-    with _naming_the_place_of(test):
+    with _naming_the_place_of(test), blaming_methods(System, "adapter", InputError):
         system, given = load_system(job.options, test, factory)
         run = bind(decide(job, system, given), system)
     return replace(run, changes=job.changes, allowance=job.allowance)

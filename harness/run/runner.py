@@ -19,6 +19,7 @@ import trio
 
 from gong.harness.cluster.disk.mount import DiskError
 from gong.harness.cluster.hosts.shell import HostError
+from gong.harness.cluster.interface import System
 from gong.harness.concurrency.interrupts import until_signal
 from gong.harness.concurrency.waiting import move_on_when, until
 from gong.harness.errors import NeverHealthy, StartError, UserCodeError
@@ -45,6 +46,7 @@ from gong.harness.run.stored.directory import RunDirectory
 from gong.harness.run.system_under_test import NodePlace, RunContext
 from gong.harness.streams import stream
 from gong.harness.timeline.load import LOAD_ENDS
+from gong.harness.user_code import blaming_methods
 from gong.harness.workloads import LoadError
 from gong.history import Recorder
 from gong.node.runtime.nursery import bare_errors
@@ -158,7 +160,8 @@ async def _open_and_run(
     prepared: PreparedRun, context: RunContext, watch: Watch, keep: Keep | None
 ) -> None:
     try:
-        with bare_errors(*_PROBLEMS):
+        owner = prepared.system.topology.terms.system
+        with blaming_methods(System, owner, UserCodeError, _PROBLEMS), bare_errors(*_PROBLEMS):
             async with open_testbed(prepared.system, context) as testbed:
                 run = _Run(prepared, testbed, context, watch, keeps=keep is not None)
                 try:

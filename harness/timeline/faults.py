@@ -20,6 +20,8 @@ CLIENTS: Final = "clients"
 _LINK: Final = re.compile(r"(.+)→(.+)")
 _LOSSES: Final = ("files_with_lost_data", "lost_names")
 _DISK_ERRORS: Final = ("write-error", "sync-error", "read-error")
+EXITS_ALLOWED_UNTIL: Final = "exits_allowed_until"
+"""The field of a fault's end that says from when on its nodes had to work again."""
 PAIRS: Final = "fault_pairs"
 """The field of a history's header in which the user names the annotations that belong together."""
 
@@ -51,6 +53,8 @@ class Fault:
     """The links that a partition has cut. Each end is `CLIENTS` or a `node_number`."""
     excuses_crashes: bool = False
     """Whether any of its steps declares that."""
+    excused: tuple[tuple[float, float], ...] = ()
+    """The periods of those steps. Each ends when the disk is repaired, which precedes the restart."""
     has_lost_data: bool | None = None
     """Whether a power cut has discarded anything on disk. It is None for other faults."""
     has_effect: bool = True
@@ -88,6 +92,14 @@ class Fault:
         """The crash points, the event or the call at which the fault struck, if it chose any."""
         return "; then ".join(self.crash_points) or self.event
 
+    def excuses_crash(self, node: str, time: float) -> bool:
+        """Return whether a process of the node may crash at this time.
+
+        There is no period of grace, because gong kills the processes that a failing disk has hit.
+        """
+        is_during = any(start <= time <= end for start, end in self.excused)
+        return is_during and self.has_effect and node in self.nodes
+
     def __str__(self) -> str:
         name = self.exact_name
         is_named = not self.nodes or self.nodes == (name.partition(":")[2],)
@@ -119,6 +131,7 @@ def _fault_of(bands: Sequence[Band], size: int) -> Fault:
     first = bands[0]
     points = [band.value.get("crash_point") for band in bands]
     losses = [band.results[name] for band in bands for name in _LOSSES if name in band.results]
+    excusing = [b for b in bands if declared_by(name_text(b.fault), b.value).excuses_crashes]
     return Fault(
         name=name_text(first.fault),
         nodes=_nodes(bands, size),
@@ -132,13 +145,18 @@ def _fault_of(bands: Sequence[Band], size: int) -> Fault:
         event=visible(max(str(band.value.get("event", "")) for band in bands)),
         action=_action(first),
         cut=_cut(first),
-        excuses_crashes=any(
-            declared_by(name_text(b.fault), b.value).excuses_crashes for b in bands
-        ),
+        excuses_crashes=bool(excusing),
+        excused=tuple(map(_excused_period, excusing)),
         has_lost_data=any(losses) if losses else None,
         has_effect=any(band.results.get("affected_operations") != 0 for band in bands),
         crash_points=tuple(visible(str(point)) for point in points if point),
     )
+
+
+def _excused_period(band: Band) -> tuple[float, float]:
+    end = inf if band.end is None else band.end
+    until = band.results.get(EXITS_ALLOWED_UNTIL)
+    return band.start, min(end, until) if isinstance(until, int) else end
 
 
 def _action(band: Band) -> str:

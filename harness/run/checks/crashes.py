@@ -6,7 +6,6 @@ from gong.harness.cluster.fatal_signals import ABORTS, CRASHES, FatalSignal, rea
 from gong.harness.cluster.log_excerpt import excerpt
 from gong.harness.formatting.plurals import times
 from gong.harness.run.checks.findings import EndedRun, Finding, Level
-from gong.harness.run.checks.hangs import calm_since
 from gong.harness.run.result import FindingKind
 
 
@@ -46,8 +45,8 @@ def _is_known_exit(signal: FatalSignal, run: EndedRun) -> bool:
 
 def _level_of(signal: FatalSignal, run: EndedRun) -> Level:
     """A master may end its workers, and a pipeline ends with SIGPIPE. Those signals get a note."""
-    excusing = [f for f in run.timeline.faults if f.excuses_crashes and signal.node in f.nodes]
-    if not signal.is_own or signal.time < calm_since(excusing, signal.time):
+    is_excused = any(f.excuses_crash(signal.node, signal.time) for f in run.timeline.faults)
+    if is_excused or not signal.is_own:
         return Level.NOTE
     if signal.name in CRASHES:
         return Level.FAILURE

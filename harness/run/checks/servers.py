@@ -12,7 +12,11 @@ _BUSY_MIN_S: Final = 5.0
 
 def check_completion(run: EndedRun) -> Iterator[Finding]:
     """The run must have reached its end, with a working adapter."""
-    yield from findings(Level.INCOMPLETE, [run.observed.problem], kind=run.observed.problem_kind)
+    if problem := run.observed.problem:
+        # Stopping for lack of a success causes no failure, so a server's crash still fails the run.
+        kind = run.observed.problem_kind
+        level = Level.INCONCLUSIVE if kind is FindingKind.NO_SUCCESS else Level.INCOMPLETE
+        yield Finding(level, problem, kind=kind, comes_first=level is Level.INCONCLUSIVE)
     if failure := run.observed.early_failure:
         ended = f"gong ended the load after {run.observed.load_s:.0f} s, because {failure}"
         yield Finding(Level.NOTE, f"{ended}. --full-length lets it go on.", IF_FAILED)

@@ -141,6 +141,7 @@ class AdapterRun(Loading):
                 trying.cancel()
             else:
                 self._served_initially.append((request, response))
+                self._context.progress.worked.add(request.f)
             return response
 
         async with closing_all([client]):
@@ -585,6 +586,7 @@ class AdapterRun(Loading):
     def _worker(self, client: Client) -> Worker:
         async def perform(request: Request) -> Response:
             response = await client.perform(request)
+            self._note_response(client, request, response)
             if isinstance(response, Ok) and not self._context.observed.fault_stats.faults:
                 self._served.add(client.node.number)
             return response

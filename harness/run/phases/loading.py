@@ -8,18 +8,22 @@ from typing import Any, Final
 
 import trio
 
+from gong.harness.cluster.clients import Client
 from gong.harness.cluster.interface import System
 from gong.harness.concurrency.waiting import note_disturbance
 from gong.harness.faults.cues import Cues
 from gong.harness.faults.interface import ClientBarrier
 from gong.harness.faults.traits import Need
 from gong.harness.run.observations import FinalReads
+from gong.harness.run.phases.never_worked import FirstSuccesses
 from gong.harness.run.phases.recovery import Recovery
 from gong.harness.run.phases.replica_recovery import ReplicaRecovery
+from gong.harness.run.result import FindingKind
 from gong.harness.run.stored.changes import filtering_requests
 from gong.harness.run.system_under_test import RunContext
 from gong.harness.run.user_tests.references import PYTEST
 from gong.harness.streams import stream
+from gong.harness.user_code import raised_by
 from gong.harness.workloads import Gate, Load, Played, Request, Worker, Workload, play, stagger
 from gong.harness.workloads.steering import DrillKeys, steered
 from gong.harness.workloads.write_once import VALUE_BYTES, positions, with_writes, writes_of
@@ -42,6 +46,7 @@ class Loading:
         self._stop = trio.Event()
         self._gate = Gate()
         self._recovery = Recovery()
+        self._first_successes = FirstSuccesses(context.progress.worked)
         self.cues = Cues()
         self.played = Played(keeps_latencies=False)  # the history has them
 
@@ -88,6 +93,7 @@ class Loading:
                 log=self._log,
                 played=self.played,
             )
+        self._give_up(self._first_successes.after_load(workload.accesses.is_read))
         if dropped := self.played.given_up:
             observed.warnings.append(f"no client was free in time for {dropped:,} of the requests")
         observed.asked = workload.operations or tuple(self.played.sent)
@@ -96,6 +102,30 @@ class Loading:
         elif context.test.own_workload is not None:
             sent = ", ".join(f"{f} ({count:,})" for f, count in self.played.sent.items())
             observed.coverage_notes.append(f"The load sent these requests: {sent}.")
+
+    def _note_response(self, client: Client, request: Request, response: Response) -> None:
+        """End the run early if an adapter's client cannot perform some kind of operation."""
+        first, now = self._first_successes, trio.current_time()
+        first.add(
+            request.f,
+            response,
+            client.last_error,
+            now=now,
+            has_faults=bool(self._context.observed.fault_stats.faults),
+            describe=partial(raised_by, type(self._context.observed.client)),
+        )
+        if self._context.observed.final_reads is None or not self._stop.is_set():
+            self._give_up(first.hopeless(now))
+        elif not client.defects and (problem := first.misread(request.f, now)):
+            client.defects.append(problem)  # this ends the final reads
+
+    def _give_up(self, problem: str | None) -> None:
+        observed = self._context.observed
+        if problem and not observed.problem:
+            advice = "Check the client's method, or give the system more time to start"
+            observed.problem = f"{problem}. {advice}"
+            observed.problem_kind = FindingKind.NO_SUCCESS
+            self.stop_loading()
 
     def _new_recovery(self, workload: Workload) -> Recovery:
         context = self._context

@@ -84,9 +84,8 @@ def check_roles(run: EndedRun) -> Iterator[Finding]:
 
 def _crash_of(suspect: Suspect, faults: Sequence[Fault]) -> Finding | None:
     """Return the failure for a crash, which a restart does not excuse. Only a failing disk does."""
-    excusing = [f for f in faults if f.excuses_crashes and suspect.name in f.nodes]
     for status, _, ended in suspect.lifetimes.exits:
-        if status in _CRASHES and calm_since(excusing, ended) <= ended:
+        if status in _CRASHES and not any(f.excuses_crash(suspect.name, ended) for f in faults):
             text = (
                 f"{suspect.name} crashed with status {status} ({_CRASHES[status]}), and gong "
                 f"restarted it: {suspect.last_words}"

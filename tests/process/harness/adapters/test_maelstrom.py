@@ -138,16 +138,13 @@ async def test_a_protocol_violation_is_explained(tmp_path: Path, how: str, reaso
     assert reason in str(raised.value)
 
 
-async def test_a_run_ends_even_if_no_node_responds_to_the_final_reads(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setattr("gong.harness.run.phases.adapter.heal_limit_s", lambda system: 1.0)
-    options = RunOptions(replicas=1, clients=2, keys=1, time_limit_s=0.5, seed=1, out=tmp_path)
+async def test_a_run_ends_if_no_node_ever_serves_a_read(tmp_path: Path) -> None:
+    options = RunOptions(replicas=1, clients=4, keys=1, time_limit_s=2, seed=1, out=tmp_path)
     directory = RunDirectory.create(options, model="kv")
     run = prepared(options, System(f"{NODES} busy"))
     with trio.fail_after(TIMEOUT_S):
         observed = await run_cluster(run, directory, Progress())
-    assert observed.stuck.startswith("every node refused the final reads after")
+    assert (observed.stuck, "has never worked" in observed.problem) == (None, True)
 
 
 async def test_a_run_that_is_killed_takes_the_nodes_with_it(tmp_path: Path) -> None:

@@ -96,7 +96,7 @@ async def test_a_failed_hook_is_undone_too_and_a_fault_that_remains_is_named(tmp
     async with open_system(system, directory=tmp_path, random=Random()) as cluster:
         await cluster.start_all()
         cluster.pause(2)
-    assert cluster.hook_errors == [
+    assert [each.partition(" (")[0] for each in cluster.hook_errors] == [
         "on n2, the adapter's pause() raised OSError: no such container",
         "on n2, the adapter's resume() raised OSError: no such container",
         "the pause of n2 must be undone by hand",
