@@ -161,6 +161,15 @@ class Timings:
         part.outcomes = bytes(compress(self.outcomes, is_chosen))
         return part
 
+    def at(self, places: Sequence[int]) -> "Timings":
+        """Return the timings of the operations at these places, which are in ascending order."""
+        part = Timings(())
+        part.positions = list(map(self.positions.__getitem__, places))
+        part.calls = list(map(self.calls.__getitem__, places))
+        part.returns = list(map(self.returns.__getitem__, places))
+        part.outcomes = bytes(map(self.outcomes.__getitem__, places))
+        return part
+
     def with_outcome(self, outcome: Outcome, places: Iterable[int]) -> "Timings":
         """Return the same timings, in which the operations at these places have another outcome."""
         outcomes, changed = bytearray(self.outcomes), Timings(())

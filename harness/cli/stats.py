@@ -29,9 +29,9 @@ from gong.harness.formatting.terminal import echo
 from gong.harness.formatting.text import visible
 from gong.harness.overview.histories import sources_of
 from gong.harness.stats.comparison import Group, caveats_of, groups_of
-from gong.harness.stats.limits import Limits, judge
+from gong.harness.stats.limits import judge
 from gong.harness.stats.sources import Skipped, Source
-from gong.harness.stats.summary import Measured, measure
+from gong.harness.stats.summary import NO_LIMITS, Limits, Measured, measure
 from gong.harness.stats.tables import difference_of
 from gong.harness.stats.terminal import lines_of
 from gong.history import History
@@ -102,9 +102,8 @@ def command(
         events.update(event.f for event in history.annotations)
         return history
 
-    limit_s = min(filter(None, limits), default=None)
     histories, skipped = measure_all(
-        arguments or [latest_run()], page=page, load=load, limit_s=limit_s
+        arguments or [latest_run()], page=page, load=load, limits=limits
     )
     declared.require_events(events)
     groups = groups_of(histories, joins_seeds=not each)
@@ -133,7 +132,7 @@ def measure_all(
     *,
     page: Path | None,
     load: Callable[[str], History] = _load,
-    limit_s: float | None = None,
+    limits: Limits = NO_LIMITS,
 ) -> tuple[list[Measured], list[Skipped]]:
     """Measure the histories that the arguments stand for, and print their warnings.
 
@@ -143,7 +142,7 @@ def measure_all(
     sources = [run for run in runs if isinstance(run, Source)]
     files = [HistoryFile().convert(source.name, None, None) for source in sources]
     keep_apart(files, {"--html": page})
-    measuring = partial(measure, is_compared=len(files) > 1, is_plotted=bool(page), limit_s=limit_s)
+    measuring = partial(measure, is_compared=len(files) > 1, is_plotted=bool(page), limits=limits)
     found, skipped = list[Measured](), [run for run in runs if isinstance(run, Skipped)]
     for source, file in zip(sources, files, strict=True):
         try:

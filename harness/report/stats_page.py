@@ -23,7 +23,7 @@ from gong.harness.stats.tables import (
     tables_of_groups,
     tables_of_history,
 )
-from gong.harness.timeline.figures import KINDS
+from gong.harness.timeline.availability import KINDS
 
 _RUNS_MAX: Final = 12
 """The number of runs of each group whose own plots and tables the page has."""

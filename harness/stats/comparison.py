@@ -10,7 +10,7 @@ from typing import Any, Final, NamedTuple
 
 from gong.harness.formatting.text import name_text, visible
 from gong.harness.stats.summary import Measured, Summary
-from gong.harness.timeline.figures import KINDS
+from gong.harness.timeline.availability import KINDS
 
 _DIFFERENCES: Final = {
     "The loads differ": {

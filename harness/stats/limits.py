@@ -1,22 +1,20 @@
 """Judge the availability of histories by the limits that the user has set."""
 
 from collections.abc import Iterator, Sequence
-from typing import Literal, NamedTuple
+from typing import Final, Literal, NamedTuple
 
 from gong.harness.formatting.text import visible
 from gong.harness.stats.sources import Skipped
-from gong.harness.stats.summary import Measured
+from gong.harness.stats.summary import AfterEnd, Limits, Measured
 from gong.harness.stats.tables import seconds_text
-from gong.harness.timeline.figures import KINDS
+from gong.harness.timeline.availability import Availability
+from gong.harness.timeline.recoveries import Aftermath
 
 _Outcome = Literal["passed", "failed", "undecided"]
-
-
-class Limits(NamedTuple):
-    """The longest outage, and the longest recovery after the end of a fault, in seconds."""
-
-    unavailable_s: float | None = None
-    recovery_s: float | None = None
+_IF_REFUSED: Final = (
+    "some were refused with an error such as a conflict. If a working system may do that for so "
+    "long, pass the error to --answer"
+)
 
 
 class Judgement(NamedTuple):
@@ -62,34 +60,57 @@ def _findings(history: Measured, limits: Limits) -> Iterator[tuple[_Outcome, str
         yield from _outages(history, limits.unavailable_s)
     if limits.recovery_s is not None:
         yield from _recoveries(history, limits.recovery_s)
+    # A stored history cannot be probed, so it cannot show that a suspect would have recovered.
+    yield from (("undecided", text) for text in history.suspects)
 
 
 def _outages(history: Measured, limit_s: float) -> Iterator[tuple[_Outcome, str]]:
-    summary = history.summary
-    for kind in KINDS:
-        start, end = max(summary.outages[kind], key=lambda o: o[1] - o[0], default=(0, 0))
-        if (seconds := summary.longest_unavailable_s[kind] or 0) > limit_s:
-            text = f"{kind} were unavailable for {seconds_text(seconds)} s, from {start:.1f} s to"
-            yield "failed", f"{text} {end:.1f} s; --max-unavailable allows {limit_s:g} s"
-    if not summary.load.ok:
+    of_kinds = [each for each in history.overlong if each.kind and not each.shard]
+    for each in of_kinds or history.overlong:
+        outage = each.outage
+        text = (
+            f"{each.requests} were unavailable for {seconds_text(outage.seconds)} s, from "
+            f"{outage.begin_s:.1f} s to {outage.end_s:.1f} s"
+        )
+        yield "failed", f"{text}; --max-unavailable allows {limit_s:g} s"
+    if not history.summary.load.ok:
         yield "undecided", "no operation succeeded"
+    if (refused := history.refused_writes) and refused.confirmed.longest_s > limit_s:
+        seconds = seconds_text(refused.confirmed.longest_s)
+        yield "undecided", f"no write succeeded for {seconds} s, and {_IF_REFUSED}"
 
 
 def _recoveries(history: Measured, limit_s: float) -> Iterator[tuple[_Outcome, str]]:
     is_measured = False
-    for fault in history.summary.faults:
-        for kind, after in fault.after_end.items():
+    for number, fault in enumerate(history.summary.faults):
+        since = f"after the end of the {fault.fault} that began at {fault.start_s:.1f} s"
+        aftermaths: dict[str, AfterEnd | Aftermath | None] = {**fault.after_end}
+        for shard, kinds in history.by_shard.items():
+            for kind, each in kinds.items():
+                if late := _late_recovery(each, number, limit_s):
+                    aftermaths[f"{kind} of shard {shard}"] = late
+        for requests, after in aftermaths.items():
             if after is None:
                 continue
             is_measured = True
             text = (
-                f"{kind} were unavailable for {'' if after.has_ended else 'at least '}"
-                f"{seconds_text(after.seconds)} s after the end of the {fault.fault} that began "
-                f"at {fault.start_s:.1f} s"
+                f"{requests} were unavailable for {'' if after.has_ended else 'at least '}"
+                f"{seconds_text(after.seconds)} s {since}"
             )
             if after.seconds > limit_s:
                 yield "failed", f"{text}; --max-recovery allows {limit_s:g} s"
             elif not after.has_ended:
                 yield "undecided", f"{text}, and then the history ended or another fault began"
+        if late := _late_recovery(history.refused_writes, number, limit_s):
+            seconds = seconds_text(late.seconds)
+            yield "undecided", f"no write succeeded for {seconds} s {since}, and {_IF_REFUSED}"
     if not is_measured:
         yield "undecided", "no request followed the end of a fault, so it shows no recovery"
+
+
+def _late_recovery(requests: Availability | None, fault: int, limit_s: float) -> Aftermath | None:
+    """Return what followed a fault if it exceeds the limit, and not only because requests were rare."""
+    if requests is None or requests.confirmed.longest_s <= limit_s:
+        return None
+    after = requests.after_ends[fault]
+    return after if after and after.seconds > limit_s else None

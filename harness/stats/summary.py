@@ -3,16 +3,18 @@
 from collections.abc import Iterator, Mapping
 from dataclasses import asdict, dataclass
 from math import inf
-from typing import Any, Final
+from typing import Any, Final, NamedTuple
 
 from msgspec import Struct
 
 from gong.harness.stats.sources import Source, StoredRun, stored_run_of
 from gong.harness.timeline.access import Access
+from gong.harness.timeline.availability import KINDS, Availability, Overlong
 from gong.harness.timeline.client_errors import error_groups
-from gong.harness.timeline.figures import KINDS, Availability, Figures, Performance
+from gong.harness.timeline.figures import Figures, Performance
 from gong.harness.timeline.shards import victims_of
 from gong.harness.timeline.successes import column_of
+from gong.harness.timeline.suspects import describe
 from gong.harness.timeline.units import doubt_about_unit
 from gong.harness.timeline.warnings import doubts_about, listed
 from gong.history import History, Outcome
@@ -45,6 +47,16 @@ PERCENTILES: Final = (
 _INTERVALS_MAX: Final = 200
 _OPERATIONS_PER_INTERVAL: Final = 20
 """With fewer, the plot of rates would show only noise."""
+
+
+class Limits(NamedTuple):
+    """The longest outage, and the longest recovery after the end of a fault, in seconds."""
+
+    unavailable_s: float | None = None
+    recovery_s: float | None = None
+
+
+NO_LIMITS: Final = Limits()
 
 
 class Operations(Struct, kw_only=True):
@@ -197,6 +209,12 @@ class Measured:
     has_sessions: bool
     most_in_flight: int | None
     plots: Plots | None
+    overlong: list[Overlong]
+    """The outages that exceed the limit."""
+    suspects: list[str]
+    """A sentence for each set of requests that has stopped working."""
+    by_shard: Mapping[str, Mapping[str, Availability]]
+    refused_writes: Availability | None
 
 
 def measure(
@@ -205,22 +223,32 @@ def measure(
     *,
     is_compared: bool,
     is_plotted: bool,
-    limit_s: float | None = None,
+    limits: Limits,
 ) -> Measured:
-    """Summarize a history, with any outage above `limit_s`. Raises InputError for a damaged run."""
+    """Summarize a history, with any outage above the limits. Raises InputError for a damaged run."""
     run = stored_run_of(history)
+    limit_s = min(filter(None, limits), default=None)
+    allowed_s = limits.unavailable_s or inf
     figures, settings = run.figures_of(history, limit_s=limit_s), run.settings_with(history)
     is_virtual = settings.get("virtual_time") is True
+    service = figures.service
+    summary = summarize(figures, name=source.name, outcome=run.outcome, is_virtual=is_virtual)
+    suspects = [text for _, text in describe(service.suspects(under_faults_s=allowed_s))]
+    summary.warnings += suspects
     return Measured(
         source=source,
         run=run,
-        summary=summarize(figures, name=source.name, outcome=run.outcome, is_virtual=is_virtual),
+        summary=summary,
         settings=settings,
         is_unit_unknown=doubt_about_unit(history, figures.timeline.timings) is not None,
         has_sessions=is_compared
         and any(each is not None for each in column_of(history, "session")),
         most_in_flight=figures.most_in_flight if is_compared else None,
         plots=_plots(figures) if is_plotted and history.has_times else None,
+        overlong=[*service.overlong(allowed_s)],
+        suspects=suspects,
+        by_shard=service.by_shard,
+        refused_writes=service.refused_writes,
     )
 
 
@@ -336,9 +364,10 @@ def _rounded(seconds: float | None) -> float | None:
 
 
 def _errors(figures: Figures) -> list[Error]:
-    answers, found = {*figures.answers}, list[Error]()
+    answers, found = {*figures.service.answers}, list[Error]()
     for is_answer in (False, True):
-        failed = [each for n, each in figures.failures.items() if (n in answers) is is_answer]
+        failures = figures.service.failures.items()
+        failed = [each for n, each in failures if (n in answers) is is_answer]
         found += (
             Error(error=group.label, fail=group.fail, info=group.info, is_answer=is_answer)
             for group in error_groups(failed)

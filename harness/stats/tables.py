@@ -11,8 +11,8 @@ from gong.harness.formatting.plurals import count_of, duration, milliseconds_tex
 from gong.harness.formatting.text import log_text, name_text
 from gong.harness.stats.comparison import Group, Recoveries, Spread
 from gong.harness.stats.summary import ANY, FaultSummary, Operations, Outages, Summary
+from gong.harness.timeline.availability import KINDS
 from gong.harness.timeline.bands import CLUSTER
-from gong.harness.timeline.figures import KINDS
 
 _PERCENTILES: Final = ("p50", "p90", "p99", "max")
 _OPERATIONS_COMPARED_MAX: Final = 6

@@ -1,7 +1,8 @@
 """What happened during a history, as values: its faults, its leaders, and its reads and writes.
 
 The checks of a run, the report and `gong stats` read this, and none interprets names. Start with
-`timeline`, and then `figures`, which computes all rates, latencies and outages.
+`timeline`, and then `figures`, which computes all rates and latencies. `availability` decides when
+requests went unserved.
 `bands`, `declared` and `faults` read the annotations, and `access` says which operations are reads.
 `client_errors` groups the errors with which operations have ended.
 """

@@ -91,6 +91,11 @@ class Accesses:
         """Return whether a request is known to change nothing."""
         return self.of(f, value) is Access.READ
 
+    @staticmethod
+    def kind_of(f: str, access: int) -> str:
+        """Name a kind of request. A read-only store would serve the transactions that only read."""
+        return "txn with writes" if f == TXN and access != Access.READ else f
+
     def depends_on_value(self, f: str) -> bool:
         """Return whether `of` may look at the argument of an operation with this name."""
         return f == TXN or self.model is not None

@@ -6,10 +6,11 @@ others. `gong stats` shows how it has counted each error.
 """
 
 from collections.abc import Callable
+from enum import Enum, auto
 from functools import cache
 from typing import Final
 
-from gong.history import History, Operation
+from gong.history import History, Operation, Outcome
 from gong.history.operation import TAKES, reports_empty
 
 ANSWERS: Final = "answers"
@@ -25,25 +26,39 @@ _CONDITIONAL: Final = TAKES | {"cas", "acquire", "release"}
 """In Jepsen's histories, these fail without an error if their condition does not hold."""
 
 
-def answer_test(history: History) -> Callable[[Operation], bool]:
-    """Return a function that says whether a failed operation of this history got an answer."""
+class Refusal(Enum):
+    """How gong knows that a failure is a response."""
+
+    KNOWN = auto()
+    """The operation's model allows it, or the user has declared it."""
+    LIKELY = auto()
+    """Only its name suggests that. A lock that is never released also causes conflicts."""
+
+
+def refusal_test(history: History) -> Callable[[Operation], Refusal | None]:
+    """Return a function that classifies the failed operations of this history. None is an error."""
     declared = history.header.get(ANSWERS)
     texts = [*filter(None, map(_plain, declared if isinstance(declared, list) else ()))]
+    usual = {*map(_plain, _USUAL)}
     is_jepsen = history.format.startswith("jepsen")
 
     @cache
-    def is_named(name: str, whole: str) -> bool:
-        return _plain(name) in map(_plain, _USUAL) or any(text in _plain(whole) for text in texts)
+    def refusal_named(f: str, name: str, whole: str) -> Refusal | None:
+        if reports_empty(f, name) or any(text in _plain(whole) for text in texts):
+            return Refusal.KNOWN
+        return Refusal.LIKELY if _plain(name) in usual else None
 
-    def is_answer(operation: Operation) -> bool:
+    def refusal_of(operation: Operation) -> Refusal | None:
+        if operation.is_mismatch:
+            return Refusal.KNOWN
+        if operation.outcome is not Outcome.FAILED:
+            return None
         if operation.error is None:
-            return is_jepsen and operation.f.lower() in _CONDITIONAL
-        name = _name_of(operation.error)
-        return is_named(name, str(operation.error) if texts else "") or reports_empty(
-            operation.f, name
-        )
+            return Refusal.KNOWN if is_jepsen and operation.f.lower() in _CONDITIONAL else None
+        whole = str(operation.error) if texts else ""
+        return refusal_named(operation.f, _name_of(operation.error), whole)
 
-    return is_answer
+    return refusal_of
 
 
 def _name_of(error: object) -> str:

@@ -2,8 +2,9 @@
 
 If requests are rare, the pause between two successes can be longer than an outage needs to be. An
 error in that pause then looks like an outage, although it only comes from a node that is down. Such a
-request is set aside if another request began and succeeded while it waited, or between two failures of
-its node. In a history that names no nodes, each client stands for its node, as it does in Jepsen.
+request is set aside if its node was already failing when an earlier request began and succeeded. A later
+success shows only that the outage has ended, so it clears no more than a single request. In a history
+that names no nodes, each client stands for its node, as it does in Jepsen.
 """
 
 from bisect import bisect_left, bisect_right
@@ -50,9 +51,11 @@ class LoneFailures:
         clients: Sequence[Hashable] | Mapping[int, Hashable],
     ) -> None:
         """`nodes` and `clients` are indexed by the operations' positions in the history."""
-        self._timings, self._clients = timings, [*map(clients.__getitem__, timings.positions)]
-        named = zip(map(nodes.__getitem__, timings.positions), self._clients, strict=True)
-        self._sources = [client if node is None else node for node, client in named]
+        self._timings = timings
+        self._sources = [
+            clients[position] if nodes[position] is None else nodes[position]
+            for position in timings.positions
+        ]
         self._is_ok = is_ok = timings.has(Outcome.OK)
         self._ok_calls = [*compress(timings.calls, is_ok)]
         returns = [*compress(timings.returns, is_ok)]
@@ -63,48 +66,55 @@ class LoneFailures:
             self._places[source].append(place)
         self._streaks: dict[int, tuple[float, float]] = {}
 
-    def without(self, waits: Sequence[Wait], threshold: float) -> Iterator[Wait]:
-        """Yield the waits that remain longer than `threshold`, from their first request that counts."""
-        calls, returns = self._timings.calls, self._timings.returns
+    def without(self, waits: Sequence[Wait], threshold: float) -> Iterator[tuple[Wait, float]]:
+        """Yield the waits that remain longer than `threshold`, from their first request that counts.
+
+        Each comes with the last time at which a request was known to be unserved.
+        """
+        calls, returns, is_ok = self._timings.calls, self._timings.returns, self._is_ok
         waiting: list[int] = []
         seen = 0
         for wait in waits:
             called = bisect_right(calls, wait.end)
             later = zip(range(seen, called), returns[seen:called], strict=True)
-            waiting = [place for place in waiting if returns[place] > wait.start]
             waiting += [place for place, end in later if end >= wait.start]
+            waiting = [place for place in waiting if self._is_waiting(place, wait.start)]
             seen = called
-            last = next((p for p in waiting if self._is_ok[p] and returns[p] == wait.end), None)
-            troubled = [
-                p for p in waiting if not self._is_ok[p] or returns[p] - calls[p] > threshold
-            ]
-            counting = (
-                place
-                for place in troubled
-                if not self._is_alone(place, inf)
-                or (len(troubled) > 1 and last is not None and self._shares(place, last, wait))
-            )
-            first = next(counting, None)
-            if (
-                first is not None
-                and wait.end - (start := max(wait.start, calls[first])) > threshold
-            ):
-                yield wait._replace(start=start)
+            troubled = [p for p in waiting if not is_ok[p] or returns[p] - calls[p] > threshold]
+            ending = [p for p in waiting if is_ok[p] and returns[p] == wait.end]
+            first = self._first_counting(troubled, ending, wait)
+            if first is None:
+                continue
+            start = max(wait.start, calls[first])
+            if wait.end - start > threshold:
+                yield wait._replace(start=start), min(wait.end, max(returns[p] for p in troubled))
 
-    def _shares(self, place: int, last: int, wait: Wait) -> bool:
-        """Return whether a request shows that the success which ended a wait was overdue.
+    def _is_waiting(self, place: int, time: float) -> bool:
+        """A request without a response is given up once it is alone, or they would pile up."""
+        end = self._timings.returns[place]
+        if end == inf:
+            return not self._is_alone(place, time)
+        return end > time or self._timings.calls[place] >= time
 
-        Nodes fail and recover one after another, so in a real outage each may seem to be alone.
-        """
-        if self._sources[place] == self._sources[last]:
-            return True
-        return self._clients[place] == self._clients[last] and not self._is_alone(place, wait.start)
+    def _first_counting(
+        self, troubled: Sequence[int], ending: Sequence[int], wait: Wait
+    ) -> int | None:
+        """Return the first failed or slow request that shows more than the trouble of its node."""
+        if len(troubled) == 1 and self._is_alone(troubled[0], inf):
+            return None
+        # Nodes fail and recover one after another, so in a real outage each may seem to be alone.
+        # The errors of the node that ends the wait show that its success was overdue.
+        overdue = [self._sources[place] for place in ending]
+        for place in troubled:
+            if self._sources[place] in overdue or not self._is_alone(place, wait.start):
+                return place
+        return None
 
     def _is_alone(self, place: int, until: float) -> bool:
         """Return whether, by `until`, another request was served while this one's node was not."""
         start, end = self._streak(place)
         served = self._earliest_return[bisect_right(self._ok_calls, start)]
-        return served < min(end, until)
+        return served < end and served <= until
 
     def _streak(self, place: int) -> tuple[float, float]:
         """Return the period of a success, or that of all the consecutive failures of a node."""

@@ -52,29 +52,32 @@ class Naive:
             waiting = [row for row in rows if (row.end or inf) > left and row.call < right]
             start = max(left, min((row.call for row in waiting), default=inf))
             if min(right, last) - start > THRESHOLD:
-                start = max(start, self.first_affected(waiting, right, rows))
+                start = max(start, self.first_affected(waiting, start, right, rows))
             if min(right, last) - start > THRESHOLD:
                 found.append((start, min(right, last), right != inf))
         return found
 
-    def first_affected(self, waiting, end, rows):
+    def first_affected(self, waiting, start, end, rows):
         """Return the first call of a failed or slow request that is not just the trouble of its node."""
         troubled = [r for r in waiting if r.outcome != "ok" or r.end - r.call > THRESHOLD]
+        troubled = [row for row in troubled if not self.is_given_up(row, start, rows)]
+        if len(troubled) == 1 and self.is_alone(troubled[0], inf, rows):
+            return inf
         ending = [row.node for row in waiting if row.outcome == "ok" and row.end == end]
-        calls = (
-            row.call
-            for row in troubled
-            if not self.is_alone(row, rows) or (len(troubled) > 1 and row.node in ending)
-        )
+        calls = (r.call for r in troubled if r.node in ending or not self.is_alone(r, start, rows))
         return min(calls, default=inf)
 
-    def is_alone(self, row, rows):
+    def is_given_up(self, row, time, rows):
+        return row.end is None and self.is_alone(row, time, rows)
+
+    def is_alone(self, row, until, rows):
         """Whether another request began and succeeded during this one, or its node's run of failures."""
         own = sorted((one for one in rows if one.node == row.node), key=lambda one: one.call)
         runs = ([*run] for _, run in groupby(own, key=lambda one: one.outcome == "ok"))
         run = [row] if row.outcome == "ok" else next(run for run in runs if row in run)
         start, end = run[0].call, max(one.end or inf for one in run)
-        return any(one.outcome == "ok" and start < one.call and one.end < end for one in rows)
+        served = (one.end for one in rows if one.outcome == "ok" and start < one.call)
+        return any(time < end and time <= until for time in served)
 
     def outages(self, rows):
         parts = [(max(a, self.counted_from), min(b, self.end)) for a, b, _ in self.waits(rows)]

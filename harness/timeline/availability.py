@@ -1,0 +1,357 @@
+"""Decide when requests went unserved. The statistics, their limits and the checks of a run ask here.
+
+A success proves that its own request was served, at some instant between its call and its return. It
+says nothing about another kind of operation, shard, node or key, so `Service` looks at each of those
+sets separately:
+
+- `outages`, `by_kind` and `by_shard` have the periods in which a set waited for a success.
+- `suspects` are the sets that worked, and then stopped permanently.
+- `refused_writes` has what only a guess about an error's name keeps from being an outage.
+"""
+
+from bisect import bisect_right
+from collections import defaultdict
+from collections.abc import Callable, Collection, Hashable, Iterator, Mapping, Sequence
+from dataclasses import dataclass
+from functools import cached_property
+from itertools import compress, count
+from math import inf
+from typing import Any, Final, NamedTuple, TypeAlias, TypeVar
+
+from gong.harness.timeline.access import TXN, Access, Accesses
+from gong.harness.timeline.answers import Refusal, refusal_test
+from gong.harness.timeline.load import Load
+from gong.harness.timeline.lone_failures import LoneFailures, clients_of
+from gong.harness.timeline.recoveries import Aftermath, aftermaths_of, recoveries_of, requests_met
+from gong.harness.timeline.shards import shards_of
+from gong.harness.timeline.successes import column_of, names_of, operations_at
+from gong.harness.timeline.suspects import Part, Requests, Suspect, suspects_in
+from gong.harness.timeline.timeline import Timeline
+from gong.history import Operation, Outcome
+from gong.history.analysis import (
+    NS_PER_S,
+    UNAVAILABLE_S,
+    Outage,
+    Timings,
+    Unavailability,
+    Wait,
+    waits_of,
+)
+
+KINDS: Final = {"reads": (Access.READ,), "writes": (Access.WRITE, Access.UNKNOWN)}
+"""The kinds of operation whose outages are found separately."""
+
+ShardOf: TypeAlias = Callable[[Any], object] | Mapping[Any, object]
+"""Gives the shard of a key, or None if that is unknown."""
+
+_T = TypeVar("_T")
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Availability:
+    """The outages of some operations of the load."""
+
+    outages: Unavailability
+    confirmed: Unavailability
+    """The same, without the time from the last unserved request to the next success. If a set gets few
+    requests, it may have been available in that time."""
+    recoveries_s: list[float | None]
+    """For each fault, the time until the end of its outage. It is None if there was no end, or if the
+    fault met no request."""
+    met_requests: list[bool]
+    after_ends: list[Aftermath | None]
+    """For each fault, what followed its end. It is None without an end or without requests."""
+
+
+class Overlong(NamedTuple):
+    """An outage that exceeds a limit."""
+
+    kind: str | None
+    """One of `KINDS`, or None if no operation of any kind was served."""
+    shard: str | None
+    outage: Outage
+
+    @property
+    def requests(self) -> str:
+        """The words for the requests that waited."""
+        return (self.kind or "operations") + (f" of shard {self.shard}" if self.shard else "")
+
+
+class Service:
+    """How the requests of one period were served. A *place* is a position in the order of calls."""
+
+    def __init__(
+        self,
+        timeline: Timeline,
+        load: Load | None = None,
+        *,
+        threshold_s: float = UNAVAILABLE_S,
+        shard_of: ShardOf | None = None,
+        is_predicted: Callable[[Operation], bool] | None = None,
+    ) -> None:
+        """Look at the requests of the `load`, or else at the whole history.
+
+        Args:
+            timeline: the history.
+            load: the period in which the requests were called.
+            threshold_s: the length above which a wait is an outage.
+            shard_of: replaces what the history says about its shards.
+            is_predicted: says whether a model gives the same response as a failed operation got.
+        """
+        self.timeline: Final = timeline
+        self.load: Final = load or Load.of_all(timeline.timings)
+        self.threshold_s: Final = threshold_s
+        self._shard_of = shard_of
+        self._is_predicted = is_predicted
+        self.size: Final = bisect_right(timeline.timings.calls, self.load.end)
+        """The number of requests."""
+
+    @cached_property
+    def outages(self) -> Unavailability:
+        """The periods in which clients waited, and no operation of any kind was served."""
+        return self._outages([wait for wait, _ in self._waits(self.served)])
+
+    @cached_property
+    def by_kind(self) -> dict[str, Availability]:
+        """The availability of each of `KINDS` that the load has."""
+        return self._availabilities(self.kinds)
+
+    @cached_property
+    def by_shard(self) -> dict[str, dict[str, Availability]]:
+        """The same for each shard, or nothing if the history does not have several."""
+        places = defaultdict[str | None, list[int]](list)
+        for place, shard in enumerate(self._shards or ()):
+            places[shard].append(place)
+        shards = sorted(filter(None, places), key=lambda name: (len(name), name))
+        return {shard: self.of(places[shard]) for shard in shards}
+
+    def of(self, places: Sequence[int]) -> dict[str, Availability]:
+        """Return `by_kind` for any set of requests, whose places are in ascending order."""
+        accesses = bytes(map(self._accesses.__getitem__, places))
+        return self._availabilities(_split(self.served.at(places), accesses))
+
+    @cached_property
+    def refused_writes(self) -> Availability | None:
+        """The availability of writes if `doubtful` refusals are errors. It is None without any."""
+        if not self.doubtful:
+            return None
+        accesses = bytearray(self._accesses)
+        for place in self.doubtful:
+            accesses[place] = Access.WRITE
+        writes = _split(self._proven, bytes(accesses))["writes"]
+        return self._availabilities({"writes": writes}).get("writes")
+
+    def overlong(self, limit_s: float) -> Iterator[Overlong]:
+        """Yield the longest outage of the system, of each kind and of each shard, if it exceeds a limit."""
+        sets: list[tuple[str | None, str | None, Unavailability]] = [(None, None, self.outages)]
+        sets += ((kind, None, each.outages) for kind, each in self.by_kind.items())
+        for shard, kinds in self.by_shard.items():
+            sets += ((kind, shard, each.confirmed) for kind, each in kinds.items())
+        for kind, shard, outages in sets:
+            if outages.longest_s > limit_s:
+                yield Overlong(kind, shard, max(outages.windows, key=lambda each: each.seconds))
+
+    def suspects(self, *, under_faults_s: float = inf) -> list[Suspect]:
+        """Return the sets of requests that have stopped working while no fault explains that.
+
+        A fault explains it only for `under_faults_s` seconds, unless the set is that of a node.
+        """
+        if not (self.timeline.history.has_times and self.failures):
+            return []
+        requests = Requests(
+            timings=self._proven,
+            kinds=self._operation_kinds,
+            labels=self._labels,
+            failures=self.failures,
+        )
+        return suspects_in(requests, self.timeline.faults, under_faults_s=under_faults_s)
+
+    @cached_property
+    def recorded(self) -> Timings:
+        """All operations. As in Jepsen's own statistics, a mismatch in its histories has failed."""
+        history, timings = self.timeline.history, self.timeline.timings
+        if not history.format.startswith("jepsen"):
+            return timings
+        names, accesses = names_of(history.operations), self.timeline.classified
+        reading = compress(count(), map(Access.READ.__eq__, accesses))
+        mismatches = [n for n in reading if names[n].lower() == "cas"]
+        return timings.with_outcome(Outcome.FAILED, timings.places_of(mismatches))
+
+    @cached_property
+    def timings(self) -> Timings:
+        """The requests, with their recorded outcomes."""
+        timings = self.recorded
+        return timings if self.size == len(timings.calls) else timings.chosen(b"\1" * self.size)
+
+    @cached_property
+    def failures(self) -> dict[int, Operation]:
+        """The requests that did not succeed, by their places."""
+        places = [*compress(count(), self.timings.outcomes)]  # OK has the index 0
+        positions = map(self.timings.positions.__getitem__, places)
+        found = operations_at(self.timeline.history.operations, positions)
+        return dict(zip(places, found, strict=True))
+
+    @cached_property
+    def answers(self) -> list[int]:
+        """The places of the `failures` that are, or look like, responses of a working system."""
+        return [*self._refusals]
+
+    @cached_property
+    def doubtful(self) -> list[int]:
+        """The places of the writes among the `answers` that only look like responses.
+
+        They are no outage, but they count neither as served reads nor as served writes.
+        """
+        accesses = self.in_order(self.timeline.classified)
+        return [
+            place
+            for place, refusal in self._refusals.items()
+            if refusal is Refusal.LIKELY and accesses[place] != Access.READ
+        ]
+
+    @cached_property
+    def served(self) -> Timings:
+        """The requests, among which the `answers` have succeeded."""
+        if not self.answers:
+            return self.timings
+        return self.timings.with_outcome(Outcome.OK, self.answers)
+
+    @cached_property
+    def kinds(self) -> dict[str, Timings]:
+        """The part of `served` for each of `KINDS` that the load has."""
+        return _split(self.served, self._accesses)
+
+    @cached_property
+    def names(self) -> Sequence[str]:
+        """The name of each request's operation."""
+        return self.in_order(names_of(self.timeline.history.operations))
+
+    @cached_property
+    def nodes(self) -> list[str | None]:
+        """The node of each operation, by its position in the history."""
+        return column_of(self.timeline.history, "node")
+
+    def in_order(self, column: Sequence[_T]) -> Sequence[_T]:
+        """Return the entries of a column of the history by the places of the requests."""
+        positions = self.timeline.timings.positions
+        if isinstance(positions, range):
+            return column[: self.size]
+        return [column[position] for position in positions[: self.size]]
+
+    @cached_property
+    def _refusals(self) -> dict[int, Refusal]:
+        refusal_of, found = refusal_test(self.timeline.history), {}
+        for place, operation in self.failures.items():
+            if self._is_predicted and self._is_predicted(operation):
+                found[place] = Refusal.KNOWN
+            elif refusal := refusal_of(operation):
+                found[place] = refusal
+        return found
+
+    @cached_property
+    def _proven(self) -> Timings:
+        """`served`, in which the `doubtful` refusals have failed."""
+        if not self.doubtful:
+            return self.served
+        return self.served.with_outcome(Outcome.FAILED, self.doubtful)
+
+    @cached_property
+    def _accesses(self) -> bytes:
+        """The `Access` of each request. A response without an effect has only read."""
+        accesses = bytearray(self.in_order(self.timeline.classified))
+        for place in self.answers:
+            accesses[place] = Access.READ
+        for place in self.doubtful:
+            accesses[place] = Access.NONE
+        return bytes(accesses)
+
+    @cached_property
+    def _operation_kinds(self) -> Sequence[str]:
+        if TXN not in self.timeline.names:
+            return self.names
+        return [*map(Accesses.kind_of, self.names, self.in_order(self.timeline.classified))]
+
+    @cached_property
+    def _shards(self) -> Sequence[str | None] | None:
+        history, shard_of = self.timeline.history, self._shard_of
+        if shard_of is None:
+            shards = shards_of(history)
+            return None if shards is None else self.in_order(shards)
+        find = shard_of.get if isinstance(shard_of, Mapping) else shard_of
+        keys = self.in_order(column_of(history, "key"))
+        found = (None if key is None else find(key) for key in keys)
+        return [None if shard is None else str(shard) for shard in found]
+
+    def _labels(self, part: Part) -> Sequence[Hashable] | None:
+        """Return the shard, the node or the key of each request."""
+        if part == "shard":
+            return self._shards
+        if part == "node":
+            return self.in_order(self.nodes)
+        keys = self.in_order(column_of(self.timeline.history, "key"))
+        if _are_hashable({*map(type, keys)}):
+            return keys
+        return [None if key is None else repr(key) for key in keys]
+
+    @cached_property
+    def _clients(self) -> dict[int, Hashable] | list[Hashable]:
+        """The client of each request, by its position in the history."""
+        history, timings = self.timeline.history, self.timings
+        processes = self.in_order(column_of(history, "process"))
+        unknown = timings.has(Outcome.UNKNOWN)
+        found = clients_of(processes, unknown, history.header.get("concurrency"))
+        is_sorted = isinstance(self.timeline.timings.positions, range)
+        return found if is_sorted else dict(zip(timings.positions, found, strict=True))
+
+    def _availabilities(self, kinds: Mapping[str, Timings]) -> dict[str, Availability]:
+        if not self.timeline.history.has_times:
+            return {}
+        return {kind: self._availability(timings) for kind, timings in kinds.items()}
+
+    def _availability(self, timings: Timings) -> Availability:
+        faults, threshold_s = self.timeline.faults, self.threshold_s
+        found = self._waits(timings)
+        waits = [wait for wait, _ in found]
+        recoveries = recoveries_of(faults, waits, timings.ok_returns, threshold_s=threshold_s)
+        met = requests_met(faults, timings, threshold_s=threshold_s)
+        aftermaths = aftermaths_of(faults, waits, timings, threshold_s=threshold_s)
+        pairs = list(zip(recoveries, met, strict=True))
+        return Availability(
+            outages=self._outages(waits),
+            confirmed=self._outages([wait._replace(end=end) for wait, end in found]),
+            recoveries_s=[s if has_met or s != 0 else None for s, has_met in pairs],
+            met_requests=[has_met or s != 0 for s, has_met in pairs],
+            after_ends=[
+                after if has_met or (after and after.seconds) else None
+                for after, has_met in zip(aftermaths, met, strict=True)
+            ],
+        )
+
+    def _waits(self, timings: Timings) -> list[tuple[Wait, float]]:
+        if not self.timeline.history.has_times:
+            return []
+        if not (waits := waits_of(timings, threshold_s=self.threshold_s, end=self.load.end)):
+            return []
+        lone = LoneFailures(timings, self.nodes, self._clients)
+        return [*lone.without(waits, self.threshold_s * NS_PER_S)]
+
+    def _outages(self, waits: Sequence[Wait]) -> Unavailability:
+        """Keep the parts that lie within the load. A run's start-up lasts until its first success."""
+        load, successes = self.load, self.timeline.timings.ok_returns
+        first = successes[0] if load.is_of_run and successes else load.start
+        return Unavailability.of(
+            waits, origin=load.start, within=(first, load.end), threshold_s=self.threshold_s
+        )
+
+
+def _split(timings: Timings, accesses: bytes) -> dict[str, Timings]:
+    """Return the timings of each of `KINDS` that occurs among the accesses."""
+    masks = {
+        kind: accesses.translate(bytes(code in members for code in range(256)))
+        for kind, members in KINDS.items()
+    }
+    return {kind: timings.chosen(mask) for kind, mask in masks.items() if 1 in mask}
+
+
+def _are_hashable(types: Collection[type]) -> bool:
+    return all(each in (str, int, bytes, type(None)) for each in types)
