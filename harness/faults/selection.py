@@ -251,8 +251,34 @@ def check_plan(plan: Plan, registry: Mapping[str, Kind], lacks: Lacks) -> None:
             raise InputError(f"fault {number} of the plan, {fault.kind}: {problem}")
 
 
+_OF_JEPSEN: Final = {
+    **{
+        f"{action}-{target}": f"{action}-leader"
+        for action in ("kill", "pause", "partition")
+        for target in ("primary", "primaries")
+    },
+    "kill-one": "kill",
+    "pause-one": "pause",
+    "partition-majority": "partition-half",
+    "partition-halves": "partition-half",
+    "partition-random-halves": "partition-half",
+    "partition-random-node": "partition-one",
+    "partition-majorities-ring": "partition-ring",
+    "hammer-time": "pause",
+    "bump-clock": "clock-jump",
+    "strobe-clock": "clock-strobe",
+    "bitflip": "corrupt",
+    "member": "membership",
+    "lazyfs": "power-cut",
+}
+"""What Jepsen's tests call these faults. By spelling alone, most would get a wrong hint or none."""
+
+
 def no_such_fault(name: str, known: Sequence[str]) -> str:
     """Return the message for an unknown name, with the name that was meant or else with all."""
-    if meant := closest(name, known):
+    meant = _OF_JEPSEN.get(name)
+    if meant is None or meant not in known:
+        meant = closest(name, known)
+    if meant:
         return f"there is no fault {name!r}; did you mean {meant}? `gong list faults` shows all"
     return f"{name!r} is not one of {', '.join(known)}"

@@ -1,12 +1,16 @@
 """What users guess works, or they are told the right spelling."""
 
+import re
+
 import click
 import pytest
 
-from gong.harness.cli import _COMMANDS, ExitCode, group, main, run
+from gong.harness.cli import _COMMANDS, ExitCode, group, guesses, main, run
 from gong.harness.cli.numbers import SECONDS
 from gong.harness.cli.reference import _subcommands
 from gong.harness.cli.run_options import given_in
+from gong.harness.faults import selection
+from gong.harness.faults.kinds import KINDS
 from tests.support.harness.scripted_run import ScriptedRun
 
 
@@ -36,6 +40,14 @@ def test_a_time_may_have_units(text, seconds):
         ("run --duration 5", "did you mean --time-limit?"),
         ("search --duration 5", "did you mean --time?"),
         ("stats --key k1", "`gong report` can show a part"),
+        ("run --concurrency 5", "did you mean --clients?"),
+        ("search --concurrency 5", "did you mean --clients?"),
+        ("run --test-count 5", "`gong suite --repeat N`"),
+        ("suite --test-count 5", "did you mean --repeat?"),
+        ("run --nodes-file nodes", "--hosts"),
+        ("analyze", "`gong check`"),
+        ("run --nemesis kill-primary", "did you mean kill-leader?"),
+        ("run --nemesis partition-majorities-ring", "did you mean partition-ring?"),
         ("run --faults leader-kill", "did you mean kill-leader?"),
         ("run --faults kil-leader", "did you mean kill-leader?"),
         ("run --faults all,-power-cutt", "did you mean power-cut?"),
@@ -51,6 +63,15 @@ def test_a_wrong_guess_gets_one_line_with_the_right_one(arguments, says, capsys)
     assert gong(*arguments.split()) == ExitCode.WRONG_INPUT
     [line] = capsys.readouterr().err.splitlines()
     assert says in line
+
+
+def test_the_hints_for_jepsens_names_lead_to_what_exists():
+    assert set(selection._OF_JEPSEN.values()) <= set(KINDS)
+    assert not set(selection._OF_JEPSEN) & set(KINDS)
+    flags = {flag for each in run.command.params for flag in each.opts}
+    assert not set(guesses._OF_JEPSEN) & flags
+    advised = re.findall(r"--[a-z-]+", " ".join(guesses._OF_JEPSEN.values()))
+    assert set(advised) - flags == {"--repeat"}  # of `gong suite`
 
 
 @pytest.mark.parametrize("command", ["", "stats", "admin status"])
