@@ -65,7 +65,7 @@ demo:
 	@$(BIN)/gong run --nodes 5 --clients 20 --rate 400 --time-limit 20 --faults kill-leader --fault-interval 3 --verbose
 
 test: $(GONG) $(TEST)
-	@$(BIN)/pytest -q -n auto --dist loadfile --ignore $(TIDY)
+	@$(BIN)/pytest -q -n auto --dist loadfile --group=fast --ignore $(TIDY)
 
 test-all: test test-slow
 	@$(BIN)/pytest -q $(TIDY)

@@ -11,6 +11,7 @@ from typing import Final
 
 import pytest
 from hypothesis import HealthCheck, settings
+from hypothesis.internal.conjecture import providers
 
 import gong
 from gong.checker.errors import UnsupportedError
@@ -38,6 +39,10 @@ settings.register_profile(
 settings.register_profile("explore", settings.get_profile("gong"), derandomize=False)
 settings.load_profile("gong")
 
+# Hypothesis would parse every module of gong for constants to try. That takes seconds in each worker, and
+# makes a test's examples depend on what other tests have imported. It has no setting for this.
+providers.is_local_module_file = lambda _: False
+
 # pytest keeps many objects for each test, and with Python's default the collector would walk them again and again.
 gc.set_threshold(20_000)
 
@@ -55,6 +60,17 @@ def pytest_addoption(parser: pytest.Parser) -> None:
         action="store_true",
         help="write into the golden files what is printed now; then read the diff",
     )
+
+
+@pytest.hookimpl(wrapper=True)
+def pytest_collection():
+    """Keep the garbage collector away from the collected tests, which live until the end."""
+    gc.disable()
+    try:
+        return (yield)
+    finally:
+        gc.freeze()
+        gc.enable()
 
 
 @pytest.hookimpl(wrapper=True)

@@ -377,6 +377,7 @@ class Lost(Exception):
 NOTHING = object()
 
 
+@pytest.mark.slow
 def test_classes_errors_and_sentinels_are_the_same_on_all_hosts() -> None:
     async def program(_: Life) -> None:
         number()

@@ -290,6 +290,7 @@ def test_no_connection_crosses_a_cut_until_it_is_healed() -> None:
     run(main)
 
 
+@pytest.mark.slow
 def test_lost_packets_come_late_or_break_the_connection() -> None:
     async def main(world: Simulation) -> None:
         world.host("server").start(echo)

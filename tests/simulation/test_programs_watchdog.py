@@ -47,6 +47,7 @@ def test_a_loop_of_checkpoints_ends_the_run_and_is_named() -> None:
     assert "test_programs_watchdog.py" in str(caught.value)
 
 
+@pytest.mark.slow
 def test_it_ends_at_the_same_step_each_time() -> None:
     found = []
     for _ in range(2):

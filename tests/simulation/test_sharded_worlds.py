@@ -111,6 +111,7 @@ def test_unsharded_scenarios_have_no_shard_faults() -> None:
         assert not any(fault.kind in OF_SHARDS for fault in world.faults)
 
 
+@pytest.mark.slow
 def test_every_request_is_answered_in_a_scenario_without_faults() -> None:
     outcome = run(quiet(3))
     assert (outcome.failure, outcome.crashes) == (None, 0)

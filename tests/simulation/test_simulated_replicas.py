@@ -58,6 +58,7 @@ def fault(kind: Kind, *, at: int = 800 * MS, target: int = 1, **named: object) -
     return Fault(number=1, kind=kind, at=at, target=target, until=at + 300 * MS, **named)  # type: ignore[arg-type]
 
 
+@pytest.mark.slow
 def test_every_request_is_answered_in_a_scenario_without_faults() -> None:
     outcome = run(world())
     assert outcome.failure is None

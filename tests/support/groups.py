@@ -14,9 +14,9 @@ GROUPS = (
 
 def group_of(file, markers):
     """Return the group of a test, given its file under `tests` and the names of its markers."""
-    if "browser" in markers:
+    if "browser" in markers or file.startswith("browser/"):
         return "browser"
-    if "process" in markers:
+    if "process" in markers or file.startswith("process/"):
         if file.startswith("manual/"):
             return "harness" if file == "manual/test_tutorial.py" else "manual"
         return file.split("/")[1] if file.startswith("process/") else "harness"
@@ -37,6 +37,15 @@ def pytest_addoption(parser):
 def pytest_configure(config):
     if config.option.group:
         config.option.markexpr = ""
+
+
+def pytest_ignore_collect(collection_path, config):
+    """Save each worker the time to import the files that can have no test of the group."""
+    if not config.option.group or not collection_path.match("test_*.py"):
+        return None
+    file = collection_path.relative_to(TESTS).as_posix()
+    possible = {group_of(file, {marker}) for marker in ("", "slow", "process", "browser")}
+    return None if config.option.group in possible else True
 
 
 def pytest_collection_modifyitems(config, items):

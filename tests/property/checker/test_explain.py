@@ -128,6 +128,7 @@ def test_the_search_explains_a_history_correctly(name: str, engine: str) -> None
     assert len(claims) > 1
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", KINDS)
 def test_the_explanation_of_a_core_is_true(name: str, monkeypatch: pytest.MonkeyPatch) -> None:
     """The words of the search again, about the few operations that were left."""
@@ -140,6 +141,7 @@ def test_the_explanation_of_a_core_is_true(name: str, monkeypatch: pytest.Monkey
     assert len(claims) > 1
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", [name for name in KINDS if name != "owned-mutex"])
 def test_the_explanation_of_an_alarm_is_true(name: str, monkeypatch: pytest.MonkeyPatch) -> None:
     """Of states to which only operations without an answer lead, it need not speak."""
@@ -225,6 +227,7 @@ def test_engine_findings_are_true() -> None:
     assert set(found) - {Incompatible} == OF_ENGINES, (OF_ENGINES - set(found), found)
 
 
+@pytest.mark.slow
 @pytest.mark.skipif(native_search() is None, reason="no native engine in this build")
 @pytest.mark.parametrize("work", [300_000, -1])
 def test_search_findings_are_true(work: int, monkeypatch: pytest.MonkeyPatch) -> None:

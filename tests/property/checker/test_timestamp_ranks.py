@@ -38,6 +38,7 @@ def test_no_array_is_indexed_by_a_timestamp(clock: str) -> None:
     assert with_distinct_ranks(timed(pair, CLOCKS[clock])) == pair
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", KINDS | SPECIAL)
 def test_every_entry_point_gives_the_same_result(name: str) -> None:
     model = (KINDS | SPECIAL)[name].model

@@ -17,6 +17,7 @@ from gong.history import HistoryError, load
 from tests.support.history.file_encodings import FORMATS, WAYS
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("way", WAYS)
 @pytest.mark.parametrize("format_name", FORMATS)
 def test_the_verdict_does_not_depend_on_how_the_file_was_saved(

@@ -167,6 +167,7 @@ def test_garbage_is_rejected_as_edn_or_parsed_as_a_value(text: str) -> None:
         assert error.line in lines  # noqa: PT017 - a value is as good an outcome
 
 
+@pytest.mark.slow
 @FEW
 @given(json_values)
 def test_edn_reads_what_it_wrote(value: object) -> None:

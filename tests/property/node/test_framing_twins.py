@@ -54,6 +54,7 @@ def test_native_and_python_encoders_produce_the_same_frames(
     assert outcome(native) == outcome(in_python)
 
 
+@pytest.mark.slow
 @settings(max_examples=300, deadline=None)
 @given(limit=limits, calls=st.lists(calls, max_size=12))
 def test_native_and_python_decoders_split_and_reject_alike(

@@ -101,6 +101,7 @@ def test_no_engine_works_for_long_without_a_look_at_the_limits(
     assert max(after - before for before, after in pairwise(looks)) < GAP_S
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", list(HISTORIES))
 def test_a_timeout_at_any_point_gives_an_undecided_verdict(
     name: str, consistency: str, monkeypatch: pytest.MonkeyPatch

@@ -87,6 +87,7 @@ def test_an_order_that_there_was_no_time_to_replay_proves_nothing() -> None:
     assert model.steps_after(end + 0.005) <= 1
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("engine", ["native", "reference"])
 def test_a_violation_stands_when_there_is_no_time_to_explain_it_further(engine: str) -> None:
     """What comes after the verdict keeps to the limit as well, and loses nothing."""

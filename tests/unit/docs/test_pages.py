@@ -130,6 +130,7 @@ def test_source_files_that_a_page_names_exist(page: Path) -> None:
     assert sorted(named - source_paths()) == []
 
 
+@pytest.mark.slow
 def test_every_name_in_the_tour_of_a_run_exists():
     tour = (
         (ROOT / "docs/architecture.md").read_text().split("## `harness`")[1].split("| Subject")[0]

@@ -35,18 +35,21 @@ def agrees_with_trying_every_order(operations: Sequence[Operation], model: Model
         assert validate_order(operations, model, verdict.witness.order) is None
 
 
+@pytest.mark.slow
 @given(any_history(REGISTER_LETTERS))
 @settings(max_examples=100, deadline=None)
 def test_register_verdicts_match_brute_force(operations: list[Operation]) -> None:
     agrees_with_trying_every_order(operations, REGISTER)
 
 
+@pytest.mark.slow
 @given(any_history(CAS_LETTERS))
 @settings(max_examples=100, deadline=None)
 def test_cas_register_verdicts_match_brute_force(operations: list[Operation]) -> None:
     agrees_with_trying_every_order(operations, CAS_REGISTER)
 
 
+@pytest.mark.slow
 @given(any_history(KV_LETTERS, keys=("x", "y")))
 @settings(max_examples=100, deadline=None)
 def test_kv_store_verdicts_match_brute_force(operations: list[Operation]) -> None:
@@ -89,6 +92,7 @@ def _random_history(rng: random.Random, letters: Sequence[Letter]) -> list[Opera
     return operations
 
 
+@pytest.mark.slow
 @given(any_history(CAS_LETTERS), st.randoms(use_true_random=False))
 @settings(max_examples=60, deadline=None)
 def test_widening_the_intervals_of_an_accepted_history_keeps_it_accepted(
@@ -119,6 +123,7 @@ def test_histories_of_an_atomic_object_are_accepted(
     assert check(operations, CAS_REGISTER).kind is expected
 
 
+@pytest.mark.slow
 @given(any_history(CAS_LETTERS, keys=(None, "x", "y")))
 @settings(max_examples=60, deadline=None)
 def test_a_history_is_linearizable_exactly_when_each_of_its_keys_is(

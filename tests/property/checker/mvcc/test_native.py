@@ -84,6 +84,7 @@ def require_agreement(operations, name, guarantee, seed):
     assert result_of(history, name, guarantee, "auto") == expected, seed
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("name", "guarantee"), CHECKS)
 def test_histories_with_wrong_results_get_the_same_verdict(name, guarantee, proofs):
     for seed in range(SEEDS):
@@ -95,6 +96,7 @@ def test_histories_with_wrong_results_get_the_same_verdict(name, guarantee, proo
     assert min(proofs[True], proofs[False]) > SEEDS // 10
 
 
+@pytest.mark.slow
 def test_histories_with_a_field_of_another_form_get_the_same_verdict_or_error(proofs):
     for seed in range(2 * SEEDS):
         random = Random(seed)

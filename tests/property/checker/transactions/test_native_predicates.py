@@ -27,6 +27,7 @@ def is_native(verdict):
     return "native" in verdict.statistics.engines
 
 
+@pytest.mark.slow
 def test_exactly_the_strictly_serializable_histories_are_proved_natively():
     seen = Counter()
     for seed in range(0, 400 * BUDGET, 2):  # these have no `init`
@@ -41,6 +42,7 @@ def test_exactly_the_strictly_serializable_histories_are_proved_natively():
     assert min(seen[True], seen[False]) > 20 * BUDGET
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("is_whole_table", [False, True], ids=["ranges", "whole-table"])
 def test_a_serializable_database_is_proved_natively_until_a_row_is_dropped(is_whole_table):
     for seed in range(BUDGET):

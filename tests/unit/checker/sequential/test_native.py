@@ -158,6 +158,7 @@ def test_a_cycle_of_distinct_values_is_refuted_with_the_cycle() -> None:
     assert quick.counterexample.explanation == words
 
 
+@pytest.mark.slow
 def test_sixty_writers_are_checked_quickly() -> None:
     verdict = check(load(SIXTY), REGISTER, consistency="sequential", budget=PLENTY)
     assert isinstance(verdict, NotLinearizable)
@@ -201,6 +202,7 @@ def appends(count: int) -> list[Operation]:
     return found
 
 
+@pytest.mark.slow
 def test_the_time_limit_is_honoured() -> None:
     started = time.process_time()
     verdict = check(appends(26), KV, consistency="sequential", budget=Budget(time_limit_s=0.5))

@@ -310,6 +310,7 @@ async def test_only_a_removal_that_leaves_a_live_majority_is_allowed(third, scri
             await admin._require_majority_without(admin._Admin(MASTER), healthy)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("third", "problem", "advice"),
     [

@@ -98,6 +98,7 @@ async def test_the_outcome_of_a_method_is_recorded(
     assert client.process == (13 if kind == "Info" else 3), "unknown: another process goes on"
 
 
+@pytest.mark.slow
 async def test_a_method_that_hangs_is_unknown_and_its_late_answer_counts_for_nothing(
     tmp_path: Any,  # noqa: ANN401
     monkeypatch: pytest.MonkeyPatch,

@@ -110,6 +110,7 @@ def test_every_field_has_values():
     }
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("is_cleared", [False, True])
 @pytest.mark.parametrize("name", VALUES)
 def test_a_search_changes_a_field_as_a_run_does(decided, name, is_cleared):

@@ -61,6 +61,7 @@ def test_the_record_is_saved_while_the_search_runs(runs, gong):
     assert saved[0].runs == 0 < saved[-1].runs
 
 
+@pytest.mark.slow
 def test_a_later_search_has_new_seeds_and_begins_with_what_is_untried(runs, gong):
     choices = {f"workload: {name}": name != "d" for name in "abcd"}
     runs.fields = lambda seed: killed_at(f"step {seed}") | {"choices": choices}

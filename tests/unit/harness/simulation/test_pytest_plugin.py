@@ -281,6 +281,7 @@ def test_workers_of_xdist_keep_their_failures_apart(suite: pytest.Pytester) -> N
     assert [path for path in folder.rglob(".*") if path.name != ".gitignore"] == []
 
 
+@pytest.mark.slow
 def test_seeds_that_failed_are_tried_first_until_they_pass(suite: pytest.Pytester) -> None:
     suite.makepyfile(
         test_it="""

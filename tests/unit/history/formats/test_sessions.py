@@ -88,6 +88,7 @@ def random_plume(random):
     return "".join(lines)
 
 
+@pytest.mark.slow
 @pytest.mark.skipif(not IS_NATIVE, reason="no native readers in this build")
 def test_the_native_reader_of_plume_agrees_with_the_python_one(monkeypatch):
     def read(text, is_native):

@@ -135,6 +135,7 @@ def test_columnar_replay_agrees_with_the_model(kind: str) -> None:
     assert min(believed[True], believed[False]) > COUNT // 10
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "kind", [*OF_ITEMS, *OF_ELEMENTS, *NAMES, "append-list", "list-of-few", "owned-mutex"]
 )
@@ -152,6 +153,7 @@ def test_a_verdict_by_suspects_is_right_and_has_a_certificate(
     assert narrowed > COUNT // 100
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("kind", ALL)
 def test_any_window_reports_only_real_violations_and_yields_a_certificate(
     kind: str, monkeypatch: pytest.MonkeyPatch

@@ -132,6 +132,7 @@ def test_no_verdict_of_a_generated_model_changes_if_every_attempt_runs():
     assert proved > 0
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seeds", SEEDS)
 @pytest.mark.parametrize("name", ["reentrant-lock", "fenced-lock", "registers", "cas-register"])
 def test_proven_declarations_change_no_verdict(name, seeds):

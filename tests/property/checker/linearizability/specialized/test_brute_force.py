@@ -47,6 +47,7 @@ def assert_right(part: list[Operation], model: Model) -> str:
     return assert_right_answer(part, model, judge(part, model))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", ALL)
 def test_engine_verdicts_match_brute_force(name: str) -> None:
     """Also: what it accepts replays, and what it points at is illegal by itself."""

@@ -151,6 +151,7 @@ def test_a_sum_rounded_by_the_store_is_not_a_violation(amount: int, seen: float)
     assert check(timeline(*adds, ("read", None, seen, 6, 7)), COUNTER)
 
 
+@pytest.mark.slow
 @needs_native
 def test_sums_of_several_amounts_are_all_decided() -> None:
     """By the search alone: nothing is known beforehand of what is out of bounds."""

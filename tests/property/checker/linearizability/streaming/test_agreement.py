@@ -100,6 +100,7 @@ def first_decided(events: Sequence[Event], model: Model) -> int:
     return len(events) + 1
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", list(LETTERS))
 def test_the_verdict_is_that_of_check_and_no_alarm_comes_before_its_reason(name: str) -> None:
     rng, model = random.Random(name), find_model(name)
@@ -110,6 +111,7 @@ def test_the_verdict_is_that_of_check_and_no_alarm_comes_before_its_reason(name:
     assert kinds[VerdictKind.NOT_LINEARIZABLE] > 20
 
 
+@pytest.mark.slow
 def test_with_a_trial_after_each_event_the_alarm_comes_with_the_first_event_that_decides() -> None:
     """Open operations may still return anything, so before that event nobody can know."""
     rng = random.Random(5)

@@ -199,6 +199,7 @@ def hopeless(size: int = 40) -> list[Operation]:
     return timeline(*adds, *looks)
 
 
+@pytest.mark.slow
 def test_a_time_limit_is_honoured_and_the_event_that_was_reached_is_named() -> None:
     started = time.process_time()
     verdict = check(hopeless(), Bag(), engine="native", budget=Budget(time_limit_s=0.3))
