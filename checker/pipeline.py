@@ -209,11 +209,7 @@ def _decide(
             if options.assumptions and why_nothing_to_check(valid) is None:
                 from gong.checker.linearizability.facts.decide import reject_missing_facts  # noqa: PLC0415
 
-                reject_missing_facts(
-                    _listed(valid),
-                    options.assumptions,
-                    has_times=getattr(history, "has_times", True),
-                )
+                reject_missing_facts(_listed(valid), options.assumptions, history=history)
             verdict = _without_engines(valid, model, meter, options)
             if verdict is not None:
                 return verdict

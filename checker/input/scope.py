@@ -23,7 +23,7 @@ from gong.checker.models.built_in import is_built_in, traits_of
 from gong.checker.values import IncomparableError, show, token
 from gong.history import Event, History, Invocation, Operation, Outcome
 from gong.history.columns import ABSENT, NULL, TEXT
-from gong.history.formats.porcupine import WHOLE, WRITE_INSTEAD
+from gong.history.formats.porcupine import WHOLE, WRITE_INSTEAD, why_whole
 from gong.history.operation import READS, RESPONSE_IS_WRITTEN, TRANSACTION
 
 NEMESIS: Final = "nemesis"
@@ -88,7 +88,8 @@ def _reject_whole_structs(history: History | list[Operation], model: Model) -> N
     if isinstance(history, History) and history.format == WHOLE and is_built_in(model):
         raise OperationError(
             f"the model {model.name} does not know what the fields of these inputs and outputs "
-            f"mean. Pass a model of your own with --model FILE.py:NAME, or {WRITE_INSTEAD}"
+            f"mean: {why_whole(history.operations)}. Pass a model of your own with --model "
+            f"FILE.py:NAME, or {WRITE_INSTEAD}"
         )
 
 

@@ -10,7 +10,7 @@ import msgspec
 
 from gong.history.errors import HistoryError
 from gong.history.files.opening import not_utf8
-from gong.history.nesting import DEPTH_MAX, TOO_DEEP, is_too_deep
+from gong.history.nesting import DEPTH_MAX, TOO_DEEP, end_of, is_too_deep
 
 T = TypeVar("T")
 
@@ -64,7 +64,7 @@ def decoded_lines(
             if is_cut and not line.endswith(b"\n") and not _is_json(line):
                 warnings.append(torn_line(number))
                 return
-            raise HistoryError(odd or _reason(why), number, source) from why
+            raise HistoryError(_not_data(line) or odd or _reason(why), number, source) from why
         yield number, value
 
 
@@ -94,6 +94,16 @@ def odd_number(text: bytes) -> str | None:
         if (word := found[1]) is not None and not math.isfinite(float(word)):
             number = word.decode()
             return f"{number} is a number that a history cannot hold; record it as a string"
+    return None
+
+
+def _not_data(line: bytes) -> str | None:
+    """Return an error message if a line has a comment, or the fence of a block of Markdown."""
+    if line.lstrip().startswith((b"```", b"~~~")):
+        return "the line is a Markdown code fence; delete it, because JSON lines have only objects"
+    end = end_of(line, 0) if line.startswith(b"{") else 0
+    if end is not None and line[end:].lstrip(b" \t,").startswith((b"#", b"//", b"/*")):
+        return "the line has a comment; delete that, because JSON lines have only objects"
     return None
 
 

@@ -41,6 +41,10 @@ _OTHERS: Final = (
         f"this is Porcupine's visualization of a history, not its data; {WRITE_INSTEAD}",
     ),
     (r"<!doctype html|<html", "this is a web page; save the history itself"),
+    (
+        r".*?\n```\w*\s*[\[{]",
+        "there is text before a Markdown code fence; keep only the lines between the fences",
+    ),
     (r"<\?xml", "this is XML; write one JSON object per line"),
     (
         r"\{:[\w-]+\s+\{?:valid\?|\{:valid\?",

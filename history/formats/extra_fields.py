@@ -9,7 +9,7 @@ import os
 import re
 import shlex
 from collections.abc import Iterable, Iterator, Sequence
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from dataclasses import replace
 from io import BytesIO
 from itertools import islice
@@ -20,6 +20,7 @@ import msgspec
 from msgspec import structs
 
 from gong.history.errors import HistoryError
+from gong.history.event import stamp_of
 from gong.history.files.opening import Source, name_of, opened
 from gong.history.history import FieldReader, History, Watch
 from gong.history.operation import Operation
@@ -28,6 +29,7 @@ from gong.history.schema import fields
 from gong.history.schema.fields import Record, plain
 from gong.history.schema.header import Records
 from gong.history.schema.keyed import has_keys, split
+from gong.history.values import shown
 
 EDN: Final = "jepsen-edn"
 _CBOR: Final = "cbor"
@@ -218,6 +220,23 @@ def records_of(file: BinaryIO, format: str, source: str, warnings: list[str]) ->
         return relined.decoded(objects, source=source)
     decoded = lines.decoded_lines(lines.numbered(file), _RECORDS, source=source, warnings=warnings)
     return json_lines.without_gaps(decoded, source)
+
+
+def odd_stamp(history: object) -> str | None:
+    """Describe the first `stamp` of a history's file that readers ignore because of its form."""
+    extra = getattr(history, "extra_fields", None)
+    if not isinstance(extra, ExtraFields):
+        return None
+    # The caller has an error of its own, to which this only adds.
+    with suppress(HistoryError), extra.reopened() as file:
+        for line, record in records_of(file, extra.format, extra.name, []):
+            stamp = record.get("stamp", record.get(":stamp"))
+            if stamp is not None and stamp_of(stamp) is None:
+                parts = stamp[-1:] if isinstance(stamp, list) else [stamp]
+                is_text = any(isinstance(part, str) for part in parts)
+                cause = "is written as text" if is_text else "is not such a pair"
+                return f"the stamp {shown(stamp)} in line {int(line)} {cause}"
+    return None
 
 
 def of_several(histories: Sequence[History], names: Sequence[str]) -> FieldReader:

@@ -6,7 +6,7 @@ the absent value. Any others are kept whole, as the argument and the result, for
 """
 
 import re
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from dataclasses import replace
 from typing import Any, BinaryIO, Final
 
@@ -18,6 +18,7 @@ from gong.history.formats.relined import decoded
 from gong.history.formats.structs import name_field, named
 from gong.history.history import History
 from gong.history.nesting import end_of
+from gong.history.operation import WITHOUT_ARGUMENT, Operation
 from gong.history.schema import fields
 from gong.history.schema.fields import Fields, Record, plain
 
@@ -185,7 +186,30 @@ def _key_warning(records: _Lined) -> list[str]:
 
 def _all_converted(records: _Lined) -> _Lined | None:
     converted = [(line, one) for line, record in records if (one := _converted(record))]
+    # If every output is empty, Go has probably not written their fields, and no read has a result.
+    has_results = any(record.get("Output") != {} for _, record in records)
+    if not has_results and any(one["f"] in WITHOUT_ARGUMENT for _, one in converted):
+        return None
     return converted if len(converted) == len(records) else None
+
+
+def why_whole(operations: Iterable[Operation]) -> str:
+    """Name the first field that keeps a history of the format `WHOLE` from the built-in models."""
+    for operation in operations:
+        where = f"the operation in line {operation.line}"
+        asked, answered = operation.value, operation.output
+        if not isinstance(asked, dict):
+            return f"the Input of {where} is not an object"
+        names = [name for name in asked if name.lower() in _NAMES]
+        if len(names) != 1 or not isinstance(asked[names[0]], str):
+            return f"the Input of {where} has no single string, such as Op, that names it"
+        for side, struct, known in (
+            ("Input", asked, {*_NAMES, "key", "value"}),
+            ("Output", answered if isinstance(answered, dict) else {}, {"value"}),
+        ):
+            if others := [name for name in struct if name.lower() not in known]:
+                return f"the {side} of {where} has the field {others[0]}"
+    return f"--key-fields is given, or the fields are not exactly {', '.join(sorted(_FIELDS))}"
 
 
 def _converted(record: Record) -> Record | None:
@@ -196,9 +220,9 @@ def _converted(record: Record) -> Record | None:
     if len(f) != 1 or not isinstance(f[0], str) or asked.keys() - {"key", "value"}:
         return None
     if isinstance(answered, dict):
-        if _members(answered).keys() != {"value"}:
+        if _members(answered).keys() - {"value"}:
             return None
-        answered = _members(answered)["value"]
+        answered = _members(answered).get("value")  # Go leaves out an empty field with `omitempty`
     name = f[0].lower()
     return {
         "process": record["ClientId"],

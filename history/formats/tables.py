@@ -43,6 +43,7 @@ _SORTS: Final = {
     "index": frozenset({"index"}),
     "session": frozenset({"session"}),
     "seq": frozenset({"seq"}),
+    "stamp": frozenset({"stamp"}),
 }
 """The groups of columns whose cells share an inferred type. All other columns hold strings."""
 
@@ -157,15 +158,26 @@ def _meanings(
                 raise HistoryError(f"the cell {cell!r} is in a column without a name", line)
             if column < len(columns):
                 columns[column].setdefault(cell, line)
-    known = {
-        sort: {text: text.strip() or None for text in found}
-        if sort is None
-        else flags(found)
-        if sort == "flag"
-        else meanings(found, has_decimal_point=header.delimiter == ",")
-        for sort, found in spellings.items()
-    }
+
+    def values(sort: str | None, found: dict[str, int]) -> Mapping[str, Any]:
+        if sort is None:
+            return {text: text.strip() or None for text in found}
+        if sort == "stamp":
+            return {text: _stamp(text) for text in found}
+        if sort == "flag":
+            return flags(found)
+        return meanings(found, has_decimal_point=header.delimiter == ",")
+
+    known = {sort: values(sort, found) for sort, found in spellings.items()}
     return [known[sort] for sort in sorts]
+
+
+def _stamp(text: str) -> Any:  # noqa: ANN401 - JSON
+    """Return a cell such as `[0, 17]` as a list. A recorder may use the column for something else."""
+    try:
+        return msgspec.json.decode(text, type=tuple[int | str, int])
+    except msgspec.DecodeError:
+        return text.strip() or None
 
 
 def _sort(name: str) -> str | None:

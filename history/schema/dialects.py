@@ -254,6 +254,10 @@ class FinishedDialect(Dialect):
         self._expect_name(ours)
         call, return_ = self.clocks
         ours["call"] = _time(record, call)
+        if ours["call"] is None:
+            raise HistoryError(
+                f"{call.name} is empty, expected the time at which the operation began"
+            )
         is_never = str(record[return_.name]) in _NEVER
         ours["return"] = None if is_never else _time(record, return_)
         value = agreed_value(record, self._values, "value")
@@ -300,6 +304,11 @@ def _argument_and_result(value: Any, argument: Any, answer: Any) -> tuple[Any, A
 def _time(record: Record, clock: Clock) -> int | float | None:
     if all(isinstance(value, dict | list) for value in record.values()):
         raise HistoryError(_WHOLE_TABLE)
+    if isinstance(text := record[clock.name], str) and not text.strip():
+        raise HistoryError(
+            f"{clock.name} is an empty string, expected a time, or null as the return time of an "
+            "operation without a response"
+        )
     try:
         return time_of(record[clock.name], clock.scale)
     except ValueError as why:

@@ -17,6 +17,7 @@ from gong.checker.models.built_in import is_built_in
 from gong.checker.verdict import Linearizable, NotLinearizable, Undecided, Verdict, Witness
 from gong.checker.verifier.facts import TooLarge, flaw_under_facts, has_order_under_facts
 from gong.history import Operation
+from gong.history.formats.extra_fields import odd_stamp
 
 ViolationT = TypeVar("ViolationT")
 
@@ -31,7 +32,7 @@ _CONFIRMING: Final = 2_000
 
 
 def reject_missing_facts(
-    operations: Sequence[Operation], facts: Assumptions, *, has_times: bool
+    operations: Sequence[Operation], facts: Assumptions, *, history: object
 ) -> None:
     """Refuse a declaration that could have no effect on this history.
 
@@ -39,13 +40,14 @@ def reject_missing_facts(
         OperationError: the history lacks the stamps or the times.
     """
     if facts.trust_stamps and all(o.stamp is None for o in watched(operations)):
+        odd = odd_stamp(history)
         raise OperationError(
             "--trust-stamps: no response has a stamp; expected a field such as "
-            '"stamp": [0, 17], with the shard and the number'
+            '"stamp": [0, 17], with the shard and the number' + (f", but {odd}" if odd else "")
         )
     if facts.effect_within_s is None:
         return
-    if not has_times:
+    if not getattr(history, "has_times", True):
         raise OperationError("--effect-within: the history has no times, only an order of events")
     if any(isinstance(o.call_time, float) for o in watched(operations)):
         raise OperationError(
