@@ -56,6 +56,8 @@ def _findings(history: Measured, limits: Limits) -> Iterator[tuple[_Outcome, str
     if history.is_unit_unknown:
         yield "undecided", "the unit of its times is unknown; pass --time-unit"
         return
+    if not summary.faults and any(each.miss and not each.is_healing for each in summary.unpaired):
+        yield "undecided", "none of its faults happened"
     if limits.unavailable_s is not None:
         yield from _outages(history, limits.unavailable_s)
     if limits.recovery_s is not None:

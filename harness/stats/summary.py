@@ -137,6 +137,7 @@ class Unpaired(Struct, kw_only=True):
     count: int
     first_s: float
     is_healing: bool
+    miss: str | None = None
 
 
 class Summary(Struct, kw_only=True):
@@ -178,7 +179,8 @@ class Summary(Struct, kw_only=True):
     """The faults, in the order of time."""
     unpaired: list[Unpaired]
     """Each other `event` with its `count` and the time of the first, `first_s`. `is_healing` says that
-    it would end a fault, but none was in place. It is empty for gong's own runs."""
+    it is meant to end a fault. `miss` says why it did not happen: it "threw", "was skipped", "cut no
+    link" or "hit no node". The list is empty for gong's own runs."""
     errors: list[Error]
     """The most frequent kinds of `error`, with their counts `fail` and `info`. `is_answer` says that
     they count as responses of a working system."""
@@ -379,11 +381,13 @@ def _errors(figures: Figures) -> list[Error]:
 
 
 def _unpaired(figures: Figures) -> list[Unpaired]:
-    found: dict[tuple[str, bool], Unpaired] = {}
+    found: dict[object, Unpaired] = {}
     for mark in figures.timeline.unpaired if figures.timeline.history.has_times else ():
         first_s = round((mark.time - figures.load.start) / NS_PER_S, 3)
-        new = Unpaired(event=mark.f, count=0, first_s=first_s, is_healing=mark.is_healing)
-        found.setdefault((mark.f, mark.is_healing), new).count += 1
+        new = Unpaired(
+            event=mark.f, count=0, first_s=first_s, is_healing=mark.is_healing, miss=mark.miss
+        )
+        found.setdefault((mark.f, mark.is_healing, mark.miss), new).count += 1
     return [*found.values()]
 
 

@@ -208,7 +208,7 @@ def _unpaired(summary: Summary) -> Table:
     rows = [
         [
             name_text(each.event),
-            "nothing to heal" if each.is_healing else "unknown",
+            each.miss or ("nothing to heal" if each.is_healing else "unknown"),
             f"{each.count:,}",
             f"{each.first_s:.1f}",
         ]

@@ -4,13 +4,17 @@ A nemesis's result is an observation, so it counts first: Jepsen's partitioner a
 have an action named `start`. Otherwise the first or the last word of the name decides, and the other
 words are the subject, as in `stop-partition` and `quorum-pause`. Whatever is left has no meaning,
 and is shown as a single event.
+
+The subject of a kill may be a program, as in `kill-master`, or only a choice of nodes, as in
+`kill-leader`. The `Vocabulary` of a history tells them apart: a program has both a fault and a healing.
 """
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator
+from dataclasses import dataclass, field
 from typing import Final, NamedTuple
 
-from gong.harness.formatting.text import name_text
 from gong.harness.timeline.declared import CRASHES, PAUSES, family_of, words_of
+from gong.harness.timeline.results import keywords_in, processes_in
 
 _OPENING: Final = {
     **dict.fromkeys(CRASHES, "crash"),
@@ -35,8 +39,9 @@ _UNDONE: Final = {
     ":resumed": "pause",
 }
 """The keywords in the results of Jepsen's own nemeses."""
-_NOT_DONE: Final = (":no-", ":not-", ":timeout", ":failed", ":error", ":skipped")
-"""The beginnings of results which say that the action may have done nothing."""
+_OF_PROGRAMS: Final = ("crash", "pause")
+"""The effects that concern one program. A network or a clock is healed for all of them."""
+_ANY_PROGRAM: Final = ("", "all", "cluster", "db", "node", "nodes", "server", "servers")
 _KINDS: Final = {"crash": "kill", "pause": "pause", "partition": "partition"}
 UNNAMED: Final = "fault"
 """The subject of a plain `start` and a plain `stop`."""
@@ -49,6 +54,10 @@ class Opening(NamedTuple):
     effect: str
     subject: str
     """The name by which a closing word refers to it."""
+    program: str = ""
+    """The words of the action's name other than its verb."""
+    processes: frozenset[str] = frozenset()
+    """The processes that the action's result names."""
 
 
 class Closing(NamedTuple):
@@ -56,11 +65,55 @@ class Closing(NamedTuple):
 
     effect: str = ""
     subject: str | None = None
+    program: str = ""
+    processes: frozenset[str] = frozenset()
 
-    def ends(self, fault: Opening) -> bool:
-        """Return whether this ends a fault that is in place on its target."""
-        has_effect = bool(self.effect) and self.effect == fault.effect
-        return has_effect or (self.subject is not None and self.subject in fault.subject)
+
+@dataclass(slots=True)
+class Vocabulary:
+    """What the actions of one role do anywhere in a history."""
+
+    names: set[str] = field(default_factory=set)
+    hit: set[tuple[str, str]] = field(default_factory=set)
+    healed: set[tuple[str, str]] = field(default_factory=set)
+    """The effect and the program of each fault, and of each healing."""
+
+    def learn(self, name: str, result: object) -> None:
+        """Take note of an action."""
+        self.names.add(name)
+        for meaning in meanings_of(name, result, Vocabulary()):
+            known = self.healed if isinstance(meaning, Closing) else self.hit
+            known.add((meaning.effect, meaning.program))
+
+    def can_heal(self, effect: str) -> bool:
+        """Return whether any action may undo this effect."""
+        return any(undone in (effect, "") for undone, _ in self.healed)
+
+    def is_restart(self, program: str) -> bool:
+        """Return whether the `start` of this program can only be a restart, and never a fault."""
+        return ("crash", program) in self.hit and (bool(program) or "stop" not in self.names)
+
+    def ends(self, closing: Closing, fault: Opening) -> bool:
+        """Return whether a healing ends a fault that is in place on its nodes."""
+        if closing.processes and fault.processes and not closing.processes & fault.processes:
+            return False
+        if closing.subject is not None and _is_part(closing.subject, fault.subject):
+            return True
+        if not closing.effect or closing.effect != fault.effect:
+            return False
+        if fault.effect not in _OF_PROGRAMS or closing.program == fault.program:
+            return True
+        if closing.program and _is_part(closing.program, fault.program):
+            return True
+        has_own_fault = (closing.effect, closing.program) in self.hit
+        has_own_healing = (fault.effect, fault.program) in self.healed
+        if closing.program in _ANY_PROGRAM:
+            return not (has_own_fault and has_own_healing)
+        return not (has_own_fault or has_own_healing)
+
+
+def _is_part(part: str, whole: str) -> bool:
+    return not part or {*words_of(part)} <= {*words_of(whole)}
 
 
 def is_fault(name: str) -> bool:
@@ -74,36 +127,43 @@ def opening_of(name: str) -> Opening:
     return Opening(name, _OPENING.get(words_of(name)[0], ""), name)
 
 
-def meanings_of(name: str, result: object) -> Iterator[Opening | Closing]:
+def meanings_of(name: str, result: object, known: Vocabulary) -> Iterator[Opening | Closing]:
     """Yield what an action may mean. The first meaning that fits the faults in place applies.
 
     `result` is the value of the action's completion, or None if it has no separate one.
     """
     verb, subject = _verb_and_subject(name, has_result=result is not None)
-    keywords = [*_keywords(result)]
+    keywords, processes = [*keywords_in(result)], processes_in(result)
     begun = next((_BEGUN[word] for word in keywords if word in _BEGUN), "")
     undone = next((_UNDONE[word] for word in keywords if word in _UNDONE), "")
     named = subject or (UNNAMED if verb in ("start", "stop", "end") else "")
     if begun and undone:
         return  # the action has restarted what it killed
-    if isinstance(result, str) and result.startswith(_NOT_DONE):
-        yield from [Closing()] if verb in _CLOSING and verb != "start" else []
-        return
     if begun:
         kind = (subject or _KINDS[begun]) if verb == "start" else name
-        yield Opening(kind, begun, named if verb == "start" else name)
+        yield Opening(kind, begun, named if verb == "start" else name, subject, processes)
     elif undone:
-        yield Closing(undone, named if verb in ("stop", "end") else None)
+        yield Closing(undone, named if verb in ("stop", "end") else None, subject, processes)
     elif verb in _OPENING:
-        yield Opening(name, _OPENING[verb], name)
+        yield Opening(name, _OPENING[verb], name, subject)
     elif verb == "start":
-        if family_of(name) == "other":
-            yield Closing("crash")
-        yield opening_of(named)
+        is_restart = known.is_restart(subject)
+        if is_restart or family_of(name) == "other":
+            yield Closing("crash", program=subject)
+        if not is_restart:
+            yield opening_of(named)
+    elif verb == "stop" and subject and ("crash", subject) in known.hit & known.healed:
+        # Beside `kill-master` and `start-master`, `stop-master` stops that program.
+        yield Opening(name, "crash", name, subject)
     elif verb in _CLOSING:
         if (verb, subject) == ("reset", ""):
             yield Closing("clock")
-        yield Closing(_CLOSING[verb], None if _CLOSING[verb] else named)
+        yield Closing(_CLOSING[verb], None if _CLOSING[verb] else named, subject)
+
+
+def needs_nodes(meaning: Opening | Closing) -> bool:
+    """Return whether an action does nothing unless it reaches some node."""
+    return meaning.effect in _OF_PROGRAMS
 
 
 def _verb_and_subject(name: str, *, has_result: bool) -> tuple[str, str]:
@@ -116,42 +176,3 @@ def _verb_and_subject(name: str, *, has_result: bool) -> tuple[str, str]:
     if is_fault(name):
         return words[0], "-".join(words[1:])
     return (last, before) if last in _OPENING else ("", "")
-
-
-def _keywords(result: object) -> Iterator[str]:
-    """Yield the keyword of a result, or that of each node's part of it."""
-    for part in by_node(result).values() or [result]:
-        match part:
-            case str(word) | [str(word), *_]:
-                yield word
-            case {**flags}:
-                yield from (str(word) for word, is_set in flags.items() if is_set is True)
-            case _:
-                pass
-
-
-def by_node(result: object) -> Mapping[str, object]:
-    """Return the parts of a result that has one for each node, and otherwise nothing.
-
-    The keys of other maps are keywords. Early versions of Jepsen named nodes by keywords too.
-    """
-    if not isinstance(result, Mapping):
-        return {}
-    names = [str(name) for name in result]
-    if all(not name.startswith(":") or name[-1].isdigit() for name in names):
-        return {
-            name_text(n.removeprefix(":")): result[k] for n, k in zip(names, result, strict=True)
-        }
-    return {}
-
-
-def victims_in(result: object) -> list[str]:
-    """Return the nodes that have a part in a result, or that a partition has left without a majority."""
-    match result:
-        case [":isolated", grudge]:
-            dropped = {n: each for n, each in by_node(grudge).items() if isinstance(each, list)}
-            others = (str(node).removeprefix(":") for each in dropped.values() for node in each)
-            size = len({*dropped, *others})
-            return sorted(node for node, each in dropped.items() if 2 * len(each) >= size)
-        case _:
-            return [*by_node(result)]

@@ -6,7 +6,8 @@ whatever their names are. Faults can therefore overlap, and a new kind needs no 
 The user can name further pairs, and `actions` interprets the remaining annotations by their results
 and their names. An annotation without a target closes every matching band, except that a general heal
 leaves a killed replica down until its own restart, if it has one. Any other annotation is a single
-event, and `leader` annotations mark the start of a leadership.
+event, and `leader` annotations mark the start of a leadership. An action that did not happen is a
+single event too: it opens no band, and closes none.
 
 Jepsen names the faults of a system with several roles `[role fault]`, which gong reads as `db kill`.
 The faults of one role never close those of another, and the role becomes part of the target.
@@ -19,18 +20,27 @@ from dataclasses import dataclass, field, replace
 from math import inf
 from typing import Any, Final
 
-from msgspec import UNSET
+from msgspec import UNSET, structs
 
 from gong.harness.formatting.text import detail_text, name_text
 from gong.harness.timeline.actions import (
     Closing,
     Opening,
+    Vocabulary,
     is_fault,
     meanings_of,
+    needs_nodes,
     opening_of,
-    victims_in,
 )
 from gong.harness.timeline.declared import declared_by, family_of, is_crash, label_of
+from gong.harness.timeline.results import (
+    Miss,
+    is_node,
+    listed_nodes,
+    miss_of,
+    modernized,
+    victims_in,
+)
 from gong.history import Event, Invocation
 
 Pairs = Mapping[str, str | None]
@@ -94,7 +104,9 @@ class Mark:
     time: int
     detail: str = ""
     is_healing: bool = field(default=False, compare=False)
-    """Whether it would have ended a fault, but none was in place."""
+    """Whether it is meant to end a fault. Without a `miss`, there was none for it to end."""
+    miss: Miss | None = field(default=None, compare=False)
+    """Why the action did not happen, if it did not."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -119,8 +131,9 @@ class Faults:
 
 def read_faults(annotations: Iterable[Event], pairs: Pairs | None = None) -> Faults:
     """Sort annotations into bands, events and leaders; those without a time are left out."""
-    reader = _Reader(pairs or {})
-    for event, completion in _actions(annotations):
+    actions = [*_actions(annotations)]
+    reader = _Reader(pairs or {}, actions)
+    for event, completion in actions:
         assert event.f is not None
         assert event.time is not None
         reader.read(event, completion, name=event.f, time=event.time)
@@ -144,7 +157,7 @@ def _actions(annotations: Iterable[Event]) -> Iterator[tuple[Event, Event | None
         if isinstance(event, Invocation):
             invoked[event.process, event.f] = len(events)
         elif (place := invoked.pop((event.process, event.f), None)) is not None:
-            completions[place] = event
+            completions[place] = structs.replace(event, value=modernized(event.value))
             continue
         events.append(event)
     return ((event, completions.get(place)) for place, event in enumerate(events))
@@ -163,8 +176,17 @@ class _Open:
 class _Reader:
     """Reads the annotations of one history, in their order."""
 
-    def __init__(self, pairs: Pairs) -> None:
+    def __init__(self, pairs: Pairs, actions: Iterable[tuple[Event, Event | None]]) -> None:
         self._pairs = pairs
+        self._vocabularies = defaultdict[str, Vocabulary](Vocabulary)
+        actions_by_word = defaultdict[str, set[str]](set)
+        for event, completion in actions:
+            role, f = _role_and_fault(str(event.f))
+            self._vocabularies[role].learn(f, result := _result_of(completion))
+            if isinstance(result, str) and len(result.split()) == 1:
+                actions_by_word[result].add(f)
+        self._nodes = {word for word, names in actions_by_word.items() if len(names) > 1}
+        """The words that several actions return, as a kill and a restart return their node."""
         self._faults = Faults()
         self._open_by_role = defaultdict[str, list[_Open]](list)
         self._roles: list[tuple[Band, str]] = []
@@ -177,7 +199,7 @@ class _Reader:
     def read(self, event: Event, completion: Event | None, *, name: str, time: int) -> None:
         """Interpret the next annotation."""
         role, f = _role_and_fault(name)
-        target, detail = _target_and_detail(event, completion)
+        target, detail = _target_and_detail(event, completion, self._nodes)
         value = event.value if isinstance(event.value, Mapping) else {}
         band = Band(kind=f, target=target or CLUSTER, start=time, detail=detail, value=value)
         band.in_place = None if completion is None else completion.time
@@ -197,11 +219,12 @@ class _Reader:
                 each.band.results = value
                 self._close(each, role, time)
             self._faults.marks += [] if ended else [replace(mark, is_healing=True)]
+        elif missed := self._missed(mark, event, completion):
+            self._faults.marks.append(missed)
         elif name in self._pairs or name in self._pairs.values():
             self._follow_pairs(band, mark, role)
         else:
-            # A completion without a value still shows that a nemesis has recorded the action.
-            result = None if completion is None else completion.value or ""
+            result = _result_of(completion)
             self._interpret(band, mark, role, result, is_for_all=_target(event) == _ALL)
 
     def finish(self) -> Faults:
@@ -212,6 +235,22 @@ class _Reader:
             if band.end is None:
                 band.end = band.heal
         return self._faults
+
+    def _missed(self, mark: Mark, event: Event, completion: Event | None) -> Mark | None:
+        """Return the mark of an action that did not happen, and None for any other."""
+        role, f = _role_and_fault(mark.f)
+        meanings = [*meanings_of(f, _result_of(completion), self._vocabularies[role])]
+        # Without a completion, the value is an argument, which says nothing about the outcome.
+        last = completion or structs.replace(event, value=UNSET)
+        miss = miss_of(last)
+        if miss is None and last.value == {} and meanings and needs_nodes(meanings[-1]):
+            miss = Miss.NO_NODE
+        if miss is None:
+            return None
+        is_healing = bool(meanings) and isinstance(meanings[-1], Closing)
+        is_healing = mark.f not in self._pairs and (is_healing or mark.f in self._pairs.values())
+        cause = mark.detail if last.error is None else detail_text(last.error)
+        return replace(mark, detail=cause, is_healing=is_healing, miss=miss)
 
     def _follow_pairs(self, band: Band, mark: Mark, role: str) -> None:
         """Read an annotation that the user has named. It may end one fault and begin another."""
@@ -234,7 +273,7 @@ class _Reader:
         self, band: Band, mark: Mark, role: str, result: object, *, is_for_all: bool
     ) -> None:
         """Read an annotation by its result and its name."""
-        for meaning in meanings_of(band.kind, result):
+        for meaning in meanings_of(band.kind, result, self._vocabularies[role]):
             if isinstance(meaning, Closing):
                 if self._heal(meaning, _nodes_of(band), role, mark.time):
                     self._closing.add(mark.f)
@@ -251,7 +290,7 @@ class _Reader:
         found = [
             each
             for each in self._open_by_role[role]
-            if closing.ends(each.opening)
+            if self._vocabularies[role].ends(closing, each.opening)
             and each.opening.subject not in self._pairs
             and (not nodes or not each.nodes or nodes & each.nodes)
         ]
@@ -292,14 +331,23 @@ class _Reader:
                 if each.band.heal is not None:  # no restart followed, so the general heal ended it
                     opened.remove(each)
                     break
-                # A nemesis may cut other links, or bump a clock again.
-                if band.in_place is None or (each.nodes and band.effect in ("crash", "pause")):
+                if each.nodes != _nodes_of(band) or each.opening.processes != opening.processes:
+                    continue
+                # A nemesis may cut other links, bump a clock again, or kill a node that has
+                # restarted by itself.
+                is_down = needs_nodes(opening) and self._vocabularies[role].can_heal(band.effect)
+                if band.in_place is None or (each.nodes and is_down):
                     return
         self._open(band, opening, role)
 
     def _close(self, opened: _Open, role: str, time: int) -> None:
         opened.band.end = time
         self._open_by_role[role].remove(opened)
+
+
+def _result_of(completion: Event | None) -> object:
+    """A completion without a value still shows that a nemesis has recorded the action."""
+    return None if completion is None else completion.value or ""
 
 
 def _role_and_fault(name: str) -> tuple[str, str]:
@@ -324,10 +372,13 @@ def _with_id(fault: object, target: str | None, opened: list[_Open]) -> list[_Op
     return [each for each in found if each.band.target == target] or found
 
 
-def _target_and_detail(event: Event, completion: Event | None) -> tuple[str | None, str]:
+def _target_and_detail(
+    event: Event, completion: Event | None, known: set[str]
+) -> tuple[str | None, str]:
     """Take the target of an action from its completion, if the invocation did not name a node.
 
     Jepsen invokes a kill or a pause with a choice such as `:one`, and returns a result for each node.
+    A string as the result may also be a remark, so it must be a `known` node, or look like one.
     """
     target, detail = _target(event), _detail(event)
     if completion is None or not (target is None or target.startswith(":")):
@@ -336,8 +387,12 @@ def _target_and_detail(event: Event, completion: Event | None) -> tuple[str | No
         return named, _detail(completion)
     if nodes := victims_in(completion.value):
         return ", ".join(nodes), detail or _detail(completion)
+    if nodes := listed_nodes(completion.value) or listed_nodes(event.value):
+        return ", ".join(nodes), ""
     if target is None and (named := _target(completion)) and not named.startswith(":"):
-        return named, _detail(completion)
+        if completion.node or named in known or is_node(node_number(named)):
+            return named, _detail(completion)
+        return None, detail or named
     return target, detail or _detail(completion)
 
 

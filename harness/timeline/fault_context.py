@@ -13,6 +13,7 @@ from gong.checker.follow_up.damage import with_damage, with_line
 from gong.checker.follow_up.lost_writes import Recovery
 from gong.harness.formatting.plurals import count_of, duration
 from gong.harness.timeline.faults import Fault, faults_of
+from gong.harness.timeline.results import Miss
 from gong.harness.timeline.timeline import Timeline
 from gong.harness.timeline.warnings import listed
 from gong.history import History, Operation, Outcome
@@ -61,7 +62,9 @@ def with_faults(
             found = with_line(found, remark)
     lines = faults_in_words(found, history, is_of_state=is_of_state, blamed=blamed)
     evidence = without_faults(found.explanation) if blamed else found.explanation
-    if names := [*dict.fromkeys(m.f for m in Timeline(history).unpaired if not m.is_healing)]:
+    marks = Timeline(history).unpaired
+    unclear = (m.f for m in marks if not m.is_healing and m.miss in (None, Miss.THREW))
+    if names := [*dict.fromkeys(unclear)]:
         lines.append(f"{_UNKNOWN_EVENTS} {listed(names)}.")
     explained = replace(found, explanation="\n".join((evidence, *lines)))
     return replace(verdict, counterexample=explained)

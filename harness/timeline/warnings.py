@@ -1,5 +1,6 @@
 """Say what a history does not show about its faults and its times."""
 
+from collections import Counter
 from collections.abc import Iterator, Sequence
 from typing import Final
 
@@ -14,8 +15,10 @@ _NAMES_MAX: Final = 8
 
 
 def fault_warnings(history: History) -> Iterator[str]:
-    """Yield a warning for each kind of fault during which no operation started and succeeded."""
-    for kind, faults in by_kind(Timeline(history).coverage).items():
+    """Yield a warning for each kind of fault that did not happen, or during which nothing succeeded."""
+    timeline = Timeline(history)
+    yield from _idle_actions(timeline)
+    for kind, faults in by_kind(timeline.coverage).items():
         if not any(each.reads or each.writes for each in faults):
             fault = "the fault" if kind == "fault" else f'the fault "{kind}"'
             yield (
@@ -29,11 +32,29 @@ def doubts_about(timeline: Timeline) -> Iterator[str]:
     """Yield a warning for each thing that gong could not interpret, and that the user can declare."""
     if doubt := doubt_about_unit(timeline.history, timeline.timings):
         yield doubt
-    if names := [*dict.fromkeys(mark.f for mark in timeline.unpaired if not mark.is_healing)]:
+    yield from _idle_actions(timeline)
+    unknown = (mark.f for mark in timeline.unpaired if not (mark.is_healing or mark.miss))
+    if names := [*dict.fromkeys(unknown)]:
         yield (
             f"gong cannot tell whether these events begin or end a fault: {listed(names)}; pass "
             "--pair START=END for each fault, or --pair NAME if it is a single action"
         )
+
+
+def _idle_actions(timeline: Timeline) -> Iterator[str]:
+    """Yield warnings about the faults that did not happen, and the healings that ended nothing."""
+    faults, healings = Counter[str](), Counter[str]()
+    for mark in timeline.unpaired:
+        if mark.is_healing:
+            healings[f"{mark.f} {mark.miss or 'matched no fault'}"] += 1
+        elif mark.miss:
+            faults[f"{mark.f} {mark.miss}"] += 1
+    for counts, headline in (
+        (faults, "these actions do not count as faults"),
+        (healings, "these healings ended nothing"),
+    ):
+        if counts:
+            yield f"{headline}: {listed([f'{what} {times(n)}' for what, n in counts.items()])}"
 
 
 def listed(names: Sequence[str]) -> str:

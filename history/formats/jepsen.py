@@ -16,10 +16,18 @@ from msgspec import UNSET
 from msgspec.structs import replace
 
 from gong.history.columns import Columns, OperationsView
-from gong.history.event import KINDS, Event, Fail, Invocation, Ok, Value
+from gong.history.event import KINDS, Event, Fail, Info, Invocation, Ok, Value
 from gong.history.formats import edn
 from gong.history.history import History
-from gong.history.operation import READS, RESPONSE_IS_WRITTEN, Operation, Outcome
+from gong.history.operation import (
+    READS,
+    RESPONSE_IS_WRITTEN,
+    TRANSACTION,
+    WITH_ARGUMENT,
+    WITHOUT_ARGUMENT,
+    Operation,
+    Outcome,
+)
 from gong.history.values import Double
 
 _WRITES: Final = frozenset({"write", "put", "cas", "add", "enqueue"})
@@ -52,6 +60,34 @@ def label(f: object) -> str | None:
 def error(value: Any) -> Any:  # noqa: ANN401
     """Convert an error keyword to its name, so that `:mismatch` becomes `MISMATCH`."""
     return name(value) if isinstance(value, str) else value
+
+
+def without_remarks(
+    events: list[tuple[int, Event]], warnings: list[str]
+) -> list[tuple[int, Event]]:
+    """Leave out the remarks of clients: each `:info` with an `:f` that no process ever invokes.
+
+    An `:info` of any other name may be the response to an operation, so it stays.
+    """
+    invoked = {str(event.f).lower() for _, event in events if isinstance(event, Invocation)}
+    if not invoked:
+        return events
+    operations = invoked | WITH_ARGUMENT | WITHOUT_ARGUMENT | _WRITES | {TRANSACTION}
+    kept, remarks = [], []
+    for line, event in events:
+        is_of_client = isinstance(event, Info) and isinstance(event.process, int)
+        if is_of_client and event.f is not None and event.f.lower() not in operations:
+            remarks.append((line, event))
+        else:
+            kept.append((line, event))
+    if remarks:
+        line, first = remarks[0]
+        more = f" (and {len(remarks) - 1} more)" if remarks[1:] else ""
+        warnings.append(
+            f"the :info of :{first.f} in line {line}{more} is skipped as a client's remark, "
+            "because no process invokes that operation"
+        )
+    return kept
 
 
 def with_written_values(

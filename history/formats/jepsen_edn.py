@@ -178,7 +178,7 @@ def _read(file: BinaryIO, source: str | None, unread: IgnoredFields, through: _F
     maps = edn.read_all(text, source=source, unwrap=True, doubles=True, warnings=warnings)
     header: dict[str, Any] = {}
     found = _events(_noting_facts(through(maps), header), source=source, unread=unread)
-    events = rejoined(list(found), warnings=warnings)
+    events = rejoined(jepsen.without_remarks([*found], warnings), warnings=warnings)
     events = jepsen.with_written_values(events, warnings)
     return history_of(
         events, source=source, format=NAME, warnings=warnings, header=header, ranked_by_time=False
@@ -283,10 +283,18 @@ def _events(
                 key=_key(fields),
                 value=fields.get(":value", UNSET),
                 session=jepsen.name(session) if isinstance(session, str) else session,
-                error=jepsen.error(fields.get(":error")),
+                error=_error(fields, is_annotation=isinstance(process, str)),
                 stamp=fields.get(":stamp"),
             ),
         )
+
+
+def _error(fields: dict[Any, Any], *, is_annotation: bool) -> Value:
+    """Return the error. A nemesis that threw may have recorded only its exception."""
+    error, exception = fields.get(":error"), fields.get(":exception")
+    if error is None and is_annotation and exception is not None:
+        return (exception.get(":cause") if isinstance(exception, dict) else None) or "exception"
+    return jepsen.error(error)
 
 
 def _unclear(fields: dict[Any, Any], objects: dict[str, Any]) -> str | None:

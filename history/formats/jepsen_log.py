@@ -66,7 +66,7 @@ def read(file: BinaryIO, *, source: str | None = None, keyed: bool | None = None
     is_oldest = re.search(r"^[ \t]*+INFO\s+jepsen\.util\s+-\s", text, re.MULTILINE) is not None
     events = _Lines(text, source, warnings, errors_are_values=is_oldest).events()
     history = history_of(
-        jepsen.with_written_values(events, warnings),
+        jepsen.with_written_values(jepsen.without_remarks([*events], warnings), warnings),
         source=source, format=NAME, warnings=warnings, ranked_by_time=False, has_times=False,
     )  # fmt: skip
     if not history.operations:
@@ -142,7 +142,7 @@ class _Lines:
         value, error = self._value_and_error(
             rest or "nil", has_error=has_error, is_annotation=is_annotation
         )
-        if self._errors_are_values and has_error and _is_keyword(value):
+        if self._errors_are_values and has_error and not is_annotation and _is_keyword(value):
             value, error = UNSET, jepsen.error(value)
         return make(
             process=process[1:] if is_annotation else int(process), f=f, value=value, error=error
@@ -159,9 +159,9 @@ class _Lines:
         self, rest: str, *, has_error: bool, is_annotation: bool
     ) -> tuple[Any, Any]:
         """Parse the last two columns. The error is free-form, so it need not be valid EDN."""
-        if is_annotation:
-            return self._noted(rest), None
         value, tab, error = rest.partition("\t")
+        if is_annotation:
+            return self._noted(value), jepsen.error(error.strip()) or None
         if tab or not has_error:
             return self._value_of(value), jepsen.error(error.strip()) if tab else None
         values = edn.read_all(rest, doubles=True)

@@ -1,6 +1,7 @@
 """`gong check` says what a pass covered, and how far a violation reaches."""
 
 import json
+import re
 from pathlib import Path
 from typing import Any
 
@@ -110,7 +111,8 @@ def test_faults_with_a_role_are_recognized(gong: Gong, tmp_path: Path, name: str
         return warnings_of(gong, file)
 
     assert 'no operation succeeded during the fault "pause"' in warnings("db")
-    assert warnings("proxy") == ""  # db is still paused when the last write succeeds
+    # db is still paused when the last write succeeds, so the only warning is about the healing.
+    assert re.fullmatch("these healings ended nothing: .* matched no fault once", warnings("proxy"))
 
 
 def test_lint_takes_a_list_of_operations_as_check_does(tmp_path: Path) -> None:

@@ -161,7 +161,7 @@ def test_a_failure_that_is_an_answer_is_no_outage(f, error, outage_s):
 def test_each_action_of_jepsens_nemesis_counts_once():
     actions = [
         (":kill", ":one", '{"n3" ""}'),
-        (":start-partition", ":majority", "[:isolated {}]"),
+        (":start-partition", ":majority", '[:isolated {"n1" #{"n2"}, "n3" #{"n1"}}]'),
         (":start", ":all", '{"n1" "", "n3" ""}'),
         (":stop-partition", "nil", ":network-healed"),
         (":start", ":all", '{"n1" "", "n3" ""}'),
