@@ -1,6 +1,6 @@
 """`gong check`: check recorded histories and explain the verdict."""
 
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from functools import partial
 from math import inf
 from pathlib import Path
@@ -25,6 +25,7 @@ from gong.harness.cli.files import (
     FileReport,
     HistoryFile,
     format_option,
+    is_store,
     keep_apart,
     keyed_option,
     load_history,
@@ -50,9 +51,12 @@ _Command = Callable[..., ExitCode]
 
 _REGISTERS: Final = "txn-rw-register"
 
+_TIME_LIMIT_OF_RUN_S: Final = 60.0
+
 _EPILOG: Final = """\b
 Examples:
   gong check runs/latest
+  gong check store
   gong check --model cas-register --initial 0 --time-limit 60 history.jsonl
 \b
 Exit status: 0 the guarantee holds, 1 it is violated, 2 undecided, 254 invalid
@@ -66,7 +70,8 @@ _MODEL: Final = single_option(
     metavar="M",
     help="The model to check against: a name from `gong list models`, such as register or kv, or "
     "your own as FILE.py:NAME or package.module:NAME. Without it, the model, the initial state and "
-    "the consistency come from the history's header.",
+    "the consistency come from the history's header, or else gong chooses the built-in model that "
+    "fits the operations.",
 )
 _INITIAL: Final = click.option(
     "--initial", metavar="JSON", help="The initial state, if it differs from the model's default."
@@ -92,7 +97,7 @@ _TIME_LIMIT: Final = click.option(
     metavar="S",
     type=SECONDS,
     help="The time limit for checking each file, in seconds, not counting loading.  [default: no "
-    "limit]",
+    "limit, or 60 for each run of a store]",
 )
 
 
@@ -126,7 +131,7 @@ def _assumption(name: str, claim: str) -> Callable[[_Command], _Command]:
     metavar="FILE...",
     nargs=-1,
     required=True,
-    type=HistoryFile(),
+    type=click.Path(exists=True, allow_dash=True),
 )
 @history_options
 @click.option(
@@ -178,7 +183,7 @@ def _assumption(name: str, claim: str) -> Callable[[_Command], _Command]:
     "html_path",
     metavar="PATH",
     type=click.Path(dir_okay=False, path_type=Path),
-    help="Write a self-contained HTML report. Requires a single history.",
+    help="Write a self-contained HTML report of a single history, or the index of a store.",
 )
 @click.option(
     "--pass-if-no-anomaly",
@@ -210,19 +215,27 @@ def command(
     operations on different keys are checked separately, whatever the model. An operation with an
     unknown outcome may have taken effect at any time after its invocation, or never.
 
-    FILE is a history file (which may be compressed), a run directory, or - for standard input.
+    FILE is a history file (which may be compressed), a run directory, or - for standard input. A
+    store of Jepsen or Maelstrom, or any other directory of runs, gets one line for each run.
     """
+    assumed = {name: given.pop(name) for name in list(given) if name not in CheckOptions._fields}
+    assumptions = tuple(name.replace("_", "-") for name in assumed if assumed[name])
+    options = CheckOptions(
+        **given, needs_certificate=bool(certificate_path), assumptions=assumptions
+    )
+    if any(map(is_store, files)):
+        if together or certificate_path or scheduler:
+            raise click.UsageError(
+                "--together, --certificate and --scheduler take files, not a directory of runs"
+            )
+        return _check_store(files, options.with_time_limit(), html_path, is_json=is_json)
+    files = tuple(HistoryFile().convert(file, None, None) for file in files)
     is_one = together or len(files) == 1
     if html_path is not None and not is_one:
         raise click.UsageError("--html takes one history; pass --together, or one file at a time")
     if certificate_path is not None and not is_one:
         raise click.UsageError("--certificate takes one history; run gong check once for each file")
     keep_apart(files, {"--certificate": certificate_path, "--html": html_path})
-    assumed = {name: given.pop(name) for name in list(given) if name not in CheckOptions._fields}
-    assumptions = tuple(name.replace("_", "-") for name in assumed if assumed[name])
-    options = CheckOptions(
-        **given, needs_certificate=bool(certificate_path), assumptions=assumptions
-    )
     judge = options.checker()
     if not is_one and scheduler is not None:
         from gong.harness.cli.check_on_workers import on_workers  # noqa: PLC0415 - if asked
@@ -268,6 +281,10 @@ class CheckOptions(NamedTuple):
     trust_stamps: bool | None = None
     effect_within_s: float | None = None
 
+    def with_time_limit(self) -> "CheckOptions":
+        """Return options with which one hard history cannot hold up other work for ever."""
+        return self._replace(time_limit_s=self.time_limit_s or _TIME_LIMIT_OF_RUN_S)
+
     def load(self, files: str | Sequence[str]) -> History:
         """Read the one history that these files hold."""
         return load_history(
@@ -294,14 +311,25 @@ class CheckOptions(NamedTuple):
             ),
         )
 
-    def _specify(
-        self, named: Model | None, header: Mapping[str, Any], source: str
-    ) -> Specification:
-        """Complete the options from a header, and refuse those that the model cannot follow."""
+    def _completed(self, named: Model | None, history: History, source: str) -> Specification:
+        """Complete the options from the header or, if that names no model, from the operations."""
+        header, inference = history.header, None
+        if named is None and header.get("model") is None:
+            from gong.harness.cli.inferred import infer  # noqa: PLC0415 - only without a model
+
+            inference = infer(history, source)
+            level = header.get("consistency") or inference.level
+            header = {**header, "model": inference.model_name, "consistency": level}
         specified = specification(
             header, source, model=named, model_name=self.model_name, initial=self.initial,
             consistency=self.consistency,
         )  # fmt: skip
+        is_default = not (self.consistency or header.get("consistency"))
+        return specified._replace(inference=inference, is_guarantee_default=is_default)
+
+    def _specify(self, named: Model | None, history: History, source: str) -> Specification:
+        """Complete the options, and refuse those that the model cannot follow."""
+        specified = self._completed(named, history, source)
         model = specified.model
         if (
             self.needs_certificate
@@ -367,10 +395,48 @@ def _report(
         judged = judge([file])
     except InputError as why:
         echo(f"gong: {why}", err=True)
-        return FileReport(ExitCode.WRONG_INPUT, {"file": file, "verdict": None, "error": str(why)})
+        return refusal(file, why)
     options.print_warnings(file, judged)
     code, result = options.exit_code(judged), {"file": file, **judged.result}
     return FileReport(code, result, judged.in_words(), span_of(judged.history))
+
+
+def quiet_report(options: CheckOptions, judged: Checked, file: str) -> FileReport:
+    """Return the verdict on one run of a store, without printing its warnings."""
+    result = {"file": file, **judged.result}
+    return with_run_result(FileReport(options.exit_code(judged), result, judged.in_words()), file)
+
+
+def refusal(file: str, why: InputError) -> FileReport:
+    """Return the report on a file that could not be checked."""
+    return FileReport(ExitCode.WRONG_INPUT, {"file": file, "verdict": None, "error": str(why)})
+
+
+def _check_store(
+    arguments: Sequence[str], options: CheckOptions, html_path: Path | None, *, is_json: bool
+) -> ExitCode:
+    from gong.harness.cli import stores  # noqa: PLC0415 - it imports the whole harness
+
+    files, skipped = stores.runs_of(arguments)
+    keep_apart(files, {"--html": html_path})
+    judge, reports = options.checker(), []
+    for file in files:
+        try:
+            reports.append(quiet_report(options, judge([file]), file))
+        except InputError as why:
+            reports.append(refusal(file, why))
+        echo(stores.line_of(reports[-1]), err=is_json)
+    for line in stores.last_lines(reports, skipped):
+        echo(line, err=is_json)
+    if is_json:
+        others = [{"name": run.name, "reason": run.reason} for run in skipped]
+        _print_json({"files": [report.result for report in reports], "skipped": others})
+    if html_path is not None:
+        stores.write_index(html_path, ", ".join(arguments), reports, skipped)
+    codes = {report.code for report in reports}
+    if any(run.has_history for run in skipped):
+        codes.add(ExitCode.WRONG_INPUT)
+    return next(code for code in _WORST_FIRST if code in codes)
 
 
 def _print_each(files: Sequence[str], reports: Iterable[FileReport], *, is_json: bool) -> ExitCode:

@@ -1,6 +1,6 @@
 """Load a history within the limits, call `gong.check`, and collect what `gong check` reports."""
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Sequence
 from functools import partial
 from time import monotonic
 from typing import Any, NamedTuple
@@ -23,12 +23,13 @@ from gong.checker import (
     lint,
     peak_resident_mb,
 )
+from gong.checker.budget import Meter
 from gong.checker.input.guarantee_lists import OUTCOMES, holds, worst
 from gong.checker.input.interpretation import interpreted
 from gong.checker.pipeline import tracing
 from gong.checker.support.garbage import without_gc
 from gong.checker.support.progress import showing_suspicions
-from gong.harness.cli.models import Specification, reporting_errors_of
+from gong.harness.cli.models import Specification, initial_value, reporting_errors_of
 from gong.harness.cli.verdict_text import as_json, in_words
 from gong.harness.errors import as_input_error
 from gong.harness.formatting.terminal import echo
@@ -59,7 +60,10 @@ class Checked(NamedTuple):
             for name, is_valid in result.get("guarantees", {}).items()
             if name != result["consistency"]
         )
-        return "\n  ".join((words, *others))
+        doubted = result.get("suspected") if result.get("is_violation_doubted") else None
+        evidence = doubted["explanation"].split("\n") if doubted else ()
+        first, *rest = words.split("\n  ")
+        return "\n  ".join((first, *result["notes"], *rest, *evidence, *others))
 
 
 # Operations contain no reference cycles. A pass over millions of them takes half a second, during
@@ -69,7 +73,7 @@ def check_files(
     files: Sequence[str],
     *,
     load: Callable[[str | Sequence[str]], History],
-    specify: Callable[[Mapping[str, Any], str], Specification],
+    specify: Callable[[History, str], Specification],
     engine: str,
     trace: Callable[[str], None] | None,
     budget: Budget,
@@ -90,7 +94,7 @@ def check_files(
         result = _result(verdict, None, [], load_s=monotonic() - started)
         return Checked(History(operations=()), verdict, result, None)
     load_s = monotonic() - started
-    specified = specify(history.header, name)
+    specified = specify(history, name)
     model = specified.model
     with as_input_error(CheckerError, where=name), reporting_errors_of(model):
         started = monotonic()
@@ -105,8 +109,13 @@ def check_files(
                 effect_within_s=effect_within_s,
             )  # fmt: skip
         valid, name = {each: holds(verdicts[each]) for each in verdicts}, worst(verdicts)
-        verdict, specified = verdicts[name], specified._replace(consistency=name, others=())
+        verdict, specified = verdicts[name], specified._replace(consistency=name)
         check_s = monotonic() - started
+        verdict, specified, reviewed = _reviewed(
+            verdict, history, specified, budget, started, engine=engine, trust_stamps=trust_stamps,
+            effect_within_s=effect_within_s,
+        )  # fmt: skip
+        model, valid[name] = specified.model, holds(verdict)
         if isinstance(verdict, NotLinearizable) and not verdict.assumptions:
             check_s -= verdict.shrinking_s
             verdict = _with_extent(
@@ -119,12 +128,43 @@ def check_files(
         **_result(
             verdict, specified, warnings, load_s=load_s, check_s=check_s, evidence_s=evidence_s
         ),
+        **reviewed,
         **({"masked": history.header["masked"]} if "masked" in history.header else {}),
         **({"key_fields": list(history.key_fields)} if history.key_fields else {}),
         **({"guarantees": valid} if len(valid) > 1 else {}),
         **({"together": list(files)} if len(files) > 1 else {}),
     }
     return Checked(history, verdict, result, specified)
+
+
+def _reviewed(
+    verdict: Verdict,
+    history: History,
+    specified: Specification,
+    budget: Budget,
+    started: float,
+    **options: Any,  # noqa: ANN401 - the arguments of `check`
+) -> tuple[Verdict, Specification, dict[str, Any]]:
+    """Question a violation. Return the final verdict, what it is about, and fields for `--json`."""
+    notes = [str(specified.inference)] if specified.inference else []
+    if not isinstance(verdict, NotLinearizable | Invalid):
+        return verdict, specified, {"notes": notes}
+    from gong.harness.cli.inferred import review  # noqa: PLC0415 - only for a violation
+
+    deadline = budget.time_limit_s and started + budget.time_limit_s
+    found = review(verdict, history, specified, Meter(budget, deadline=deadline), **options)
+    fields: dict[str, Any] = {"notes": notes}
+    if found.initial is not None:
+        fields["probable_initial"] = initial_value(found.initial)
+    if found.corrected is not None:
+        model = specified.model.with_initial(fields["probable_initial"])
+        verdict, specified = found.corrected, specified._replace(model=model, initial=found.initial)
+    if found.doubt is None:
+        notes += filter(None, [found.remark])
+        return verdict, specified, fields
+    fields |= {"is_violation_doubted": True, "suspected": as_json(verdict)["counterexample"]}
+    findings = verdict.findings if isinstance(verdict, Invalid) else None
+    return Undecided(found.doubt, verdict.statistics, findings), specified, fields
 
 
 def _print_suspicion(name: str, explanation: str) -> None:
@@ -160,6 +200,7 @@ def _result(
     return {
         **as_json(verdict),
         "model": specified and specified.model_name,
+        "is_model_inferred": bool(specified and specified.inference),
         "consistency": specified and specified.consistency,
         "load_seconds": round(load_s, 6),
         "seconds": round(check_s, 6),
@@ -167,6 +208,7 @@ def _result(
         "total_seconds": round(load_s + check_s + evidence_s, 6),
         "peak_rss_mb": round(peak_resident_mb(), 1),
         "warnings": warnings,
+        "notes": [],
     }
 
 

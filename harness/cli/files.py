@@ -56,6 +56,15 @@ class HistoryFile(click.Path):
         return InRunDirectory(held)
 
 
+def is_store(name: str) -> bool:
+    """Return whether an argument is a directory that can only hold runs, as it is no run itself."""
+    if name == STDIN or not Path(name).is_dir() or history_in(Path(name)) is not None:
+        return False
+    from gong.history.formats import etcd  # noqa: PLC0415 - rarely needed
+
+    return not etcd.is_report(Path(name))
+
+
 TOGETHER: Final = click.option(
     "--together",
     is_flag=True,

@@ -4,7 +4,7 @@ import sys
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
 from pathlib import Path
-from typing import Any, Final, NamedTuple
+from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 import click
 import msgspec
@@ -20,7 +20,27 @@ from gong.harness.cli import InputError
 from gong.harness.errors import as_input_error
 from gong.history.nesting import TOO_DEEP, is_too_deep
 
+if TYPE_CHECKING:
+    from gong.history.formats.jepsen_store import RecordedTest
+
 _SHOWN_MAX: Final = 60
+
+
+class Inference(NamedTuple):
+    """The model that gong has chosen for a history that names none."""
+
+    model_name: str
+    basis: str
+    """Why, as a clause."""
+    level: str | None
+    """The isolation level that the run records."""
+    is_recorded: bool
+    """Whether the run records a workload that has this model."""
+    test: "RecordedTest"
+
+    def __str__(self) -> str:
+        level = f" The run records the level {self.level}." if self.level else ""
+        return f"gong chose the model {self.model_name}, because {self.basis}.{level}"
 
 
 class Specification(NamedTuple):
@@ -34,6 +54,9 @@ class Specification(NamedTuple):
     """Further guarantees that were asked for, and that need checks of their own."""
     warnings: tuple[str, ...] = ()
     """What the header says, and `--model` has discarded."""
+    inference: Inference | None = None
+    is_guarantee_default: bool = False
+    """For an inferred model, whether neither the user nor the run has named the guarantee."""
 
 
 def specification(
@@ -47,10 +70,11 @@ def specification(
 ) -> Specification:
     """Complete the arguments of a command from the header of a history; arguments take precedence.
 
-    `model` is `named_model(model_name, initial)`, where the model was named.
+    `model` is `named_model(model_name, initial)`, where the model was named. Otherwise the header must
+    name one.
 
     Raises:
-        InputError: neither names a model, or the header names something that cannot be used.
+        InputError: the header names something that cannot be used.
     """
     recorded = header.get("model")
     is_from_header = model_name is None
@@ -83,7 +107,7 @@ def specification(
 
 
 def names_built_in_model(header: Mapping[str, Any]) -> bool:
-    """Return whether a history with this header can be checked without `--model`."""
+    """Return whether this header names a model that gong has."""
     return _canonical(header.get("model")) in BUILT_IN_NAMES
 
 
@@ -101,14 +125,9 @@ def _recorded_model(name: object, source: str) -> str:
             "pass --model"
         )
     # A history is data, so reading one must not run the code that its header names.
-    problem = (
-        "the history does not name a model"
-        if name is None
-        else f"the history names the model {name!r}, which is not built in"
-    )
     raise InputError(
-        f"{source}: {problem}; pass --model with one of {', '.join(BUILT_IN_NAMES)}, or "
-        "FILE.py:NAME"
+        f"{source}: the history names the model {name!r}, which is not built in; pass --model with "
+        f"one of {', '.join(BUILT_IN_NAMES)}, or FILE.py:NAME"
     )
 
 

@@ -7,10 +7,11 @@ from typing import Any
 
 import click
 
-from gong.harness.cli import ExitCode, InputError
-from gong.harness.cli.check import CheckOptions, history_options
+from gong.harness.cli import ExitCode, InputError, stores
+from gong.harness.cli.check import CheckOptions, history_options, quiet_report, refusal
 from gong.harness.cli.common_options import single_option
-from gong.harness.cli.files import STDIN, HistoryFile, keep_apart, latest_run
+from gong.harness.cli.files import STDIN, FileReport, HistoryFile, is_store, keep_apart, latest_run
+from gong.harness.cli.inferred import SeveralModelsFit
 from gong.harness.cli.models import names_built_in_model
 from gong.harness.cli.outputs import write_files
 from gong.harness.cli.timeline_options import Declarations, timeline_options
@@ -22,6 +23,7 @@ from gong.harness.report import ReportError, write_run_report
 from gong.harness.report.assembly import is_foreign_page, own_page, write_page
 from gong.harness.report.excerpt import Excerpt
 from gong.harness.report.history_page import write_report
+from gong.history import History
 from gong.history.files.directories import history_in
 
 _EPILOG = """\b
@@ -29,6 +31,7 @@ Examples:
   gong report runs/latest
   gong report runs/latest --key k3 --from 12 --to 14.5
   gong report runs
+  gong report store
   gong report --model kv load.cbor
 """
 
@@ -61,11 +64,12 @@ def command(
 
     For a run directory, by default runs/latest, gong rebuilds report.html from the stored files.
     For a directory of runs or suites, it writes the overview that `gong serve` shows to index.html.
+    For a store of Jepsen or Maelstrom, it writes a report of each run, and lists them in index.html.
 
     Any other history is read and checked as by `gong check`, and so is that of a run if you pass
-    options for the check. The report is written next to the history file. If neither --model nor
-    the header names a model, the report shows the operations without a verdict. If another program
-    has written a page of that name, gong's ends in .gong.html.
+    options for the check. The report is written next to the history file. If no built-in model
+    fits, the report shows the operations without a verdict. If another program has written a page
+    of that name, gong's ends in .gong.html.
 
     --key, --from and --to choose the operations for a second page, whose name ends in -part.html.
     """
@@ -75,6 +79,7 @@ def command(
     if str(run) == STDIN:
         raise click.UsageError("for a history on standard input, run gong check - --html PATH")
     is_run = (run / "run.json").exists() or (run / "result.json").exists()
+    code = ExitCode.VALID
     with as_input_error(ReportError):
         if run.is_dir() and history_in(run) is None and _has_runs(run):
             if not is_plain or excerpt != Excerpt():
@@ -86,14 +91,15 @@ def command(
             write_page(report, render_overview(run).decode())
         elif not run.exists() or (is_run and is_plain):
             report = write_run_report(run, excerpt=excerpt)
+        elif is_store(str(run)):
+            report = _write_store(run, options.with_time_limit(), excerpt, declared)
         else:
-            report = _write_history_report(
-                HistoryFile().convert(run, None, None), options, excerpt, declared
-            )
+            file = HistoryFile().convert(run, None, None)
+            report, code = _write_file(file, options, excerpt, declared)
     echo(str(report))
     if opens and not webbrowser.open(report.resolve().as_uri()):
         echo("gong: no web browser was found; open the page yourself", err=True)
-    return ExitCode.VALID
+    return code
 
 
 def _excerpt(key: str | None, from_s: float | None, to_s: float | None) -> Excerpt:
@@ -107,25 +113,73 @@ def _excerpt(key: str | None, from_s: float | None, to_s: float | None) -> Excer
     return Excerpt(key=key, from_s=from_s, to_s=to_s)
 
 
-def _write_history_report(
-    file: str, options: CheckOptions, excerpt: Excerpt, declared: Declarations
+def _write_store(
+    store: Path, options: CheckOptions, excerpt: Excerpt, declared: Declarations
 ) -> Path:
-    """Write the page that `gong check --html` would write, and return its path."""
+    """Write the page of each run and the index, and return the path of the index."""
+    files, skipped = stores.runs_of([str(store)])
+    if excerpt != Excerpt():
+        raise click.UsageError(f"{store} holds many runs, but the options are for one history")
+    index, reports = own_page(store / "index.html"), []
+    events = set[str | None]()
+    for file in files:
+        try:
+            with as_input_error(ReportError):
+                history = declared.applied_to(options.load(file))
+                events.update(event.f for event in history.annotations)
+                reports.append(_write_history(file, history, options, excerpt)[0])
+        except InputError as why:
+            reports.append(refusal(file, why))
+        echo(stores.line_of(reports[-1]), err=True)
+    for line in stores.last_lines(reports, skipped):
+        echo(line, err=True)
+    stores.write_index(index, store.resolve().name, reports, skipped)
+    declared.require_events(events)
+    return index
+
+
+def _write_file(
+    file: str, options: CheckOptions, excerpt: Excerpt, declared: Declarations
+) -> tuple[Path, ExitCode]:
+    """Write the page of one history, print its warnings, and return its path and the exit status."""
+    history = declared.applied_to(options.load(file))
+    declared.require_events({event.f for event in history.annotations})
+    report, obstacle = _write_history(file, history, options, excerpt)
+    result = report.result
+    for warning in result.get("warnings", history.warnings):
+        echo(f"{file}: warning: {warning}", err=True)
+    if obstacle is not None:
+        echo(f"gong: the page has no verdict: {obstacle}", err=True)
+    elif result.get("is_model_inferred"):
+        echo(stores.line_of(report), err=True)
+    is_ambiguous = isinstance(obstacle, SeveralModelsFit)
+    return Path(result["page"]), ExitCode.WRONG_INPUT if is_ambiguous else ExitCode.VALID
+
+
+def _write_history(
+    file: str, history: History, options: CheckOptions, excerpt: Excerpt
+) -> tuple[FileReport, InputError | None]:
+    """Write the page that `gong check --html` would write, and return why it has no verdict, if so.
+
+    The `page` of the result is its path.
+    """
     page = Path(file, "history.html") if Path(file).is_dir() else Path(file).with_suffix(".html")
     page = own_page(excerpt.page_for(page))
     keep_apart([file], {"the report": page})
-    history = declared.applied_to(options.load(file))
-    declared.require_events({event.f for event in history.annotations})
     is_asked = any((options.model_name, options.initial, options.consistency))
-    if is_asked or names_built_in_model(history.header):
-        judged = options.checker(history)([file])
-        report = options.report_of(judged, [file])
-        write_files(judged, report, [file], None, page, keyed=options.keyed, excerpt=excerpt)
+    is_named = is_asked or names_built_in_model(history.header)
+    obstacle = None
+    try:
+        judged = (options if is_named else options.with_time_limit()).checker(history)([file])
+    except InputError as why:
+        if is_named:
+            raise
+        report, obstacle = refusal(file, why), why
+        write_report(page, history, None, excerpt=excerpt, why_unchecked=str(why))
     else:
-        for warning in history.warnings:
-            echo(f"{file}: warning: {warning}", err=True)
-        write_report(page, history, None, excerpt=excerpt)
-    return page
+        report = quiet_report(options, judged, file)
+        write_files(judged, report, [file], None, page, keyed=options.keyed, excerpt=excerpt)
+    return report._replace(result=report.result | {"page": str(page)}), obstacle
 
 
 def _has_runs(directory: Path) -> bool:

@@ -1,4 +1,4 @@
-"""Find the histories for which an argument of `gong stats` stands."""
+"""Find the histories for which an argument of `gong check` or `gong stats` stands."""
 
 import filecmp
 from collections.abc import Iterator
@@ -36,7 +36,7 @@ def _other_runs(directory: Path) -> Iterator[Source | Skipped]:
     if history_in(directory) is not None:
         yield Source(name=str(directory), is_found=True)
     elif names & _OF_JEPSEN:
-        yield Skipped(str(directory), "it has no history.edn")
+        yield Skipped(str(directory), "it has no history")
     else:
         for entry in entries:
             if entry.is_dir() and not entry.is_symlink():

@@ -11,8 +11,6 @@ from gong.harness.report.linearization import source_of
 from gong.harness.timeline.fault_context import with_faults
 from gong.history import History
 
-_NOT_JUDGED = "the history was not checked, because no model was given"
-
 
 def write_report(
     path: Path,
@@ -21,10 +19,11 @@ def write_report(
     *,
     consistency: str | None = None,
     excerpt: Excerpt | None = None,
+    why_unchecked: str = "no model was given",
 ) -> None:
     """Check `history` against `model`, and write an HTML report to `path`.
 
-    If `model` is None, the report shows the operations without checking them.
+    If `model` is None, the report shows the operations without checking them, and says `why_unchecked`.
 
     Raises:
         ReportError: `path` cannot be written.
@@ -33,7 +32,8 @@ def write_report(
     if isinstance(model, str):
         model = find_model(model)
     name = "MODEL" if model is None else model.name
-    verdict: dict[str, Any] = {"verdict": "undecided", "reason": _NOT_JUDGED}
+    reason = f"the history was not checked: {why_unchecked}"
+    verdict: dict[str, Any] = {"verdict": "undecided", "reason": reason}
     orders = None
     if model is not None:
         consistency = model.guarantee(consistency)

@@ -193,7 +193,7 @@ def test_initial_is_json(gong_check: GongCheck, tmp_path: Path) -> None:
     ("arguments", "message"),
     [
         (("--model", "register", "/nowhere.jsonl"), "does not exist"),
-        ((COUNTED,), "the history does not name a model; pass --model"),
+        ((COUNTED,), "those that fit promise different things"),
         (("--model", "register"), "Missing argument"),
         (("--model", "xyz", GOOD), "expected one of register, cas-register, kv"),
         (("--model", "no.such:MODEL", GOOD), "cannot import no.such"),

@@ -217,7 +217,7 @@ def test_a_file_without_a_run_gets_a_report_beside_it(gong: Gong, tmp_path: Path
     assert "Not linearizable" in page
     assert "{1, 2}" in page
     assert gong("report", path).code == ExitCode.VALID
-    assert "no model was given" in (tmp_path / "load.html").read_text()
+    assert "gong chose the model" in (tmp_path / "load.html").read_text()
 
 
 def test_evidence_names_keys_that_json_has_and_no_others(gong: Gong, tmp_path: Path) -> None:

@@ -1,0 +1,91 @@
+"""Find the value with which an object has probably begun, if that is not its model's initial state."""
+
+from collections.abc import Hashable, Iterable, Iterator
+from typing import NamedTuple
+
+from gong.checker.input.interpretation import interpreted
+from gong.checker.model import Model
+from gong.checker.models.built_in import traits_of
+from gong.checker.models.names import OVERWRITES
+from gong.checker.values import Value, token
+from gong.history import History, Operation, Outcome
+from gong.history.operation import READS
+
+
+class EarlyValue(NamedTuple):
+    """A value that an operation found before any write can have produced it."""
+
+    value: Value
+    operation: Operation
+
+
+def early_value(history: History, model: Model, culprit: int) -> EarlyValue | None:
+    """Return the first such value on the key of an operation. Only a check shows whether it fits."""
+    traits = traits_of(model)
+    if traits.is_register:
+        search = _of_register
+    elif traits.is_counter or traits.has_elements:
+        search = _of_growing
+    else:
+        return None
+    return search(_in_order(_on_key(interpreted(history, model), culprit)), model)
+
+
+def _on_key(history: History, index: int) -> Iterable[Operation]:
+    operations, columns = history.operations, history.columns
+    if columns is not None and (keys := columns.native.key) is not None:
+        return (operations[other] for other, key in enumerate(keys) if key == keys[index])
+    key = token(operations[index].key)
+    return (operation for operation in operations if token(operation.key) == key)
+
+
+def _in_order(operations: Iterable[Operation]) -> Iterator[tuple[bool, Operation]]:
+    """Yield the calls and the successful returns in their order, with True for a return."""
+    events = []
+    for operation in operations:
+        if operation.outcome is not Outcome.FAILED and not operation.is_mismatch:
+            events.append((operation.call, False, operation))
+            if operation.return_ is not None:
+                events.append((operation.return_, True, operation))
+    events.sort(key=lambda event: event[:2])
+    return (event[1:] for event in events)
+
+
+def _of_register(events: Iterable[tuple[bool, Operation]], model: Model) -> EarlyValue | None:
+    possible: set[Hashable] = {model.initial}
+    swaps: dict[Hashable, list[Hashable]] = {}
+    """The new values of each cas whose old value is not possible yet, by that value."""
+    for is_return, operation in events:
+        value = operation.value
+        if is_return and operation.f in (*READS, "cas"):
+            found = value[0] if operation.f == "cas" else operation.output
+            if token(found) not in possible:
+                return EarlyValue(found, operation)
+        elif operation.f == "append":
+            return None  # any string may be the work of appends from here on
+        elif not is_return and operation.f not in READS:
+            new = [token(value if operation.f in OVERWRITES else None)]
+            if operation.f == "cas":
+                new = [token(value[1])]
+                if token(value[0]) not in possible:
+                    swaps.setdefault(token(value[0]), []).append(new.pop())
+            while new:
+                possible.add(reached := new.pop())
+                new += swaps.pop(reached, ())
+    return None
+
+
+def _of_growing(events: Iterable[tuple[bool, Operation]], model: Model) -> EarlyValue | None:
+    """Return what the first read of a counter, a set or a list has, and no update explains."""
+    added: list[Value] = []
+    for is_return, operation in events:
+        if not is_return and operation.f in ("add", "append"):
+            added.append(operation.value)
+        elif is_return and operation.f in READS:
+            found = operation.output
+            if traits_of(model).is_counter:
+                return None if added or found == model.initial else EarlyValue(found, operation)
+            known = set(map(token, added))
+            others = [each for each in found or () if token(each) not in known]
+            return EarlyValue(others, operation) if others else None
+    return None

@@ -1,0 +1,94 @@
+"""Check a whole store, or any other directory of runs, with one line for each run."""
+
+from collections import Counter
+from collections.abc import Iterator, Sequence
+from pathlib import Path
+from typing import Final
+
+from gong.harness.cli import ExitCode
+from gong.harness.cli.files import FileReport, HistoryFile
+from gong.harness.errors import as_input_error
+from gong.harness.formatting.plurals import count_of
+from gong.harness.formatting.text import value_text, visible
+from gong.harness.overview.histories import sources_of
+from gong.harness.overview.store_page import StoredVerdict, render_store
+from gong.harness.report import ReportError
+from gong.harness.report.assembly import write_page
+from gong.harness.stats.sources import Skipped, Source
+
+_OUTCOMES: Final = {
+    ExitCode.NOT_VALID: "not valid",
+    ExitCode.UNDECIDED: "undecided",
+    ExitCode.WRONG_INPUT: "not checked",
+    ExitCode.VALID: "valid",
+}
+_LINKS: Final = (("report", "page"), ("history", "file"))
+"""The label of each link of the index, and the field of a result that has its path."""
+
+
+def runs_of(arguments: Sequence[str]) -> tuple[list[str], list[Skipped]]:
+    """Return the history files for which the arguments stand, and the runs that have none."""
+    found = [run for argument in arguments for run in sources_of(argument)]
+    files = [HistoryFile().convert(r.name, None, None) for r in found if isinstance(r, Source)]
+    return files, [run for run in found if isinstance(run, Skipped)]
+
+
+def _headline(report: FileReport) -> str:
+    """Return the verdict of one run in a line."""
+    result = report.result
+    if error := result.get("error"):
+        return visible(f"not checked: {error.removeprefix(result['file']).lstrip(':, ')}")
+    parts = [report.words.partition("\n")[0]]
+    if result.get("is_model_inferred") and result["operations"]:
+        parts.append(f"inferred model {result['model']}")
+    if result["valid"] and "probable_initial" in result:
+        parts.append(f"inferred initial value {value_text(result['probable_initial'])}")
+    if reason := result.get("reason") or (result.get("counterexample") or {}).get("anomaly"):
+        parts.append(reason.partition("\n")[0])
+    if warnings := result.get("warnings"):
+        parts.append(count_of(len(warnings), "warning"))
+    return visible("; ".join(parts))
+
+
+def line_of(report: FileReport) -> str:
+    """Return the line of one run for the terminal."""
+    return f"{visible(_run_name(report.result['file']))}: {_headline(report)}"
+
+
+def _run_name(file: str) -> str:
+    """Return the directory of a run, given its history."""
+    return str(Path(file).parent) if Path(file).name.startswith("history.") else file
+
+
+def last_lines(reports: Sequence[FileReport], skipped: Sequence[Skipped]) -> Iterator[str]:
+    """Yield a line for each skipped run, and the totals."""
+    for run in skipped:
+        yield visible(f"{run.name}: skipped: {run.reason}")
+    counts = Counter(_OUTCOMES[report.code] for report in reports)
+    counts["skipped"] = len(skipped)
+    parts = (f"{counts[name]} {name}" for name in (*_OUTCOMES.values(), "skipped") if counts[name])
+    yield (
+        f"{count_of(counts.total(), 'run')}: {', '.join(parts)}. For the explanation and the "
+        "warnings of a run, check it alone."
+    )
+
+
+def write_index(
+    page: Path, title: str, reports: Sequence[FileReport], skipped: Sequence[Skipped]
+) -> None:
+    """Write the page that lists the runs. A result's `page` is its report. Raises InputError."""
+    rows = [
+        StoredVerdict(
+            run=Path(_run_name(result["file"])),
+            outcome=_OUTCOMES[report.code],
+            model=result.get("model") or "",
+            operations=result.get("operations"),
+            details=_headline(report),
+            files={name: Path(result[field]) for name, field in _LINKS if field in result},
+        )
+        for report in reports
+        for result in [report.result]
+    ]
+    rows += (StoredVerdict(run=Path(r.name), outcome="skipped", details=r.reason) for r in skipped)
+    with as_input_error(ReportError):
+        write_page(page, render_store(title, rows, page.parent))

@@ -1,0 +1,105 @@
+"""Read what the directory of a Jepsen or Maelstrom run records about its test, beside the history.
+
+The log also has the test's other options, including passwords, so only the named fields leave this module.
+"""
+
+import re
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Final
+
+from gong.history.errors import HistoryError
+from gong.history.formats import edn
+
+_HEAD_BYTES: Final = 1 << 20
+"""The log begins with the test's options, and results that are longer list many anomalies."""
+_RUN_NAME: Final = re.compile(r"\d{8}T\d{6}\S*")
+_WORKLOAD: Final = re.compile(
+    r'^[{ ]:workload\s+[:"]([\w-]+)|^lein run .*?(?:-w|--workload)[ =]([\w-]+)', re.MULTILINE
+)
+_LEVELS: Final = re.compile(r"^[{ ]:consistency-models\s+[\[(]([^\])]+)", re.MULTILINE)
+_ANOMALIES: Final = re.compile(r":anomaly-types\s+[\[(]([^\])]+)")
+_KEYWORD: Final = re.compile(r":([\w+-]+)")
+
+_CHECKERS: Final = {
+    "linearizable": (":final-paths",),
+    "fifo-queue": ("knossos.model.FIFOQueue",),
+    "set-full": (":never-read-count", ":stable-count"),
+    "set-or-total-queue": (":recovered", ":unexpected", ":lost"),
+    "counter": (":reads", ":errors"),
+    "pn-counter": (":final-reads", ":acceptable"),
+}
+"""The checkers of Jepsen and Maelstrom, by the words that only their results have."""
+_OF_NO_GUARANTEE: Final = re.compile(
+    r":(perf|timeline|latency|rate|html|stats|clock|exceptions|net$|availability|valid\?)"
+)
+"""The parts of a result that draw plots or count errors."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class RecordedTest:
+    """What is known about the test that made a history. Any of it may be missing."""
+
+    workload: str | None = None
+    """The workload in the log, or else the name of the test's directory."""
+    levels: tuple[str, ...] = ()
+    """The isolation levels that the test asked for."""
+    checkers: tuple[str, ...] = ()
+    """The keys of `_CHECKERS` whose results are stored."""
+    anomalies: tuple[str, ...] = ()
+    """The anomalies that Elle found, which the test therefore forbids."""
+    has_passed: bool = False
+    """Whether the test checked the results of its operations, and accepted them."""
+
+
+def recorded_test(source: str | None) -> RecordedTest:
+    """Return what the files beside a history say. Those that are absent or damaged say nothing."""
+    if source is None or not Path(source).name.startswith(("history.", "jepsen.log")):
+        return RecordedTest()
+    directory = Path(source).absolute().parent.resolve()
+    # Jepsen also stores the history of each key, in `independent/KEY`.
+    run = directory.parents[1] if directory.parent.name == "independent" else directory
+    log, results = _head(run / "jepsen.log"), _head(directory / "results.edn")
+    workload = run.parent.name if _RUN_NAME.fullmatch(run.name) else None
+    if named := _WORKLOAD.search(log):
+        workload = named[1] or named[2]
+    return RecordedTest(
+        workload=workload,
+        levels=_keywords(_LEVELS, log),
+        checkers=tuple(
+            name for name, words in _CHECKERS.items() if all(word in results for word in words)
+        ),
+        anomalies=_keywords(_ANOMALIES, results),
+        has_passed=_has_passed(results),
+    )
+
+
+def _head(path: Path) -> str:
+    try:
+        if not path.is_file():
+            return ""
+        with path.open("rb") as file:
+            return file.read(_HEAD_BYTES).decode(errors="replace")
+    except OSError:
+        return ""
+
+
+def _keywords(pattern: re.Pattern[str], text: str) -> tuple[str, ...]:
+    found = pattern.search(text)
+    return tuple(_KEYWORD.findall(found[1])) if found else ()
+
+
+def _has_passed(results: str) -> bool:
+    if ":valid? true" not in results:
+        return False
+    try:
+        whole = edn.read_one(results)
+    except HistoryError:
+        return ":valid? false" not in results
+    if not isinstance(whole, dict):
+        return False
+    parts = [part for name, part in whole.items() if not _OF_NO_GUARANTEE.match(str(name))]
+    verdicts = [part[":valid?"] for part in parts if isinstance(part, dict) and ":valid?" in part]
+    if not verdicts:  # the result is that of a single checker
+        return bool(parts) and whole.get(":valid?") is True
+    return all(verdict is True for verdict in verdicts)

@@ -1,0 +1,232 @@
+"""`gong check` and `gong report` without `--model`, on a file and on a store."""
+
+import json
+import re
+import shlex
+from pathlib import Path
+from random import Random
+
+import pytest
+
+from tests.support.command_line import caller
+from tests.support.harness.jepsen_histories import nemesis, operation, text_of
+
+RUN = "store/test/20310524T083000.000Z"
+KNOSSOS = "{:linear {:valid? true, :configs (), :final-paths ()}, :valid? true}"
+COUNTER = ("add", 1), ("add", 2), ("read", "nil", 1), ("read", "nil", 3)
+STALE = ("write", 1), ("write", 2), ("read", "nil", 1)
+FROM_ZERO = ("read", "nil", 0), ("write", 3), ("write", 0), ("read", "nil", 0)
+STALE_LIST = ("txn", "[[:append 1 1]]"), ("txn", "[[:r 1 nil]]", "[[:r 1 []]]")
+SEEN_LIST = ("txn", "[[:r 1 nil]]", "[[:r 1 [1]]]")
+
+
+@pytest.fixture
+def gong(capsys, monkeypatch, tmp_path):
+    monkeypatch.chdir(tmp_path)
+    return caller(capsys)
+
+
+def saved(steps, run=RUN, *, log=None, results=None):
+    """Store a run whose operations follow each other. Each is a name, an argument and a result."""
+    parts = [
+        operation(10 * n, f, value, result=(*result, None)[0], process=n % 3)
+        for n, (f, value, *result) in enumerate(steps)
+    ]
+    Path(run).mkdir(parents=True, exist_ok=True)
+    for name, text in (
+        ("history.edn", text_of(*parts)),
+        ("jepsen.log", log),
+        ("results.edn", results),
+    ):
+        if text is not None:
+            Path(run, name).write_text(text)
+    return run
+
+
+def checked(gong, *arguments):
+    result = gong("check", "--json", *arguments)
+    return result.code, json.loads(result.out)
+
+
+@pytest.mark.parametrize(
+    ("model", "steps"),
+    [
+        ("register", [("read", "nil", "nil")] * 2 + [("write", 1)]),
+        ("cas-register", [("write", "[7 1]"), ("cas", "[7 [1 2]]"), ("read", "[7 nil]", "[7 2]")]),
+        ("kv", [("append", '"a"'), ("get", "nil", '"a"')]),
+        ("append-list", [("append", '"a"'), ("read", "nil", '["a"]')]),
+        ("set", [("add", 1), ("remove", 1), ("read", "nil", "[]")]),
+        ("eventual-set", [("broadcast", 1), ("read", "nil", "[1]")]),
+        ("at-least-once-queue", [("enqueue", 1), ("drain", "nil", "[1]")]),
+        ("stack", [("push", 1), ("pop", "nil", 1)]),
+        ("mutex", [("acquire", "nil"), ("release", "nil")]),
+        ("versioned-kv", [("set", 7, 1), ("get", "nil", "[7 1]")]),
+        ("unique-ids", [("generate", "nil", 1), ("generate", "nil", 2)]),
+        ("echo", [("echo", 1)]),
+        ("bank", [("transfer", "{:from 0, :to 1, :amount 1}"), ("read", "nil", "{0 4, 1 6}")] * 2),
+        ("txn-list-append", [STALE_LIST[0], SEEN_LIST]),
+        ("txn-rw-register", [("txn", "[[:w 1 1]]"), ("txn", "[[:r 1 nil]]", "[[:r 1 1]]")]),
+    ],
+)
+def test_the_model_that_fits_is_chosen_and_named(gong, model, steps):
+    code, result = checked(gong, saved(steps))
+    assert (code, result["model"], result["is_model_inferred"]) == (0, model, True)
+    assert f"gong chose the model {model}," in gong("check", RUN).out
+    assert checked(gong, RUN, "--model", model)[1]["is_model_inferred"] is False
+
+
+@pytest.mark.parametrize(
+    ("steps", "codes"),
+    [
+        (COUNTER, {"counter": 1, "eventual-counter": 0, "counter-bounds": 1}),
+        (
+            [("add", 1), ("read", "nil", "[]"), ("read", "nil", "[1]")],
+            {"set": 1, "eventual-set": 0},
+        ),
+        (
+            [("enqueue", 1), ("enqueue", 2), ("dequeue", "nil", 2), ("dequeue", "nil", 1)],
+            {"fifo-queue": 1, "at-least-once-queue": 0},
+        ),
+    ],
+)
+def test_models_with_different_promises_get_a_command_each(gong, steps, codes):
+    result = gong("check", saved(steps, "a run"))
+    assert (result.code, result.err.count("\n")) == (254, 1)
+    commands = [shlex.split(each)[1:] for each in re.findall("`(.*?)`", result.err)]
+    assert {command[-1]: gong(*command).code for command in commands} == codes
+    report = gong("report", "a run")
+    assert (report.code, "--model" in Path(report.out.strip()).read_text()) == (254, True)
+
+
+@pytest.mark.parametrize("steps", [[("book", 1)], [("write", 1), ("read", "nil", "[1 2 3]")]])
+def test_a_history_that_no_model_fits_is_refused_but_drawn(gong, steps):
+    assert "no built-in model fits" in gong("check", saved(steps)).err
+    assert gong("report", RUN).code == 0
+
+
+@pytest.mark.parametrize(
+    ("model", "recorded"),
+    [
+        ("eventual-counter", {"log": '{:args []\n :workload :g-counter\n :name "x"}'}),
+        ("eventual-counter", {"log": "lein run test -w pn-counter --bin node"}),
+        ("eventual-counter", {"run": "store/g-counter/20310524T083000.000Z"}),
+        ("counter-bounds", {"results": "{:valid? false, :reads [[3 1 3]], :errors [[3 1 3]]}"}),
+        ("counter", {"results": KNOSSOS.replace("true", "false")}),
+    ],
+)
+def test_a_store_says_which_promise_was_made(gong, model, recorded):
+    assert checked(gong, saved(COUNTER, **recorded))[1]["model"] == model
+
+
+@pytest.mark.parametrize(
+    ("steps", "recorded", "code"),
+    [
+        (STALE, {}, 1),
+        (STALE, {"results": "{:perf {:valid? true}, :valid? true}"}, 1),
+        (STALE, {"results": "{:valid? true}"}, 1),
+        (STALE, {"results": "{:stats {:valid? false}, :causal {:valid? true}}"}, 2),
+        (STALE, {"results": KNOSSOS, "log": " :workload :lin-kv"}, 1),
+        ([*STALE_LIST, SEEN_LIST], {}, 2),
+        ([*STALE_LIST, SEEN_LIST], {"log": " :consistency-models [:serializable]"}, 0),
+        ([*STALE_LIST, SEEN_LIST], {"log": " :consistency-models [:strict-serializable]"}, 1),
+        ([*STALE_LIST, SEEN_LIST], {"results": "{:anomaly-types (:G-single-realtime)}"}, 1),
+        ([STALE_LIST[0], ("txn", "[[:r 1 nil]]", "[[:r 1 [1 1]]]")], {}, 1),
+    ],
+)
+def test_only_the_breach_of_a_promise_is_a_violation(gong, steps, recorded, code):
+    found, result = checked(gong, saved(steps, **recorded))
+    assert (found, bool(result.get("suspected"))) == (code, code == 2)
+    if code == 2:
+        assert result["suspected"]["explanation"].split("\n")[0] in gong("check", RUN).out
+        assert 'id="suspected"' in Path(gong("report", RUN).out.strip()).read_text()
+        assert gong("check", RUN, "--model", result["model"]).code == 1
+
+
+@pytest.mark.parametrize("seed", range(20))
+def test_a_correct_register_is_never_convicted_for_its_initial_value(gong, seed):
+    random = Random(seed)
+    state = initial = random.randrange(3)
+    steps = [random.choice([("read", "nil", state), ("cas", f"[{state} {state}]")])]
+    for _ in range(8):
+        old, state = state, random.randrange(3)
+        steps += [
+            random.choice([("write", state), ("cas", f"[{old} {state}]")]),
+            ("read", "nil", state),
+        ]
+    code, result = checked(gong, saved(steps))
+    assert (code, result["probable_initial"]) == (2, initial)
+    assert f"--initial {initial}" in result["reason"]
+    assert gong("check", RUN, "--initial", str(initial)).code == 0
+
+
+@pytest.mark.parametrize(
+    ("model", "steps", "flag"),
+    [
+        ("register", FROM_ZERO, "--initial 0"),
+        ("kv", [("get", "nil", '"a b"'), ("put", '"a b"')], "--initial '\"a b\"'"),
+        ("counter", [("read", "nil", 5), ("add", 1), ("read", "nil", 6)], "--initial 5"),
+        ("set", [("add", 1), ("read", "nil", "[1 9]")], "--initial '[9]'"),
+    ],
+)
+def test_a_named_model_keeps_its_verdict_and_names_the_initial_value(gong, model, steps, flag):
+    result = gong("check", saved(steps), "--model", model)
+    assert (result.code, f"pass {flag}." in result.out) == (1, True)
+    assert gong("check", RUN, "--model", model, *shlex.split(flag)).code == 0
+
+
+def test_an_initial_value_does_not_excuse_another_violation(gong):
+    code, result = checked(gong, saved([*FROM_ZERO, *STALE]))
+    assert (code, "probable_initial" in result) == (1, False)
+
+
+def test_a_run_that_knossos_passed_is_checked_from_its_initial_value(gong):
+    result = gong("check", saved(FROM_ZERO, results=KNOSSOS), "--certificate", "proof.json")
+    assert (result.code, "(--initial 0)" in result.out) == (0, True)
+    assert json.loads(Path("proof.json").read_text())["initial"] == 0
+    assert gong("verify", RUN, "proof.json").code == 0
+
+
+@pytest.mark.parametrize("edn", [None, "", "version https://git-lfs.github.com/spec/v1\n"])
+def test_a_run_falls_back_on_its_text_and_skips_remarks(gong, edn):
+    Path(RUN).mkdir(parents=True)
+    if edn is not None:
+        Path(RUN, "history.edn").write_text(edn)
+    lines = "0 :invoke :write 1", '1 :info :log "connected"', "0 :ok :write 1"
+    Path(RUN, "history.txt").write_text("".join(f"{line}\n" for line in lines))
+    result = gong("check", RUN)
+    assert (result.code, ":log in line 2 is skipped" in result.err) == (0, True)
+    Path(RUN, "history.txt").write_text("0 :invoke :read nil\n1 :info :write 1\n")
+    assert gong("check", RUN).code == 254
+
+
+def test_a_store_has_a_line_and_a_page_for_each_run(gong):
+    saved(STALE, "store/a/1")
+    saved(STALE[:2], "store/<b>/2")
+    Path("store/a/3").mkdir()
+    Path("store/a/3/jepsen.log").touch()
+    result = gong("check", "store")
+    starts = ["store/<b>/2: linearizable", "store/a/1: NOT", "store/a/3: skipped", "3 runs: 1 not"]
+    lines = result.out.splitlines()
+    assert [line[: len(start)] for line, start in zip(lines, starts, strict=True)] == starts
+    assert (result.code, [*Path("store").rglob("*.html")]) == (1, [])
+    saved(COUNTER, "store/c/4")
+    code, found = checked(gong, "store")
+    assert (code, [each.get("valid") for each in found["files"]]) == (254, [True, False, None])
+    Path("store/index.html").write_text("theirs")
+    assert gong("report", "store").out == "store/index.gong.html\n"
+    page = Path("store/index.gong.html").read_text()
+    assert "<b>/2" not in page
+    links = re.findall(r'href="\./(.*?)">report', page)
+    assert links == ["%3Cb%3E/2/history.html", "a/1/history.html", "c/4/history.html"]
+    assert "Stale read" in Path("store/a/1/history.html").read_text()
+
+
+@pytest.mark.parametrize("limit", ["--max-recovery=2", "--max-unavailable=2"])
+@pytest.mark.parametrize(("grudge", "code"), [('{"n1" #{"n2"}}', 0), ('{"n1" #{}}', 2)])
+def test_a_fault_that_did_not_happen_passes_no_limit(gong, limit, grudge, code):
+    writes = [operation(100 * n, "write", n) for n in range(40)]
+    faults = nemesis(1, "start", f"[:isolated {grudge}]"), nemesis(2, "stop", ":network-healed")
+    Path("history.edn").write_text(text_of(*writes, *faults))
+    result = gong("stats", "history.edn", limit)
+    assert (result.code, "cut no link" in result.out) == (code, code == 2)
+    assert ("start cut no link" in gong("check", "history.edn").err) == (code == 2)
