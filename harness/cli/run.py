@@ -59,7 +59,7 @@ recover, 2 undecided (for example, too little happened to prove anything),
     "--own-environment",
     is_flag=True,
     help="Give a replay in virtual time the variables of this shell, and not those of its run. "
-    "With --search, accept a fix although some of those are missing.",
+    "With --search, accept a fix although some of those have changed.",
 )
 @click.option(
     "--conformance",

@@ -25,7 +25,7 @@ from gong.harness.run.result import CODES
 from gong.harness.run.stored.directory import RunDirectory
 from gong.harness.run.supervised.inputs import import_path_of
 from gong.harness.search.cpu_meter import CpuMeter
-from gong.harness.search.planning import missing_variables, try_check, try_out
+from gong.harness.search.planning import changed_variables, try_check, try_out
 from gong.harness.search.replaced_calls import ReplacedCalls, calls_in
 from gong.harness.search.retries import Retry
 from gong.harness.search.running import Search
@@ -112,7 +112,7 @@ def perform_search(
     else:
         checked, options = _to_check(replay, options, is_local=params["scheduler"] is None)
         if not params["own_environment"]:
-            checked.missing_variables = missing_variables(replay)
+            checked.changed_variables = changed_variables(replay)
     stored = read_failures(params["failures"]) if params["failures"] else {}
     job = Job(options=partial_options(options))
     trying = partial(try_check, retry=checked) if checked else partial(try_out, stored=stored)

@@ -71,14 +71,19 @@ def scan_logs(
     patterns: Sequence[str] = (),
     excuse: Excuse | None = None,
     counts: Counts | None = None,
+    *,
+    apart: Sequence[str] = (),
 ) -> list[LogFinding]:
-    """Return what the files `*.log` show. `excuse` does not apply to the adapter's `patterns`."""
+    """Return what the files `*.log` show. `excuse` does not apply to the adapter's `patterns`.
+
+    Lines belong to one finding only if they match the same of the regular expressions in `apart`.
+    """
     compiled = [re.compile(pattern) for pattern in patterns]
     found: dict[object, LogFinding] = {}
     for log in sorted(filter(Path.is_file, directory.glob("*.log"))):
         reported_until, reports = 0, Counter[Sign]()
         for number, offset, match in _matches(log, compiled):
-            during, is_dead, quote = None, False, []
+            during, is_dead, quote, report = None, False, [], []
             if isinstance(match, Sign):
                 if match.what == TRACEBACK and number <= reported_until:
                     continue
@@ -93,7 +98,9 @@ def scan_logs(
                     is_dead = is_dead and (counts is None or counts(log, offset, "\n".join(report)))
             else:
                 what, quote = f'"{match.re.pattern}"', [_matching_part(match)]
-            if (key := (log, what, during, is_dead)) not in found:
+            text = "\n".join(quote or report)
+            matches = tuple(bool(re.search(each, text)) for each in apart)
+            if (key := (log, what, during, is_dead, matches)) not in found:
                 found[key] = LogFinding(
                     log=log.name,
                     what=what,

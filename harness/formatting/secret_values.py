@@ -224,6 +224,11 @@ def is_secret(name: str, value: str) -> bool:
     return bool(is_likely and is_random and not is_place)
 
 
+def may_hold_secret(name: str, value: str) -> bool:
+    """Return whether any part of the value of a variable may be secret, however short it is."""
+    return any(_secrets_in(name, value.strip()))
+
+
 def _secrets_in(name: str, value: str) -> Iterator[str]:
     if is_secret(name, value):
         yield value

@@ -1,73 +1,37 @@
 """Accept the failures that a test declares with `--known-failure`, and only those.
 
-    ANOMALY[,ANOMALY…][: REGEX][ after FAULT[,FAULT…]]
-
-A history cannot prove that a fault has caused a failure, so "after" means what it says: the fault has
-begun before the failure. A checker stops at one violation, and an accepted one must not hide another.
-The history is therefore checked again, key by key, and up to the start of each declared fault.
+A history cannot prove that a fault has caused a failure. "After" means that it can have: the fault
+began before the failure was seen, and was not over before the failure began, if that time is known.
+An accepted violation must not hide another, so `rest_of_history` goes on checking.
 """
 
 import re
 import warnings
-from collections.abc import Collection, Iterable, Iterator, Sequence
+from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field, replace
 from math import inf
-from typing import Final, Self
+from typing import Final
 
 from msgspec import structs
 
-from gong.checker import Invalid, Model, ModelWarning, NotLinearizable, Undecided, Verdict
+from gong.checker import Invalid, ModelWarning, NotLinearizable
 from gong.checker.explain.explanation import Anomaly
-from gong.checker.follow_up.lost_writes import holds_values
 from gong.checker.input.suspect_answers import placeholders_as_values
-from gong.checker.values import token
-from gong.harness.diagnosis.failure import end_of, locate_failure
+from gong.harness.diagnosis.failure import locate_failure
 from gong.harness.faults.kinds import KINDS
-from gong.harness.formatting.verdict_json import findings_json
-from gong.harness.run.checks.findings import EndedRun, Finding, Level
-from gong.harness.run.checks.history import budget_of, check_model, guarantees_of, model_used
+from gong.harness.run.checks.findings import UNLESS_FAILED, EndedRun, Finding, Level
+from gong.harness.run.checks.hangs import calm_since
+from gong.harness.run.checks.history import model_used
+from gong.harness.run.checks.judged import Account
+from gong.harness.run.declarations import Declaration, declarations_in
+from gong.harness.run.rest_of_history import UNDECIDED, RestOfHistory, Sighting, sightings_in
 from gong.harness.run.result import MISSED_WRITE, FindingKind, KnownFailure
 from gong.harness.timeline.faults import Fault
-from gong.history import History, Operation, Outcome
 from gong.history.analysis import NS_PER_S
 
-_FORM: Final = re.compile(
-    r"(?s)(?P<anomalies>[^:]+?)(?:: (?P<text>.+?))?(?: after (?P<faults>\S+))?"
-)
-_UNDECIDED: Final = "a part of the history that gong could not check"
-_ONLY_BY_NAME: Final = (Anomaly.LOST_WRITE, _UNDECIDED)
+_ONLY_BY_NAME: Final = (Anomaly.LOST_WRITE, UNDECIDED)
 """Declaring a `violation` does not accept these."""
 _IN_LOGS: Final = (FindingKind.LOG_PATTERN, FindingKind.DEAD_THREAD)
-
-
-@dataclass(frozen=True, slots=True)
-class _Declaration:
-    """One value of the option."""
-
-    given: str
-    anomalies: Collection[str]
-    pattern: str
-    faults: Collection[str]
-
-    @classmethod
-    def parse(cls, given: str) -> Self | None:
-        if not (found := _FORM.fullmatch(re.sub(r", (?=\S+$)", ",", given.strip()))):
-            return None
-        anomalies = {each.strip() for each in found["anomalies"].split(",")}
-        if Anomaly.LOST_WRITE in anomalies:  # a read that misses a lost write may get another name
-            anomalies |= MISSED_WRITE
-        faults = found["faults"].split(",") if found["faults"] else ()
-        return cls(given, anomalies, found["text"] or "", faults)
-
-
-@dataclass(frozen=True, slots=True, kw_only=True)
-class _Failure:
-    """A failure of a run, in the terms of a declaration."""
-
-    anomaly: str
-    kind: str
-    text: str
-    seen_at: float
 
 
 @dataclass(slots=True)
@@ -76,34 +40,48 @@ class KnownFailures:
 
     run: EndedRun
     accepted: list[KnownFailure] = field(default_factory=list)
+    account: Account | None = None
+    """If a violation has been accepted, what the further checks have covered."""
     _refused: list[str] = field(default_factory=list)
+    _doubts: dict[tuple[str, str], str] = field(default_factory=dict)
+    """The warnings about accepted failures, by their declaration and their topic."""
 
     def accept_violation(self) -> bool:
         """Accept the violation of the history, if it has one and all its anomalies are declared."""
         verdict, run = self.run.verdict, self.run
         if not (isinstance(verdict, NotLinearizable | Invalid) and run.options.known_failures):
             return False
-        found = verdict.counterexample
-        kind = FindingKind.VIOLATION
-        if run.observed.has_broken_invariant:
-            kind = FindingKind.BROKEN_INVARIANT
-        ends = (end_of(run.history.operations[index]) for index in found.operations)
-        shown = _Failure(
-            anomaly=str(found.anomaly),
-            kind=kind,
-            text=found.explanation,
-            seen_at=max(ends, default=inf),
-        )
-        if (known := self._known(shown)) is None:
+        is_of_invariant = run.observed.has_broken_invariant
+        kind = FindingKind.BROKEN_INVARIANT if is_of_invariant else FindingKind.VIOLATION
+        model = model_used(run.test.own_workload, run.history)
+        shown, *others = sightings_in(verdict, run.history, model)
+        if verdict.counterexample.lost_writes:
+            others.append(Sighting(anomaly=Anomaly.LOST_WRITE, text=shown.text))
+        known = self._known(shown, kind)
+        if known is None or not all(self._known(each, kind) for each in others):
             return False
+        if model is None:
+            # Each invariant has seen the whole history. A model that is not at hand has stopped.
+            account, operations = Account(), run.history.operations
+            account.add(operations, unjudged=() if is_of_invariant else operations)
+        else:
+            rest = RestOfHistory(run.history, model, run.options)
+            if not self._accepts_all(rest):
+                return False
+            account = rest.account
+        self.accepted.append(known)
+        self.account = account
+        return True
+
+    def _accepts_all(self, rest: RestOfHistory) -> bool:
+        firsts = (self._faults_of(each)[:1] for each in self._declarations())
+        starts = sorted({fault.start for first in firsts for fault in first})
         with (
             placeholders_as_values(),
             warnings.catch_warnings(action="ignore", category=ModelWarning),
         ):
-            if not all(map(self._known, self._hidden_by(shown, verdict))):
-                return False
-        self.accepted.append(known)
-        return True
+            searches = (*map(rest.sightings_before, starts), rest.sightings())
+            return all(self._known(s, FindingKind.VIOLATION) for each in searches for s in each)
 
     def excused(self, found: Iterable[Finding]) -> Iterator[Finding]:
         """Yield the findings of the run, with a note in place of each failure that is declared."""
@@ -111,49 +89,90 @@ class KnownFailures:
         if self.accepted and run.observed.streaming.alarm:
             text = "--fail-fast stopped the run at a known failure, so the rest was not tested"
             yield Finding(Level.INCONCLUSIVE, text, kind=FindingKind.CUT_SHORT)
+        if self.accepted and (why := run.observed.invariants_undecided):
+            yield Finding(Level.INCONCLUSIVE, why, kind=FindingKind.NOT_CHECKED)
         for each in found:
-            if each.level is not Level.FAILURE or not run.options.known_failures:
-                yield each
-                continue
-            failure = _Failure(
-                anomaly=each.kind, kind=each.kind, text=each.text, seen_at=self._seen_at(each)
-            )
-            if known := self._known(failure):
-                self.accepted.append(known)
-                yield replace(
-                    each, level=Level.NOTE, text=f"Known failure: {each.text}", reason=None
-                )
+            if each.level is Level.FAILURE and run.options.known_failures:
+                yield from self._excused(each)
             else:
-                yield replace(each, reason=None)  # that may list failures which are known
+                yield each
+        for text in self._doubts.values():
+            yield Finding(Level.WARNING, text, UNLESS_FAILED)
         if self._refused:
             listed = "; ".join(dict.fromkeys(self._refused))
             yield Finding(Level.NOTE, f"No known failure covers this: {listed}.", ["failed"])
 
-    def _declarations(self) -> Iterator[_Declaration]:
-        return filter(None, map(_Declaration.parse, self.run.options.known_failures))
+    def _excused(self, failure: Finding) -> Iterator[Finding]:
+        sighting = Sighting(
+            anomaly=failure.kind,
+            text=failure.text,
+            seen_at=self._seen_at(failure),
+            since=-inf if failure.since is None else failure.since,
+        )
+        if (known := self._known(sighting, failure.kind)) is None:
+            yield replace(failure, reason=None)  # that may list failures which are known
+            return
+        self.accepted.append(known)
+        yield replace(failure, level=Level.NOTE, text=f"Known failure: {failure.text}", reason=None)
+        if failure.kind is FindingKind.STUCK:
+            text = (
+                "the known failure has prevented the final reads and the check of the recovery "
+                "from finishing, so lost data may have gone unnoticed"
+            )
+            yield Finding(Level.WARNING, text, UNLESS_FAILED)
 
-    def _known(self, failure: _Failure) -> KnownFailure | None:
+    def _declarations(self) -> list[Declaration]:
+        return declarations_in(self.run.options.known_failures)
+
+    def _known(self, failure: Sighting, kind: str) -> KnownFailure | None:
         """Return the entry for a failure if it is declared, or else remember that it is not."""
         for each in self._declarations():
-            is_covered = failure.kind in each.anomalies and failure.anomaly not in _ONLY_BY_NAME
-            if not (is_covered or failure.anomaly in each.anomalies):
+            if not (_names(each, failure, kind) and re.search(each.pattern, failure.text)):
                 continue
-            faults = [f for f in self._faults_of(each) if f.start < failure.seen_at]
-            if (faults or not each.faults) and re.search(each.pattern, failure.text):
+            faults = self._explaining(failure, self._faults_of(each))
+            if faults or not each.faults:
+                self._note_doubts(each, failure, faults)
                 return KnownFailure(
                     declaration=each.given,
                     anomaly=str(failure.anomaly),
                     fault=str(faults[-1]) if faults else "",
                     text=failure.text.partition("\n")[0],
                 )
-        before = (f.exact_name for f in self.run.timeline.faults if f.start < failure.seen_at)
-        names = ",".join(dict.fromkeys(before))
-        self._refused.append(
-            f"{failure.anomaly} {f'after {names}' if names else 'before any fault'}"
-        )
+        faults = self.run.timeline.faults
+        when = "before any fault"
+        if names := [each.exact_name for each in self._explaining(failure, faults)]:
+            when = f"after {','.join(dict.fromkeys(names))}"
+        elif any(each.start < failure.seen_at for each in faults):
+            when = "while no fault was active"
+        self._refused.append(f"{failure.anomaly} {when}")
         return None
 
-    def _faults_of(self, declaration: _Declaration) -> list[Fault]:
+    def _explaining(self, failure: Sighting, faults: Iterable[Fault]) -> list[Fault]:
+        """Return those of the faults that may have caused a failure.
+
+        As in an explanation, they are the ones that were active during its evidence. In a cluster,
+        a deposed leader or a lagging replica may go on serving for a while after the fault.
+        """
+        earlier = [each for each in faults if each.start < failure.seen_at]
+        active = [each for each in earlier if each.end >= failure.since]
+        if active or self.run.options.replicas == 1:
+            return active
+        return [each for each in earlier if failure.since < calm_since([each], failure.since)]
+
+    def _note_doubts(self, known: Declaration, failure: Sighting, faults: list[Fault]) -> None:
+        accepted = f"{known.given!r} has accepted"
+        if faults and (gap := failure.since - max(each.end for each in faults)) > 0:
+            self._doubts[known.given, "late"] = (
+                f"{accepted} a failure that began {gap / NS_PER_S:.1f} s after the fault had "
+                "ended. The recovery can cause that, but so can another bug"
+            )
+        if known.pattern and failure.count > 1:
+            self._doubts[known.given, failure.anomaly] = (
+                f"{accepted} {failure.count:,} cases of {failure.anomaly}, but gong has compared "
+                "only the first with its regular expression"
+            )
+
+    def _faults_of(self, declaration: Declaration) -> list[Fault]:
         """Return the faults of the run that a declaration names, unless they affected nothing."""
         layout = self.run.topology.layout(self.run.options.replicas)
         roles = {name: layout.role_of(node) for node, name in enumerate(layout.names, start=1)}
@@ -165,7 +184,7 @@ class KnownFailures:
             places = {*fault.nodes, *(roles[node] for node in fault.nodes if node in roles)}
             names = {fault.name, fault.exact_name, *kinds}
             names |= {f"{each}:{place}" for each in kinds for place in places}
-            if fault.has_effect and not names.isdisjoint(filter(None, declaration.faults)):
+            if fault.has_effect and not names.isdisjoint(declaration.faults):
                 found.append(fault)
         return found
 
@@ -182,58 +201,11 @@ class KnownFailures:
         exits = {each.text: each.noticed for each in run.observed.last_words.exits}
         return finding.time or exits.get(finding.text) or inf
 
-    def _hidden_by(self, shown: _Failure, verdict: NotLinearizable | Invalid) -> Iterator[_Failure]:
-        """Yield the other anomalies of the history, and those that precede a declared fault."""
-        run, history = self.run, self.run.history
-        for name in _names_in(verdict):
-            yield replace(shown, anomaly=name, seen_at=inf)
-        if (model := model_used(run.test.own_workload, history)) is None:
-            return
-        of_model = replace(shown, kind=FindingKind.VIOLATION, seen_at=inf)
-        if verdict.counterexample.lost_writes:
-            yield replace(of_model, anomaly=Anomaly.LOST_WRITE)
-        # A history that breaks an invariant has not been checked with its model.
-        if run.observed.has_broken_invariant or _has_separate_keys(history, model):
-            yield from (
-                replace(of_model, anomaly=n) for n in self._check(history.operations, model)
-            )
-        starts = (self._faults_of(each)[:1] for each in self._declarations())
-        for time in sorted({fault.start for first in starts for fault in first}):
-            for name in self._check(_before(history.operations, time), model):
-                yield replace(of_model, anomaly=name, seen_at=time)
 
-    def _check(self, operations: Sequence[Operation], model: Model) -> Iterator[str]:
-        """Yield the anomalies of a part of the history."""
-        history, budget = self.run.history, budget_of(self.run.options)
-        for guarantee in guarantees_of(self.run.options, history.header, model):
-            is_split = guarantee == "linearizable" and _has_separate_keys(history, model)
-            parts: dict[object, list[Operation]] = {}
-            for each in operations:
-                part = parts.setdefault(token(each.key) if is_split else None, [])
-                part.append(structs.replace(each, index=len(part)))
-            for part in parts.values():
-                if any(each.outcome is Outcome.OK for each in part):
-                    checked = History(operations=part, header=history.header)
-                    yield from _names_in(check_model(model, checked, guarantee, budget))
-
-
-def _names_in(verdict: Verdict) -> Iterator[str]:
-    if isinstance(verdict, NotLinearizable | Invalid):
-        yield str(verdict.counterexample.anomaly)
-        yield from (each["name"] for each in findings_json(verdict).get("anomalies", ()))
-    elif isinstance(verdict, Undecided) and not verdict.lacks_operations:
-        yield _UNDECIDED
-
-
-def _has_separate_keys(history: History, model: Model) -> bool:
-    return holds_values(model) and all(each.key is not None for each in history.operations)
-
-
-def _before(operations: Iterable[Operation], time: float) -> list[Operation]:
-    """Return the history as it was at this time, when some outcomes were still unknown."""
-    pending = {"outcome": Outcome.UNKNOWN, "output": None, "return_": None, "return_time": None}
-    return [
-        each if end_of(each) < time else structs.replace(each, **pending, error=None, stamp=None)
-        for each in operations
-        if each.call_time < time
-    ]
+def _names(declaration: Declaration, failure: Sighting, kind: str) -> bool:
+    """Return whether a declaration names the anomaly of a failure, or its kind of finding."""
+    names = declaration.anomalies
+    # A read that misses a lost write may get another name.
+    is_missed = Anomaly.LOST_WRITE in names and failure.anomaly in MISSED_WRITE
+    is_covered = kind in names and failure.anomaly not in _ONLY_BY_NAME
+    return failure.anomaly in names or is_missed or is_covered

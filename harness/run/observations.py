@@ -186,6 +186,8 @@ class Observed:
     last_words: LastWords = field(default_factory=LastWords)
     has_broken_invariant: bool = False
     """Whether the violation is that of an invariant, which the model alone would not find again."""
+    invariants_undecided: str | None = None
+    """Why the invariants are undecided. A violation of the model takes its place in the verdict."""
     invariants: dict[str, bool] = field(default_factory=dict)
     """The invariants that have been checked, each with whether it held."""
     client: object = None

@@ -5,6 +5,7 @@ process under the supervisor calls it without `decide`. Both need the system, wh
 creates from the user's code.
 """
 
+import re
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
 from dataclasses import dataclass, field, replace
@@ -13,16 +14,22 @@ from typing import Any
 
 from msgspec import structs
 
+from gong.checker import GuaranteeModel
+from gong.checker.models.built_in import is_built_in
 from gong.harness.cluster.interface import System
+from gong.harness.cluster.roles import CLIENTS_ROLE
 from gong.harness.errors import InputError, as_input_error
 from gong.harness.faults.fault import Kind
-from gong.harness.faults.plan import Plan
+from gong.harness.faults.kinds import KINDS
+from gong.harness.faults.plan import ACTIONS, Plan
 from gong.harness.faults.selection import with_needs_of
 from gong.harness.faults.strategies.old_plans import upgraded
 from gong.harness.formatting.secret_values import Secrets
 from gong.harness.planning.faults import registry_for, select_faults
 from gong.harness.planning.options import OWN_OPTIONS, PartialOptions, RunOptions, partial_options
 from gong.harness.planning.variation import varied
+from gong.harness.run.checks.invariants import name_of
+from gong.harness.run.declarations import Vocabulary
 from gong.harness.run.factories.configuration import fault_names
 from gong.harness.run.factories.from_options import load_system, load_test
 from gong.harness.run.factories.images import with_image_ids
@@ -34,8 +41,10 @@ from gong.harness.run.stored.directory import RunDirectory
 from gong.harness.run.stored.replay import replayed_options, replayed_plan
 from gong.harness.run.system_under_test import SystemFactory
 from gong.harness.run.user_tests.definition import Test
+from gong.harness.run.user_tests.references import PYTEST
 from gong.harness.user_code import blaming_methods
 from gong.harness.virtual.supervisor import why_not as why_no_virtual_time
+from gong.harness.workloads.custom import model_of
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -149,6 +158,8 @@ def prepare_job(
     with _naming_the_place_of(test), blaming_methods(System, "adapter", InputError):
         system, given = load_system(job.options, test, factory)
         run = bind(decide(job, system, given), system)
+        if job.plan is None:  # a stored run must replay, whatever an earlier version has accepted
+            _refuse_misspelt_failures(run)
     return replace(run, changes=job.changes, allowance=job.allowance)
 
 
@@ -179,6 +190,8 @@ def _prepare_replay(job: Job, run: Path, test: Test | None) -> PreparedRun:
     with as_input_error(InputError, where=f"cannot replay {run}"):
         as_new_run = replace(job, replay=None, options=options, plan=plan, changes=None)
         prepared = prepare_job(as_new_run, test)
+    if "known_failure" in job.options:
+        _refuse_misspelt_failures(prepared)
     if job.plan is not None:
         return prepared
     prepared = as_replay(prepared, run, job.options)
@@ -225,6 +238,23 @@ def _keeps_options(stored: RunOptions, options: RunOptions, given: Mapping[str, 
         and options.test == stored.test
         and options.image_ids == stored.image_ids
     )
+
+
+def _refuse_misspelt_failures(run: PreparedRun) -> None:
+    options, workload = run.options, run.test.own_workload
+    if not options.known_failures:
+        return
+    model = model_of(workload) if workload else None
+    layout = run.system.topology.layout(options.replicas)
+    kinds = [*KINDS, *registry_for(options, run.test.own_faults, run.system.topology)]
+    vocabulary = Vocabulary(
+        faults=[*kinds, *(re.split("[:@]", each)[0] for each in kinds), *ACTIONS],
+        places=[*layout.roles, *layout.names, *run.system.node_names(options), CLIENTS_ROLE],
+        invariants=[*map(name_of, workload.invariants)] if workload else (),
+        has_own_anomalies=isinstance(model, GuaranteeModel) and not is_built_in(model),
+        is_open=options.test == PYTEST,
+    )
+    vocabulary.refuse_misspelt(options.known_failures)
 
 
 def _refuse_unused_facts(given: PartialOptions, system: SystemFactory, options: RunOptions) -> None:

@@ -48,6 +48,7 @@ class FindingKind(StrEnum):
     NEEDS_REAL_TIME = "needs real time"
     HUNG_RUN = "hung run"
     NOT_CHECKED = "not checked"
+    UNJUDGED = "unjudged operations"
     SKIPPED_CHECK = "skipped check"
     UNCONFIRMED = "unconfirmed violation"
     NEVER_WORKED = "never worked"

@@ -31,6 +31,7 @@ from gong.harness.run.checks.evidence import evidence_of, skipped_checks, states
 from gong.harness.run.checks.findings import EndedRun, Finding, Level
 from gong.harness.run.checks.history import check_run, model_used
 from gong.harness.run.checks.invariants import SurplusExample
+from gong.harness.run.checks.judged import check_judged
 from gong.harness.run.checks.stalls import with_stalls
 from gong.harness.run.factories.images import check_images
 from gong.harness.run.known_failures import KnownFailures
@@ -76,6 +77,7 @@ def judge(
     checked = rest if known.accept_violation() else ended
     found = [finding for check in (*CHECKS, *run.system.checks) for finding in check(checked)]
     found += check_images(run.system.images, is_replay=run.original is not None)
+    found += check_judged(history, verdict, known.account)
     evidence = [*evidence_of(ended, found), *run.system.evidence(ended)]
     found = [*known.excused(found), *skipped_checks(evidence)]
     errors = error_groups(history.operations)

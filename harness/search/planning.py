@@ -28,7 +28,7 @@ from gong.harness.run.user_tests.references import UNNAMED, is_reference
 from gong.harness.search.retries import Retry, first_names
 from gong.harness.search.scenario import Attempt, Scenario
 from gong.harness.search.stored import Origin, StoredFailure, without_settings
-from gong.harness.virtual.shell import missing_from, unlike_the_run
+from gong.harness.virtual.shell import unlike_the_run
 from gong.harness.virtual.supervisor import environment
 
 _OF_THE_STEPS: Final = ("seed", "time_limit_s", "nemesis")
@@ -145,9 +145,7 @@ def _values(option: object) -> set[object]:
 
 
 def _other_variables(run: Path) -> list[str]:
-    """A variable that switched on the faulty code may have changed, which would look like a fix."""
-    shell = read_shell(run)
-    if shell is None or not (names := unlike_the_run(shell, environment())):
+    if not (names := changed_variables(run)):
         return []
     listed = first_names(names)
     return [
@@ -155,10 +153,13 @@ def _other_variables(run: Path) -> list[str]:
     ]
 
 
-def missing_variables(run: Path) -> list[str]:
-    """Return the variables of a stored run that this shell lacks."""
+def changed_variables(run: Path) -> list[str]:
+    """Return the variables in which this shell differs from a stored run.
+
+    One of them may have switched on the faulty code, so that its change would look like a fix.
+    """
     shell = read_shell(run)
-    return missing_from(shell, environment()) if shell else []
+    return unlike_the_run(shell, environment()) if shell else []
 
 
 def _origin(run: PreparedRun, chosen: PartialOptions) -> Origin:

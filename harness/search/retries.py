@@ -36,8 +36,8 @@ class Retry:
     first: Job | None = None
     """A replay that goes first, because it is exact if nothing has changed."""
     replaced: ReplacedCalls = field(default_factory=ReplacedCalls)
-    missing_variables: Sequence[str] = ()
-    """Those that the failed run had. One of them may have switched on the faulty code."""
+    changed_variables: Sequence[str] = ()
+    """Those that differ from the failed run's. One of them may have switched on the faulty code."""
     started: int = 0
     outcomes: Counter[str] = field(default_factory=Counter)
     _reached: Counter[str] = field(default_factory=Counter)
@@ -97,7 +97,7 @@ class Retry:
     @property
     def is_verified(self) -> bool:
         """Whether enough runs have passed to count as evidence of a fix."""
-        return self._has_enough_runs and not self.missing_variables
+        return self._has_enough_runs and not self.changed_variables
 
     @property
     def _has_enough_runs(self) -> bool:
@@ -126,9 +126,9 @@ class Retry:
         runs = count_of(self.outcomes.total(), "run")
         if self._has_enough_runs:
             return (
-                f"the run that failed had variables that this shell lacks: "
-                f"{', '.join(self.missing_variables)}. Set them, or pass --own-environment if "
-                "the bug does not depend on them"
+                f"this shell differs from that of the run that failed in "
+                f"{', '.join(self.changed_variables)}. Restore those variables, or pass "
+                "--own-environment if the bug does not depend on them, or if they are the fix"
             )
         if self._skipped and self._checked < REACHED_MIN:
             [(check, skips)] = self._skipped.most_common(1)

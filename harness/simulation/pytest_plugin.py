@@ -25,9 +25,10 @@ from argparse import ArgumentTypeError
 from collections.abc import Awaitable, Callable, Generator, Iterator
 from contextlib import suppress
 from datetime import date
+from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final
-from weakref import WeakKeyDictionary
+from weakref import WeakKeyDictionary, WeakSet
 
 import pytest
 
@@ -47,6 +48,10 @@ _EVENTS: Final = 40
 
 _EVIDENCE: "Final[WeakKeyDictionary[pytest.Item, Evidence]]" = WeakKeyDictionary()
 """What each running test has recorded. `Item.stash` would need pytest 7."""
+_RETURNED: "Final[WeakSet[pytest.Item]]" = WeakSet()
+"""The tests whose function has just ended. Any other report of a call is that of a subtest."""
+_IN_TEARDOWN: "Final[WeakKeyDictionary[pytest.Item, str]]" = WeakKeyDictionary()
+"""The remarks on each test that has passed only during its teardown."""
 
 
 def pytest_addoption(parser: "pytest.Parser") -> None:
@@ -84,8 +89,18 @@ def _day(text: str) -> date:
     raise ArgumentTypeError(f"expected YYYY-MM-DD in the years 1971 to 2100, but got {text!r}")
 
 
+class _EndOfCall:
+    """A second implementation of the hook. Two in one module would need pluggy 1.0."""
+
+    @pytest.hookimpl(hookwrapper=True, tryfirst=True)
+    def pytest_runtest_call(self, item: pytest.Item) -> Iterator[None]:
+        yield
+        _RETURNED.add(item)
+
+
 def pytest_configure(config: "pytest.Config") -> None:
     """Declare the marker for virtual time."""
+    config.pluginmanager.register(_EndOfCall())
     config.addinivalue_line(
         "markers",
         f"{_VIRTUAL_TIME}: run the test and its servers deterministically, in virtual time",
@@ -104,13 +119,14 @@ def pytest_collection_modifyitems(items: list[pytest.Item]) -> Iterator[None]:
 
 
 @pytest.fixture
-def recording(request: pytest.FixtureRequest) -> "SharedRecording":
+def recording(request: pytest.FixtureRequest) -> "Iterator[SharedRecording]":
     """Record a client's operations, and check them when the test ends.
 
     Use it as `recording(client, model="kv")`. The recording includes the clients of the test's
     first system. Each further system has its own `store.recording`.
     """
-    return _evidence(request.node).recording
+    yield _evidence(request.node).recording
+    _judge_rest(request.node, may_defer=True)
 
 
 @pytest.fixture
@@ -133,6 +149,7 @@ def system(
         on_signal=end_session,
     ) as systems:
         yield systems
+        _judge_rest(request.node, may_defer=False)
 
 
 @pytest.fixture
@@ -160,26 +177,46 @@ def _evidence(test: pytest.Item) -> "Evidence":
 def pytest_runtest_call(item: pytest.Item) -> None:
     """Check what a test has recorded, right after its body has passed, so that it fails like any other test."""
     __tracebackhide__ = True
-    if item in _EVIDENCE:
-        _judge(_EVIDENCE[item])
+    if item in _EVIDENCE and (said := _failure_of(_EVIDENCE[item], _EVIDENCE[item].judge)):
+        # A traceback would not help, because the cause is in the history.
+        pytest.fail(said, pytrace=False)
 
 
-def _judge(evidence: "Evidence") -> None:
+def _judge_rest(item: pytest.Item, *, may_defer: bool) -> None:
+    """Check what the fixtures that have just been torn down have recorded."""
+    __tracebackhide__ = True
+    evidence = _evidence(item)
+    if not evidence.has_rest():
+        return
+    was_deferred = evidence.is_deferred
+    if said := _failure_of(evidence, partial(evidence.judge_rest, may_defer=may_defer)):
+        pytest.fail(f"{said}\n{_finish(evidence, has_failed=True)}".strip(), pytrace=False)
+    if was_deferred and not evidence.is_deferred:
+        _IN_TEARDOWN[item] = _finish(evidence, has_failed=evidence.has_failed_part)
+
+
+def _finish(evidence: "Evidence", *, has_failed: bool) -> str:
+    """Save or remove the evidence, and return the remarks on the test."""
+    try:
+        said = evidence.finish(has_failed=has_failed)
+        return f"{said}\n{evidence.describe_runs(has_failed=has_failed)}".strip()
+    except Exception as why:  # the test's own failure is more important
+        return f"could not save the test's recordings: {type(why).__name__}: {why}"
+
+
+def _failure_of(evidence: "Evidence", judge: Callable[[], None]) -> str | None:
     from gong.checker.assertion import ConsistencyError  # noqa: PLC0415 - see above
     from gong.harness.testing.errors import NotJudged, RunFailed  # noqa: PLC0415
     from gong.harness.testing.failures import shown  # noqa: PLC0415
 
     try:
-        evidence.judge()
+        judge()
     except ConsistencyError as error:
         (report,) = evidence.explain(error)
-        said = f"{error}\nreport: {shown(report)}"
+        return f"{error}\nreport: {shown(report)}"
     except (NotJudged, RunFailed) as why:
-        said = str(why)
-    else:
-        return
-    # A traceback would not help, because the cause is in the history.
-    pytest.fail(said, pytrace=False)
+        return str(why)
+    return None
 
 
 @pytest.hookimpl(hookwrapper=True)  # `wrapper=True` would need pluggy 1.2
@@ -187,33 +224,33 @@ def pytest_runtest_makereport(
     item: pytest.Item, call: "pytest.CallInfo[None]"
 ) -> "Generator[None, Result[pytest.TestReport], None]":
     """Add the paths of violation reports to the failure, and write them if the test failed."""
-    if call.when == "teardown":
-        _EVIDENCE.pop(item, None)  # it may be large, and the same test may run again
-    if call.when != "call":
-        yield
-        return
+    is_of_test = item in _RETURNED
+    _RETURNED.discard(item)
     error = None if call.excinfo is None else call.excinfo.value
-    if error is not None and "gong.checker.assertion" in sys.modules:
+    if call.when == "call" and error is not None and "gong.checker.assertion" in sys.modules:
         _name_reports(_evidence(item), error)
     outcome = yield
-    if outcome.excinfo is None:
-        outcome.get_result().sections += getattr(item, "relayed_sections", ())
-    if item in _EVIDENCE and outcome.excinfo is None:
-        report = outcome.get_result()
-        try:
-            said = _EVIDENCE[item].finish(has_failed=report.failed)
-            said = f"{said}\n{_EVIDENCE[item].describe_runs(has_failed=report.failed)}".strip()
-        except Exception as why:  # the test's own failure is more important
-            said = f"could not save the test's recordings: {type(why).__name__}: {why}"
-        if said:
-            report.sections.append(("gong", said))
+    evidence = _EVIDENCE.get(item)
+    if call.when == "teardown":
+        _EVIDENCE.pop(item, None)  # it may be large, and the same test may run again
+    if outcome.excinfo is not None:
+        return
+    report, said = outcome.get_result(), _IN_TEARDOWN.pop(item, "")
+    if is_of_test:
+        report.sections += getattr(item, "relayed_sections", ())
+    if evidence and call.when == "call" and not is_of_test:
+        evidence.has_failed_part |= report.failed
+    if evidence and is_of_test and not evidence.is_deferred:
+        said = _finish(evidence, has_failed=report.failed or evidence.has_failed_part)
+    if said:
+        report.sections.append(("gong", said))
 
 
 def pytest_terminal_summary(
     terminalreporter: "pytest.TerminalReporter", config: "pytest.Config"
 ) -> None:
     """Show the warnings of the tests that passed, and which of them have failed before."""
-    for report in terminalreporter.getreports("passed"):
+    for report in (*terminalreporter.getreports("passed"), *terminalreporter.getreports("")):
         for title, text in report.sections:
             if title == "gong":
                 terminalreporter.line(f"gong: {report.nodeid}: {text}")

@@ -1,6 +1,7 @@
 """What one test has recorded, from its start until its outcome is known.
 
 judge()       the test function has returned: check the recorded histories
+judge_rest()  its fixtures have ended: check again if they have recorded more
 explain()     the test has failed: return the paths that its reports will have
 finish()      the outcome is final: save the evidence, or remove evidence that is obsolete
 
@@ -67,6 +68,12 @@ class Evidence:
     twice."""
     _sources: dict[int, int] = field(default_factory=dict)
     """The `id` of the recording of each violation that `judge` has raised, by the error's `id`."""
+    _judged: list[object] | None = None
+    """The extent of each recording when the test passed. It is None until then."""
+    is_deferred: bool = False
+    """Whether the test function has returned, but a fixture still runs a load."""
+    has_failed_part: bool = False
+    """Whether a subtest has failed."""
 
     @property
     def known_seeds(self) -> list[int]:
@@ -91,6 +98,11 @@ class Evidence:
             NotJudged: no model was specified, or a history does not fit its model.
             RunFailed: a system fails by another rule of `gong run`.
         """
+        self._judged = None
+        self.is_deferred = any(run.open_loads for run in self.runs)
+        if self.is_deferred:
+            return
+        extents = self._extents()
         not_judged: NotJudged | None = None
         for recording in self._used:
             try:
@@ -104,6 +116,27 @@ class Evidence:
             is_checked = id(run.recording) in self._verdicts or run.invariants
             if finished.outcome == "failed" or (is_checked and finished.outcome != "passed"):
                 raise RunFailed(str(finished))
+        self._judged = extents
+
+    def _extents(self) -> list[object]:
+        return [each.extent for each in self._used]
+
+    def has_rest(self) -> bool:
+        """Return whether a test that has not failed has operations that `judge` has not seen."""
+        return self.is_deferred or (self._judged is not None and self._judged != self._extents())
+
+    def judge_rest(self, *, may_defer: bool) -> None:
+        """Check everything again, with what fixtures have recorded. It raises as `judge` does."""
+        self._verdicts.clear()
+        for run in self.runs:
+            run.finished = None
+        self.judge()
+        if self.is_deferred and not may_defer:
+            self.is_deferred = False
+            raise NotJudged(
+                "a load was still running when its system stopped, so it had no final reads: "
+                "use it as `with store.load():`"
+            )
 
     def judge_shutdown(self) -> None:
         """Raise RunFailed if a system that had passed has crashed while it was being stopped."""

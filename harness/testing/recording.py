@@ -167,6 +167,13 @@ class SharedRecording(Recording[Any]):
         loaded = pair(enumerate(list(self._load.events), start=1)).operations
         return _joined([replace(each, line=None) for each in loaded], by_hand)
 
+    @property
+    def extent(self) -> tuple[int, int, int]:
+        """Some counts, one of which grows with each invocation and each response."""
+        by_hand = super().operations
+        ended = sum(each.return_time is not None for each in by_hand)
+        return len(self._load.events) if self._load else 0, len(by_hand), ended
+
     def report(self, path: str | os.PathLike[str], model: str | Named | None = None) -> None:
         """Write an HTML report with the verdict for `model`, by default the test's model."""
         super().report(path, model or self.model)

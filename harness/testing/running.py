@@ -160,6 +160,16 @@ class RunningSystem(ManualFaults):
             workload, clients=clients, keys=keys, rate=rate, level=consistency
         )
         self._check_with(workload, tested.workload, consistency)
+        self.run.open_loads += 1
+        try:
+            async with self._loading(tested, clients):
+                yield tested.played
+            await self._read_finally(tested)
+        finally:
+            self.run.open_loads -= 1
+
+    @asynccontextmanager
+    async def _loading(self, tested: AdapterRun, clients: int) -> AsyncIterator[None]:
         observed = self._observed
         began, seen = trio.current_time(), len(self.recording.load.events)
         precedes_faults = not observed.fault_stats.faults
@@ -169,12 +179,15 @@ class RunningSystem(ManualFaults):
                 if not self._has_active_fault():
                     await self._warm_up(tested.workload, seen)
                 self._target.barrier, self._target.clients = tested.barrier, clients
-                yield tested.played
+                yield
                 self._target.clients = 0
                 tested.stop_loading()
         observed.load_s += trio.current_time() - began
         if precedes_faults and observed.fault_stats.faults:
             observed.has_load_at_first_fault = True
+
+    async def _read_finally(self, tested: AdapterRun) -> None:
+        observed = self._observed
         await self.settle()
         self._refuse_ends()
         has_faults, observed.final_reads = self._has_active_fault(), None

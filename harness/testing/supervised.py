@@ -171,6 +171,8 @@ class _Relay:
         config.option.usepdb = config.option.trace = False
 
     def pytest_runtest_logreport(self, report: pytest.TestReport) -> None:
+        if hasattr(report, "context") and not report.failed:
+            return  # a subtest that is skipped says nothing about the others
         outcome, text = str(report.outcome), report.longreprtext
         if report.skipped and hasattr(report, "wasxfail"):
             outcome, text = "xfailed", report.wasxfail

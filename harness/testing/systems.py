@@ -215,7 +215,8 @@ class Systems:
         try:
             run = prepare_manual(found, self.seed, out, given)
         except InputError as why:
-            raise Misuse(re.sub(r"--(hosts|network|transport)", r"\1=", str(why))) from why
+            said = str(why).replace("--known-failure ", "known_failure=")
+            raise Misuse(re.sub(r"--(hosts|network|transport)", r"\1=", said)) from why
         needs: list[Ability | Need] = [Ability.CUT]
         if disks:
             needs.append(Need.DISK)

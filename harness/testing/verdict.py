@@ -76,6 +76,8 @@ class ManualRun:
     reported: set[str] = field(default_factory=set)
     """The failures that the test has already seen as an exception."""
     finished: FinishedRun | None = None
+    open_loads: int = 0
+    """The number of loads whose final reads are still to come."""
     _signals: int = 0
     """The number of fatal signals that the verdict has seen."""
 

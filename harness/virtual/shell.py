@@ -3,17 +3,23 @@
 A variable that no program reads can still change a run, because it moves objects in memory. For that,
 only the lengths of its name and its value matter. A run therefore stores those, and a replay fills the
 place of a missing variable with one that has the same lengths and a name that no program reads.
+
+The check of a fix must also notice that FAST=1 has become FAST=0. A run therefore stores two bytes of a
+hash of each value in which gong recognizes no secret.
 """
 
 import os
 import re
 import shutil
+import zlib
 from collections.abc import Iterable, Mapping
 from contextlib import suppress
 from pathlib import Path
 from typing import Annotated, Final, NamedTuple
 
 from msgspec import Meta, Struct
+
+from gong.harness.formatting.secret_values import may_hold_secret
 
 _PUBLIC: Final = re.compile(
     "PATH|HOME|SHELL|USER|LOGNAME|HOSTNAME|MAIL|EDITOR|VISUAL|PAGER|TZ|LANG|LANGUAGE|CI"
@@ -36,6 +42,8 @@ class Shell(Struct, frozen=True, kw_only=True):
     values: dict[str, Annotated[str, Meta(pattern=r"^[^\x00]*$")]]
     files: list[str]
     """The programs and the source files that the run is known to have used."""
+    hashes: dict[str, int] = {}
+    """Versions up to 0.7.0 stored none."""
 
 
 class Restored(NamedTuple):
@@ -64,6 +72,11 @@ def shell_of(variables: Mapping[str, str], files: Iterable[str]) -> Shell:
             n: text for n, text in variables.items() if _PUBLIC.fullmatch(n) and text.isascii()
         },
         files=sorted(set(files)),
+        hashes={
+            n: zlib.crc32(os.fsencode(text)) & 0xFFFF
+            for n, text in variables.items()
+            if n.isprintable() and not may_hold_secret(n, text)
+        },
     )
 
 
@@ -95,20 +108,17 @@ def restored(shell: Shell, own: Mapping[str, str]) -> Restored:
 
 def unlike_the_run(shell: Shell, own: Mapping[str, str]) -> list[str]:
     """Return the variables that are known to differ, with those that the sources name first."""
-    now, words = shell_of(own, ()).lengths, _words_in(shell.files)
-    names = [
-        name
-        for name in shell.lengths | now
-        if shell.lengths.get(name) != now.get(name)
-        and (name in shell.lengths or name in words)
-        and not _PUBLIC.fullmatch(name)
-    ]
-    return sorted(names, key=lambda name: name not in words)
+    now, words = shell_of(own, ()), _words_in(shell.files)
 
+    def differs(name: str) -> bool:
+        if name not in shell.lengths:
+            return name in words
+        has_other_value = name in shell.hashes and shell.hashes[name] != now.hashes.get(name)
+        return has_other_value or shell.lengths[name] != now.lengths.get(name)
 
-def missing_from(shell: Shell, own: Mapping[str, str]) -> list[str]:
-    """Return the run's variables that are not set now, with those that the sources name first."""
-    return [name for name in unlike_the_run(shell, own) if name not in own]
+    # The other public variables describe the user and the machine.
+    names = [n for n in shell.lengths | now.lengths if n == "TZ" or not _PUBLIC.fullmatch(n)]
+    return sorted(filter(differs, names), key=lambda name: name not in words)
 
 
 def _is_usable(shell: Shell, name: str, own: Mapping[str, str]) -> bool:

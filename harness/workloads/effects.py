@@ -31,6 +31,7 @@ from gong.history.analysis import NS_PER_S
 LOST: Final = "lost effect"
 DUPLICATE: Final = "duplicate effect"
 SURPLUS: Final = "surplus effect"
+OF_REFUSED: Final = "effect of a refused request"
 _ATTEMPTS_SHOWN: Final = 6
 _IDS_SHOWN: Final = 8
 _SURPLUS_MAX: Final = 50
@@ -105,9 +106,7 @@ class Effects:
         counts = self._count(history, initial or Counter())
         found = {
             DUPLICATE: [name for name in counts.attempts if counts.new[name] > 1],
-            "effect of a refused request": [
-                *filter(counts.new.get, counts.with_outcome(Outcome.FAILED))
-            ],
+            OF_REFUSED: [*filter(counts.new.get, counts.with_outcome(Outcome.FAILED))],
             LOST: counts.lost,
         }
         allowed = {"at least once": DUPLICATE, "at most once": LOST}

@@ -118,7 +118,7 @@ _BY_CASE = {
     },
     f"{_ALONE} faults=kill:back bug=True 'changes=known:lost write after pause'": {
         "known-after-any-fault": _wrong(
-            "run.known_failures", "(faults or not each.faults) and ", ""
+            "run.known_failures", "if faults or not each.faults:", "if True:"
         ),
     },
     "kind=adapter workload=secrets bug=True secrets=shell,shell2,shell3 writers=back.start": {

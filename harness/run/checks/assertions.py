@@ -9,6 +9,7 @@ from gong.harness.cluster.client_assertions import is_sdk_unknown
 from gong.harness.cluster.log_excerpt import WIDTH_MAX
 from gong.harness.formatting.plurals import count_of
 from gong.harness.run.checks.findings import UNLESS_FAILED, EndedRun, Finding, Level
+from gong.harness.run.declarations import patterns_in
 from gong.harness.run.result import FindingKind
 from gong.harness.timeline.faults import Fault
 from gong.history.analysis import NS_PER_S
@@ -35,8 +36,9 @@ def check_assertions(run: EndedRun) -> Iterator[Finding]:
             "gong cannot read the assertions of clients with this version of the Antithesis SDK",
         )
     faults = run.timeline.faults if broken else []
+    known = patterns_in(run.options.known_failures)
     for message, reports in broken.items():
-        excuses = {each: _excuse(each, run.options.known_failures, faults) for each in reports}
+        excuses = {each: _excuse(each, known, faults) for each in reports}
         if failed := [each for each in reports if excuses[each] is None]:
             yield Finding(
                 Level.FAILURE,
@@ -71,7 +73,7 @@ def _excuse(broken: Assertion, known: Sequence[str], faults: Sequence[Fault]) ->
         return "known failure"
     for fault in faults:
         is_active = fault.start <= broken.time <= fault.end + DELAY_MAX_S * NS_PER_S
-        if is_active and fault.excuses_crashes and broken.node in fault.nodes:
+        if is_active and fault.excuses_crashes and fault.has_effect and broken.node in fault.nodes:
             return f"during {fault.name}, when a server is allowed to stop"
     return None
 

@@ -90,6 +90,8 @@ class Finding:
     untested: str = ""
     time: int | None = None
     """See `Found` for both."""
+    since: int | None = None
+    """When a failure began, if it lasted. A fault that had ended long before does not explain it."""
     comes_first: bool = False
     """Whether it explains the other findings of its level, and so precedes them."""
 

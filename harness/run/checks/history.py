@@ -2,6 +2,7 @@
 
 import warnings
 from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import replace
 from functools import partial
 from typing import Any, Final
 
@@ -24,7 +25,7 @@ from gong.checker.models.built_in import is_built_in
 from gong.checker.models.by_name import BUILT_IN_NAMES
 from gong.checker.support.user_code import place_in_user_code
 from gong.checker.values import show
-from gong.checker.verdict import NotLinearizable
+from gong.checker.verdict import NotLinearizable, Statistics
 from gong.harness.errors import TooFewEffects, UserCodeError
 from gong.harness.planning.options import RunOptions
 from gong.harness.run.checks.findings import EndedRun, Finding, Level, findings
@@ -112,7 +113,8 @@ def check_run(
     )
     observed.has_broken_invariant = isinstance(found, Invalid)
     if found is not None and (isinstance(found, Invalid) or (model is None and by_model is None)):
-        verdict, guarantee = found, guarantee_of(invariants)
+        verdict = replace(found, statistics=Statistics.of(history.operations))
+        guarantee = guarantee_of(invariants)
     else:
         if by_model is None:
             verdict, guarantee = _check_with_model(workload, options, history, observed)
@@ -120,6 +122,7 @@ def check_run(
             verdict = with_faults(by_model, history, model_used(workload, history))
             guarantee = history.header.get("consistency") or "linearizable"
         if isinstance(found, Undecided):
+            observed.invariants_undecided = found.reason
             verdict = min(found, verdict, key=rank)
     is_violated = isinstance(verdict, NotLinearizable | Invalid)
     if mistake := find_mistake(

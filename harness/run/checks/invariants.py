@@ -101,7 +101,7 @@ def check_invariants(
     unconfirmed: list[str] = []
     held = {} if held is None else held
     for invariant in invariants:
-        name = _name_of(invariant)
+        name = name_of(invariant)
         try:
             findings = _call(invariant, name, history, deadline, memory_limit_mb)
         except UserCodeError as mistake:
@@ -144,7 +144,8 @@ def _account_for_wait(quiet: Quiet, tally: Tally) -> None:
         tally.summary.append(_waited(quiet))
 
 
-def _name_of(invariant: Invariant) -> str:
+def name_of(invariant: Invariant) -> str:
+    """Return the name by which results and known failures refer to an invariant."""
     return getattr(invariant, "__name__", type(invariant).__name__)
 
 
@@ -172,7 +173,7 @@ def first_look(history: History, invariants: Sequence[Invariant], *, load_size: 
     for invariant in invariants:
         # The mistake may be a result of the early look. Otherwise the check will report it.
         with suppress(UserCodeError):
-            name = _name_of(invariant)
+            name = name_of(invariant)
             for found in _call(invariant, name, history, deadline):
                 if isinstance(found, Violation):
                     complaints.add(

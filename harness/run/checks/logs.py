@@ -11,6 +11,7 @@ from gong.harness.cluster.log_findings import OF_COMMANDS, LogFinding, scan_logs
 from gong.harness.files.log_times import read_arrivals
 from gong.harness.formatting.plurals import times
 from gong.harness.run.checks.findings import EndedRun, Finding, Level, findings
+from gong.harness.run.declarations import declarations_in, patterns_in
 from gong.harness.run.result import FindingKind
 from gong.harness.stack.wiring import MIGRATE
 from gong.harness.timeline.faults import Fault
@@ -93,10 +94,11 @@ def log_findings(
 ) -> list[LogFinding]:
     """Return what the logs in this directory show, given the faults of the run.
 
-    A dead thread does not count if its report matches one of `known`, or if gong was stopping its server.
+    A dead thread does not count if its report matches a pattern in `known`, or if gong was stopping its server.
     If `errors_spread`, a fault may cause errors in any node and much later, but none before it.
     """
-    excusing = [fault for fault in faults if fault.excuses_crashes]
+    accepted = patterns_in(known)
+    excusing = [fault for fault in faults if fault.excuses_crashes and fault.has_effect]
     stopping = [fault for fault in faults if fault.declared.stops_gradually]
     first = faults[0] if faults and errors_spread else None
     arrivals = read_arrivals(logs) if excusing or stopping or first else {}
@@ -121,7 +123,8 @@ def log_findings(
 
     def counts(log: Path, offset: int, report: str) -> bool:
         is_stopping = offset >= (final_sizes or {}).get(log.name, inf)
-        is_known = any(re.search(each, report) for each in known)
+        is_known = any(re.search(each, report) for each in accepted)
         return not (is_stopping or active(stopping, log, offset) or is_known)
 
-    return scan_logs(logs, patterns, excuse, counts)
+    apart = [each.pattern for each in declarations_in(known) if each.pattern]
+    return scan_logs(logs, patterns, excuse, counts, apart=apart)

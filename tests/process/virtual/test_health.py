@@ -184,6 +184,7 @@ def test_a_fix_is_not_verified_without_the_data_or_the_variables(run):
     failed = run("ordinary", VIRTUAL, "--faults=power-cut", "--time-limit=5", FAST="1")
     assert failed["outcome"] == "failed"
     check = "--replay", failed["run"], "--search=1", "--jobs=1"
-    assert "this shell lacks: FAST." in run("ordinary", *check)["reason"]
+    assert "that failed in FAST." in run("ordinary", *check)["reason"]
+    assert "that failed in FAST." in run("ordinary", *check, FAST="")["reason"]
     assert run("ordinary", *check, "--own-environment")["outcome"] == "passed"
     assert "power-cut affected no data" in run("elsewhere", *check, FAST="1")["reason"]

@@ -354,3 +354,42 @@ def test_a_known_failure_passes_and_a_crash_at_the_stop_does_not(suite):
     assert "known failure: Lost write" in done.stdout.str()
     reports = [*suite.path.glob("gong-failures/*/report.html")]
     assert [each.read_text().count('class="verdict bad"') for each in reports] == [1, 1]
+
+
+@pytest.mark.skipif(pytest.version_tuple < (9,), reason="the fixture `subtests` needs pytest 9")
+def test_a_load_in_a_fixture_or_in_subtests_gets_the_right_verdict(suite):
+    suite.makepyfile(
+        """
+        import pytest
+        import gong
+        from adapter import System
+
+        def write_new_key(context):
+            return gong.Request("put", f"k{context.serial}", "v")
+
+        def read_all(keys):
+            return [gong.Request("get", key) for key in keys]
+
+        @pytest.fixture
+        def busy(system):
+            store = system(System)
+            with store.load(gong.Workload(write_new_key, model="kv", final=read_all), rate=50):
+                yield store
+
+        @pytest.mark.parametrize("loses_data", [False, True])
+        def test_fixture(busy, loses_data):
+            busy.kill()
+            if loses_data:
+                (busy.node().data / "store.db").unlink()
+            busy.start()
+
+        def test_subtests(system, subtests):
+            store = system(System)
+            for number in range(2):
+                with subtests.test(number=number):
+                    store.client().put("x", number)
+        """
+    )
+    done = suite.runpytest_subprocess(*PLUGIN, "--tb=short", timeout=TIMEOUT_S)
+    done.assert_outcomes(passed=3, errors=1)
+    done.stdout.fnmatch_lines(["*ERROR at teardown of test_fixture?True?*", "*Lost write*"])

@@ -13,7 +13,8 @@ from gong.harness.run.result import KnownFailure, RunResult
 from gong.harness.run.stored.directory import RunDirectory
 from gong.harness.search.tally import Tally
 from gong.history import Recorder
-from tests.support.harness.ended_runs import OPTIONS, observed
+from tests.support.harness import ended_runs
+from tests.support.harness.ended_runs import DEAD, OPTIONS, observed
 from tests.support.harness.prepared import result_of_run
 
 SYNC = "fault", "disk-error", {"fault": "sync-error"}, 1
@@ -26,11 +27,11 @@ GARBAGE = [("put", "c", 1), ("get", "c", 7)]
 FINE = [("put", "a", 1), SYNC, ("get", "a", 1)]
 
 
-def judged(out, steps, *known, model="kv", **seen):
+def judged(out, steps, *known, model="kv", nodes=1, **seen):
     """Each step is a fault, or an operation with its key and its value. "lost" gets no response."""
-    options = replace(OPTIONS, out=out, nemesis=(), known_failure=known)
+    options = replace(OPTIONS, out=out, nemesis=(), known_failure=known, replicas=nodes)
     run, ticks = RunDirectory.create(options), count(0, 1_000_000)
-    header = {"model": model, "nodes": 1, "nemesis": []}
+    header = {"model": model, "nodes": nodes, "nemesis": []}
     if model != "kv":
         header["consistency"] = "serializable" if "list" in model else "strong-serializable"
     with Recorder(run.history, lambda: next(ticks), header=header) as recorder:
@@ -70,7 +71,10 @@ def test_another_failure_does_not_call_a_history_with_a_known_violation_lineariz
         (LOST, "lost write after disk-sync-error", "passed"),
         (LOST, "stuck, lost write after kill,disk-error:n1", "passed"),
         ([*FINE, *GARBAGE], "violation after disk-error", "passed"),
-        ([*FINE, *STALE], "stale read after disk-error", "passed"),
+        ([*FINE, *STALE], "stale read after disk-error", "failed"),
+        ([STALE[0], SYNC, *STALE[1:]], "stale read after disk-error", "passed"),
+        ([*LOST, ("get", "a", 7)], "lost write after disk-error", "failed"),
+        ([*LOST, *STALE], 'lost write: on key "a"', "failed"),
         ([*LOST, HEAL, ("get", "a", 1)], "violation,stale read after disk-error", "failed"),
         (LOST, "lost write", "passed"),
         (LOST, 'lost write: on key "a" after disk-error', "passed"),
@@ -169,3 +173,28 @@ def test_a_search_lists_known_failures_and_goes_on():
     result = tally.result(None, {"first": "kept"})
     assert result.outcome == "passed"
     assert "stuck after kill on n1, in 2 runs\n               kept" in summary(result)
+
+
+def test_a_known_violation_does_not_hide_that_the_invariants_are_undecided(tmp_path):
+    result = judged(tmp_path, LOST, "lost write", invariants_undecided="it raised KeyError")
+    assert (result.outcome, result.reason) == ("undecided", "it raised KeyError")
+
+
+def test_a_system_that_is_known_to_get_stuck_is_said_to_lack_its_final_reads(tmp_path):
+    result = judged(tmp_path, FINE, "stuck", stuck="n1 is down")
+    assert result.outcome == "passed"
+    assert any("lost data may have gone unnoticed" in each for each in result.warnings)
+
+
+@pytest.mark.parametrize(
+    ("declaration", "log", "outcome"),
+    [
+        ("dead thread: IllegalState", DEAD * 2, "passed"),
+        ("dead thread: IllegalState", DEAD + DEAD.replace("IllegalState", "NullPointer"), "failed"),
+        ("replicate", DEAD, "passed"),
+        ("stuck", DEAD.replace("replicate", "stuck"), "failed"),
+    ],
+)
+def test_a_known_dead_thread_hides_no_other(tmp_path, declaration, log, outcome):
+    options = replace(OPTIONS, vary=True, known_failure=declaration)
+    assert ended_runs.judged(tmp_path, log=log, options=options)["outcome"] == outcome

@@ -1,6 +1,6 @@
 """The variables that a replay gets in another shell."""
 
-from gong.harness.virtual.shell import restored, shell_of
+from gong.harness.virtual.shell import restored, shell_of, unlike_the_run
 
 
 def test_a_missing_variable_keeps_its_size_but_gets_no_false_value():
@@ -27,3 +27,12 @@ def test_a_path_that_leads_to_another_version_is_kept(tmp_path):
     shell = shell_of({"PATH": str(old)}, [f"{old}/server"])
     assert restored(shell, {"PATH": f"{old}:{new}"}).variables == {"PATH": str(old)}
     assert restored(shell, {"PATH": f"{new}:{old}"}).variables == {"PATH": f"{new}:{old}"}
+
+
+def test_a_variable_with_another_value_of_the_same_length_is_noticed_unless_it_is_secret():
+    before = {"FAST": "1", "SAME": "x", "GONE": "x", "TZ": "UTC", "USER": "al", "API_TOKEN": "a"}
+    now = {"FAST": "0", "SAME": "x", "NEW": "x", "TZ": "CET", "USER": "bo", "API_TOKEN": "b"}
+    shell = shell_of(before, [])
+    assert unlike_the_run(shell, before) == []
+    assert unlike_the_run(shell, now) == ["FAST", "GONE", "TZ"]
+    assert "API_TOKEN" not in shell.hashes
