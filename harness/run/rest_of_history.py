@@ -145,7 +145,7 @@ class RestOfHistory:
         earlier, _ = self._check(_before(remaining, until), guarantee)
         if isinstance(earlier, NotLinearizable | Invalid) or guarantee != "linearizable":
             until = 0
-        evidence = {each.index for each in cited}
+        evidence = {each.index for each in cited if each.call_time <= culprit.call_time}
         unjudged = [e for e in remaining if end_of(e) >= until and e.index not in evidence]
         self.account.add(part, unjudged=unjudged)
 
