@@ -218,7 +218,7 @@ def _merged(given: Sequence[Sequence[Address]], found: Found) -> tuple[tuple[Add
     return tuple(tuple(dict.fromkeys(addresses)) for addresses in shards)
 
 
-def _parsed(name: str, addresses: str | Address | Sequence[str | Address]) -> list[Address]:
+def parse_addresses(name: str, addresses: str | Address | Sequence[str | Address]) -> list[Address]:
     """Parse the addresses of the argument `name`. Raises ValueError."""
     if isinstance(addresses, Address):
         return [addresses]
@@ -273,10 +273,10 @@ async def open_client(
         find_protocol(protocol or "multipaxos")
     except UnknownProtocol as unknown:
         raise ValueError(f"protocol: {unknown}") from None
-    given = [_parsed("replicas", replicas)] if replicas else [_parsed("shards", s) for s in shards]
+    given = [parse_addresses("replicas", replicas)] if replicas else [parse_addresses("shards", s) for s in shards]
     if not all(given):
         raise ValueError(f"shards: shard {given.index([])} has no address")
-    master = _parsed("master", [master])[0] if master else None
+    master = parse_addresses("master", [master])[0] if master else None
     random = random if random is not None else Random()
     trust = None if tls is None else Trust(tls)
     error = None

@@ -19,9 +19,9 @@ from gong.node.tls.credentials import Credentials, Files
 class Trust(Credentials):
     """The CA that a client trusts and the certificate that it presents, loaded from one file."""
 
-    def __init__(self, file: str | Path) -> None:
+    def __init__(self, file: str | Path | Files) -> None:
         """Load `file`: an optional client certificate and key, then the CA. Raises ConfigError."""
-        super().__init__(Files(Path(file)))
+        super().__init__(file if isinstance(file, Files) else Files(Path(file)))
         self._timeout = AttemptTimeout()
 
     async def handshake(self, stream: trio.SocketStream, cluster: str) -> trio.abc.Stream:

@@ -32,6 +32,12 @@ def member_addresses(members: object, me: int) -> dict[int, Address]:
     return addresses
 
 
+def check_timeout(timeout_s: object) -> None:
+    """Raise ConfigError unless this can be the time limit of a call."""
+    if not (isinstance(timeout_s, int | float) and timeout_s > 0):
+        raise ConfigError(f"timeout_s: expected a number above 0, found {timeout_s!r:.80}")
+
+
 def check_name(name: object) -> None:
     """Raise ConfigError unless this can be the name of a cluster."""
     if not isinstance(name, str) or not name or len(name.encode()) > NAME_BYTES_MAX:

@@ -4,7 +4,7 @@ Arguments are encoded in the caller's thread. As under Trio, a call therefore ha
 had when it began, even if another task then changes them.
 """
 
-from collections.abc import Callable
+from collections.abc import Awaitable, Callable
 from contextlib import AbstractAsyncContextManager, AbstractContextManager
 from functools import partial, wraps
 from typing import Any, Concatenate, Generic, ParamSpec, TypeVar
@@ -13,10 +13,20 @@ from gong.node.bridge import Blocking, Opening, Proxy, blocking_form
 from gong.node.bridge.proxies import for_caller
 from gong.node.bridge.thread import TrioThread
 from gong.node.outcomes import Indeterminate, Rejected
-from gong.node.replicated.member import Lead, Member, Methods
+from gong.node.replicated.calls import Calls
+from gong.node.replicated.member import Callee, Lead, Member, Methods
 
 P = ParamSpec("P")
 T = TypeVar("T")
+
+
+def bridged_methods(
+    calls: Calls, perform: Callable[..., Awaitable[bytes]], thread: TrioThread
+) -> dict[str, Any]:
+    """Return the attributes of a `Callee` for a proxy. `perform` may await only `thread`."""
+    methods = Methods(calls, perform)
+    vars(methods).update({name: for_caller(f, thread) for name, f in vars(methods).items()})
+    return {"object": methods, "call": for_caller(Callee(calls, perform).call, thread)}
 
 
 class _MemberProxy(Proxy):
@@ -30,11 +40,7 @@ class _MemberProxy(Proxy):
             )
             return outcome
 
-        local = Member(host, member.me)
-        local.object = Methods(host.calls, perform)
-        methods = Methods(host.calls, perform)
-        vars(methods).update({name: for_caller(f, thread) for name, f in vars(methods).items()})
-        vars(self).update(object=methods, call=for_caller(local.call, thread))
+        vars(self).update(bridged_methods(host.calls, perform, thread))
 
 
 class BlockingMember(_MemberProxy, Blocking, Generic[T]):

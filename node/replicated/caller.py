@@ -44,6 +44,13 @@ class Call:
     may_be_skipped: bool = False
     """Whether a snapshot, which may include this update, was installed after it was sent."""
 
+    def result(self) -> bytes:
+        """Return the encoded outcome of a call that is done, or raise the reason why it has none."""
+        if isinstance(self.outcome, Exception):
+            raise self.outcome
+        assert self.outcome is not None
+        return self.outcome
+
 
 class Caller:
     """The calls in progress. Each belongs to a waiting task, which bounds their number."""
@@ -58,7 +65,7 @@ class Caller:
         self.has_space: Callable[[], bool] = lambda: True
         self._nonce = self._new_nonce()
         self._session: ClientId | None = None
-        self._is_set_up = False
+        self.is_set_up = False
         """Whether the object exists, with all the attributes that this member's class expects."""
         self._unsent: OrderedDict[Call, None] = OrderedDict()
         self._sent: OrderedDict[RequestNumber, Call] = OrderedDict()
@@ -154,7 +161,7 @@ class Caller:
     def _replace_session(self) -> None:
         """Move the updates of an evicted session to a new one, if they were certainly not executed."""
         for call in reversed(list(self._sent.values())):
-            if call.may_be_skipped or not self._is_set_up:
+            if call.may_be_skipped or not self.is_set_up:
                 self._finish(call, _unknown("the other members have forgotten its session"))
             else:
                 self.withdraw(call)
@@ -168,13 +175,13 @@ class Caller:
         """Send what can be sent now."""
         if self._post is None or self._session is None:
             return
-        if not self._is_set_up:
+        if not self.is_set_up:
             if self._sent:
                 return
             if (body := self._state.missing(self._initial)) is not None:
                 self._send(Call(body, is_read=False, on_done=lambda: None))
                 return
-            self._is_set_up = True
+            self.is_set_up = True
         while self._unsent and self._has_room():
             self._send(self._unsent.popitem(last=False)[0])
         if self._reads and not self._covered:

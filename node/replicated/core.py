@@ -80,8 +80,11 @@ class _Leadership(Leadership):
             for peer in self._recipients():
                 outbox.send(peer, commit)
         super().do_pending_work(more_comes=more_comes)
-        for query in outbox.reads:
-            if query.body:  # it names the follower that has asked
+        confirmed, outbox.reads = outbox.reads, []
+        for query in confirmed:
+            if not query.body.isdigit():  # the member's own query, or a client's encoded call
+                outbox.reads.append(query)
+            else:  # it names the follower that has asked
                 outbox.send(int(query.body), Confirmed(query.client, query.number, chosen_upto))
 
 
@@ -137,8 +140,8 @@ class ObjectCore(MultiPaxos):
             self.outbox.send(self.leader, message)
 
     def _on_query(self, query: Query) -> None:
-        if self.leadership is not None:
-            self.leadership.on_query(query)
+        if self.leadership is not None or query.body:  # only a leader reads for a client
+            super()._on_query(query)
             return
         if query != self._query:
             self._query, self._query_slot = query, None
@@ -178,6 +181,6 @@ PARTS: Final = replace(
     core=ObjectCore,
     messages={**MULTIPAXOS.messages, 59: Busy, 60: Forward, 61: Commit, 62: Confirm, 63: Confirmed},
     filling=replace(MULTIPAXOS.filling, lost=(*MULTIPAXOS.filling.lost, Forward)),
-    starting_over="read the data through a method, and pass it to a new object in new directories",
+    starting_over="take a backup, and pass it to the members of a new cluster as `restore`",
 )
 PROTOCOL: Final = Protocol(name="object", replica="gong.node.replicated.core:PARTS")

@@ -70,6 +70,16 @@ class Host:
         self.executions: Final = trio.lowlevel.ParkingLot()
         self.elections: Final = trio.lowlevel.ParkingLot()
 
+    @property
+    def replica(self) -> Replica | None:
+        """The member's replica, once it has started."""
+        return self._replica
+
+    @property
+    def is_set_up(self) -> bool:
+        """Whether the object exists, with all the attributes that this member's class expects."""
+        return self._caller.is_set_up
+
     def make_core(self, **named: Any) -> ObjectCore:  # noqa: ANN401 - what cores are made of
         """Create the replica's core."""
         self._core = ObjectCore(**named)
@@ -114,23 +124,28 @@ class Host:
     async def perform(self, body: bytes, *, is_read: bool) -> bytes:
         """Return the outcome of an encoded call. Raises Rejected, Indeterminate or Diverged."""
         await trio.lowlevel.checkpoint_if_cancelled()
+        done = trio.Event()
+        call = Call(body, is_read, done.set)
         try:
-            self.check_is_usable()
+            self.start(call)
+            await done.wait()
         except (Rejected, Diverged):
             await trio.lowlevel.checkpoint()  # a loop that retries must not starve the replica
             raise
-        done = trio.Event()
-        call = Call(body, is_read, done.set, deadline=trio.current_time() + self._timeout_s)
-        try:
-            self._caller.submit(call)
-            await done.wait()
         except BaseException:
-            self._caller.withdraw(call)
+            self.withdraw(call)
             raise
-        if isinstance(call.outcome, Exception):
-            raise call.outcome
-        assert call.outcome is not None
-        return call.outcome
+        return call.result()
+
+    def start(self, call: Call) -> None:
+        """Start a call without waiting for it. Raises Rejected or Diverged."""
+        self.check_is_usable()
+        call.deadline = trio.current_time() + self._timeout_s
+        self._caller.submit(call)
+
+    def withdraw(self, call: Call) -> None:
+        """Forget a call. An update that was sent may still be executed."""
+        self._caller.withdraw(call)
 
     async def run(self) -> None:
         """Do the periodic work until cancelled. One timer is much cheaper than one for each call."""

@@ -12,7 +12,7 @@ from gong.node.replicated.state import ObjectState
 from gong.node.state_machine.sessions import SessionedStateMachine, Told
 from gong.node.state_machine.snapshot import Capture, State
 from gong.node.types import ClientId, Command, Configuration, Query, RequestNumber
-from gong.node.wire.messages import Executed
+from gong.node.wire.messages import FRAME_BYTES_MAX, Executed
 
 _T = TypeVar("_T")
 
@@ -20,7 +20,10 @@ CHECKPOINT: Final = Command(ClientId(0), RequestNumber(1), RequestNumber(0), b""
 """No session has this name, so the command changes nothing."""
 
 SESSIONS_MAX: Final = 256
-"""Each start of a member opens a session. The members must agree on this limit."""
+"""Each start of a member or a client opens a session. The members must agree on this limit."""
+
+OUTCOME_BYTES_MAX: Final = FRAME_BYTES_MAX - 1024
+"""A longer outcome does not fit into a response, so a client gets an empty one instead."""
 
 
 class Observer(Protocol):
@@ -40,7 +43,6 @@ class ObjectMachine(SessionedStateMachine):
     """The state machine of one member."""
 
     compared_behind: ClassVar[Command | None] = CHECKPOINT
-    why_private = "this cluster replicates a Python object, which only its members can call"
 
     def __init__(self, state: ObjectState, observer: Observer) -> None:
         super().__init__(state, sessions_max=SESSIONS_MAX)
@@ -75,14 +77,21 @@ class ObjectMachine(SessionedStateMachine):
         name: int | None = None,
     ) -> None:
         """Execute the next slot. Raises ClassMismatch or NotEncodable."""
+
+        def tell_both(answer: Told) -> None:
+            self._observer.on_answer(answer)
+            tell(_for_client(answer) if type(answer) is Executed else answer)
+
         execute = super().execute_and_tell
-        self._unless_failed(execute, slot, commands, self._observer.on_answer, configuration, name)
+        self._unless_failed(execute, slot, commands, tell_both, configuration, name)
         if CHECKPOINT in commands and self.is_recent(slot) and self.may_capture():
             self._checkpoint, self._digest = slot, self._unless_failed(self._inner.digest)
         self.on_executed()
 
     def read(self, query: Query) -> Executed:
-        """Let the member perform the reads that have waited for this query."""
+        """Perform a client's read, or let the member perform those that waited for this query."""
+        if query.body:
+            return _for_client(self._unless_failed(super().read, query))
         self._unless_failed(self._observer.on_confirmed, query)
         return Executed(query.client, query.number, b"")
 
@@ -112,3 +121,9 @@ class ObjectMachine(SessionedStateMachine):
         super().restore(state)
         self._observer.on_restored()
         self.on_executed()
+
+
+def _for_client(answer: Executed) -> Executed:
+    if len(answer.body) <= OUTCOME_BYTES_MAX:
+        return answer
+    return Executed(answer.client, answer.number, b"")

@@ -53,25 +53,12 @@ def _method(
     return method
 
 
-class Member:
-    """One member of a replicated object. Use `open_replicated` to create it."""
+class Callee:
+    """The ways to call the object, which members and clients have in common."""
 
-    def __init__(self, host: Host, me: int) -> None:
-        self._host = host
-        self.me = me
-        """The id of this member."""
-        self.object = Methods(host.calls, host.perform)
+    def __init__(self, calls: Calls, perform: Callable[..., Awaitable[bytes]]) -> None:
+        self.object = Methods(calls, perform)
         """The shared object: `await replica.object.METHOD(…)` calls one of its public methods."""
-
-    @property
-    def leader(self) -> int | None:
-        """The id of the member that this one believes to lead, or None during an election."""
-        return self._host.leader
-
-    @property
-    def version(self) -> int:
-        """The number of updates that this member has executed since the object was created."""
-        return self._host.state.version
 
     async def call(self, method: str, /, *arguments: Any, **named: Any) -> Any:  # noqa: ANN401
         """Call the method with this name.
@@ -84,6 +71,26 @@ class Member:
         """
         function = vars(self.object).get(method) or self.object.__getattr__(method)
         return await function(*arguments, **named)
+
+
+class Member(Callee):
+    """One member of a replicated object. Use `open_replicated` to create it."""
+
+    def __init__(self, host: Host, me: int) -> None:
+        super().__init__(host.calls, host.perform)
+        self._host = host
+        self.me = me
+        """The id of this member."""
+
+    @property
+    def leader(self) -> int | None:
+        """The id of the member that this one believes to lead, or None during an election."""
+        return self._host.leader
+
+    @property
+    def version(self) -> int:
+        """The number of updates that this member has executed since the object was created."""
+        return self._host.state.version
 
     async def changed(self, after: int | None = None) -> int:
         """Wait until `version` exceeds `after`, by default its current value, and return it."""

@@ -12,7 +12,7 @@ import msgspec
 import trio
 
 from gong.node.config import ClusterConfig, ReplicaConfig, timing_problem
-from gong.node.embedded.arguments import check_name, member_addresses
+from gong.node.embedded.arguments import check_name, check_timeout, member_addresses
 from gong.node.errors import ClassMismatch, ConfigError, Diverged, NodeError, NotEncodable
 from gong.node.outcomes import Rejected
 from gong.node.protocols.registry import OBJECT_PROTOCOL
@@ -20,6 +20,7 @@ from gong.node.replicated.bridged import bridged_member
 from gong.node.replicated.calls import CREATE, Calls
 from gong.node.replicated.host import NOT_DETERMINISTIC, Host
 from gong.node.replicated.member import Member
+from gong.node.replicated.outside import screen
 from gong.node.replicated.replay import OutcomesFile, ReplayMismatch
 from gong.node.replicated.values import encode
 from gong.node.runtime.bootstrap.founding import find_identity
@@ -93,6 +94,7 @@ async def open_replicated(
     _check(config, timeout_s)
     calls, random = Calls(kind, types), Random()  # system-seeded, so that incarnations differ
     host = Host(calls, _initial(calls), random, timing, timeout_s)
+    host.machine.screen = partial(screen, host)
     running = _Running(host, config, ReplicaId(me), random, joins=join)
     error = None
     with bare_errors(NodeError, MemoryError):
@@ -230,8 +232,7 @@ def _checked(name: str, value: object, kind: type[msgspec.Struct]) -> Any:  # no
 
 
 def _check(config: ClusterConfig, timeout_s: object) -> None:
-    if not (isinstance(timeout_s, int | float) and timeout_s > 0):
-        raise ConfigError(f"timeout_s: expected a number above 0, found {timeout_s!r:.80}")
+    check_timeout(timeout_s)
     if (problem := timing_problem(config.timing)) is not None:
         raise ConfigError(problem)
     if config.tls is not None and config.tls.clients != "certificate":

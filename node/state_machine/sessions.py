@@ -36,7 +36,7 @@ from gong.node.state_machine.snapshot import (
     write,
 )
 from gong.node.types import OPEN_SESSION, ClientId, Command, Configuration, Query, RequestNumber
-from gong.node.wire.messages import Executed, Expired, Failed, Opened
+from gong.node.wire.messages import Answer, Executed, Expired, Failed, Opened, Request
 
 _ASKED_TWICE = sometimes("a repeated request is answered from its session")
 _NO_SESSION = sometimes("a request names an unknown session")
@@ -86,8 +86,10 @@ class SessionedStateMachine:
     """The command to execute before replicas can compare states; None if any slot will do."""
     point_unit: ClassVar[str] = "slot"
     """What the numbers that `point` returns count."""
-    why_private: ClassVar[str] = ""
-    """The reason why clients may neither use nor copy the application, if there is one."""
+    screen: Callable[[Request | Query], Answer | None] | None = None
+    """Set for an application without keys. It returns the response to a client's request that must
+    not reach the core, or else None.
+    """
 
     def __init__(
         self,

@@ -45,6 +45,7 @@ if TYPE_CHECKING:
         Rejected as Rejected,
         open_client as open_client,
     )
+    from gong.clients.replicated import connect_replicated as connect_replicated
     from gong.harness.adapters import (
         ContainerImage as ContainerImage,
         Node as Node,
@@ -115,6 +116,7 @@ else:
             "VerdictKind assert_consistent assert_linearizable check find_model model_of",
             "methods": "read_only",
             "clients": "Client ClientError Indeterminate Rejected open_client",
+            "clients.replicated": "connect_replicated",
             "harness.simulation.programs": "Simulation simulate",
             "harness.adapters": "ContainerImage Node System",
             "harness.adapters.database": "Database",

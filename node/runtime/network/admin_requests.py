@@ -16,6 +16,7 @@ from typing import Final
 import trio
 
 from gong.node.config import ClusterConfig
+from gong.node.errors import NotEncodable
 from gong.node.runtime.comparison import Comparison
 from gong.node.runtime.network.peers import Peers
 from gong.node.state_machine.sessions import SessionedStateMachine
@@ -151,9 +152,12 @@ class Inquiries:
     def _copy(self, part: int, connection: object) -> CopyReply:
         if part == 0:
             self._copies.pop(connection, None)
-            if problem := self._machine.why_private or self._make_room():
+            if problem := self._make_room():
                 return CopyReply(0, b"", b"", problem)
-            self._copies[connection] = Copy(self._machine)
+            try:
+                self._copies[connection] = Copy(self._machine)
+            except NotEncodable as error:
+                return CopyReply(0, b"", b"", str(error))
         copy = self._copies.get(connection)
         if copy is None:
             return CopyReply(

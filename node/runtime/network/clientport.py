@@ -30,6 +30,7 @@ from gong.node.runtime.network.replies import ClientConnection, Replies
 from gong.node.runtime.network.screening import Screen
 from gong.node.runtime.ticker import clock_ns
 from gong.node.settings import Limits
+from gong.node.shards import WRONG_SHARD
 from gong.node.tls.credentials import Credentials
 from gong.node.types import (
     Address,
@@ -45,6 +46,7 @@ from gong.node.wire.messages import (
     AddRequest,
     Affiliation,
     AllowMisplaced,
+    Answer,
     ChangeReply,
     CheckRequest,
     ClusterRequest,
@@ -57,7 +59,6 @@ from gong.node.wire.messages import (
     Request,
     StatusReply,
     StatusRequest,
-    TooLarge,
     TransferReply,
     TransferRequest,
     leads_not,
@@ -79,7 +80,8 @@ also cost time that other clients need. gong's clients wait as long before they 
 TRANSFER_EVERY_S: Final = 30.0
 """The minimum interval between leadership transfers that a full disk causes."""
 
-Refusal = Overloaded | TooLarge | NotExecuted
+Refusal = Answer
+"""A response that the port gives itself, without the core."""
 
 
 class ClientPort:
@@ -218,9 +220,12 @@ class ClientPort:
         return None
 
     def _refuse(self, connection: ClientConnection, refusal: Refusal) -> None:
-        is_full = isinstance(refusal, Overloaded) and refusal.reason.startswith(NO_SPACE)
-        why = "WrongShard" if isinstance(refusal, NotExecuted) else type(refusal).__name__
-        self._counters.refused_requests["NoSpace" if is_full else why] += 1
+        why = type(refusal).__name__
+        if isinstance(refusal, Overloaded) and refusal.reason.startswith(NO_SPACE):
+            why = "NoSpace"
+        elif isinstance(refusal, NotExecuted) and refusal.reason.startswith(WRONG_SHARD):
+            why = "WrongShard"
+        self._counters.refused_requests[why] += 1
         connection.post(refusal)
         connection.was_refused = True
 
@@ -249,9 +254,11 @@ class ClientPort:
         """Return the refusal of a request, if any, and the size of the request and its response."""
         client, number, size = request.client, request.number, len(request.body)
         response_bytes = 0
-        if (screen := self.screen) is not None:
-            if screen.refusal:
-                raise WireError(screen.refusal)
+        screen = self.screen
+        if screen is not None and screen.own is not None:
+            if (response := screen.own(request)) is not None:
+                return response, 0
+        elif screen is not None:
             operation = screen.operation_of(request)
             if (reason := screen.misdirection(operation)) and not connection.allows_misplaced:
                 return NotExecuted(client, number, reason, None, None), 0

@@ -21,7 +21,8 @@ class Screen:
     ) -> None:
         self._shard = config.replica(replica).shard
         self._shards = len(config.shards)
-        self.refusal = machine.why_private
+        self.own = machine.screen
+        """The application's own screen, which replaces the methods below."""
         self._operation_in = machine.operation_in
         self._application = cast("KeyedStateMachine", machine.application)
 
