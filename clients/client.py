@@ -273,7 +273,11 @@ async def open_client(
         find_protocol(protocol or "multipaxos")
     except UnknownProtocol as unknown:
         raise ValueError(f"protocol: {unknown}") from None
-    given = [parse_addresses("replicas", replicas)] if replicas else [parse_addresses("shards", s) for s in shards]
+    given = (
+        [parse_addresses("replicas", replicas)]
+        if replicas
+        else [parse_addresses("shards", s) for s in shards]
+    )
     if not all(given):
         raise ValueError(f"shards: shard {given.index([])} has no address")
     master = parse_addresses("master", [master])[0] if master else None

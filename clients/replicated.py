@@ -170,11 +170,12 @@ async def connect_replicated(
 def _trust(tls: object) -> Trust | None:
     if tls is None:
         return None
+    # The files are read again for each connection, and the application may change its directory.
     if isinstance(tls, str | Path):
-        return Trust(tls)
+        return Trust(Path(tls).absolute())
     if not isinstance(tls, Tls):
         raise ConfigError(
             f"tls: expected a gong.node.replicated.Tls or a PEM file, found {tls!r:.80}"
         )
-    key, authority = (None if name is None else Path(name) for name in (tls.key, tls.authority))
-    return Trust(Files(Path(tls.certificate), key, authority))
+    key, authority = (Path(name).absolute() if name else None for name in (tls.key, tls.authority))
+    return Trust(Files(Path(tls.certificate).absolute(), key, authority))

@@ -118,6 +118,8 @@ class ClusterConfig(msgspec.Struct, frozen=True, kw_only=True):
     """Per-link delays that override `timing.delay_ms`."""
     tls: Tls | None = None
     """None means that connections are not encrypted."""
+    initial_state: str = ""
+    """While a cluster may be founded with data: a name for that data, on which founders must agree."""
 
     @property
     def rules(self) -> Protocol:

@@ -3,7 +3,6 @@
 discovery          finds the replicas of a running cluster; start reading here
 cluster_status     collects the status of every replica
 compare_replicas   checks that all replicas have the same state
-backup_file        writes, verifies and reads a backup
 shard_copy         copies the state of a running shard, for a backup
 restore            loads a backup into a new cluster
 

@@ -11,7 +11,6 @@ from gong.clients.admin.discovery import ANSWER_TIMEOUT_S, Contact, status_of
 from gong.clients.admin.errors import AdminError
 from gong.clients.connection import CannotConnect, Distrust
 from gong.clients.conversation import converse
-from gong.node.config import ClusterConfig
 from gong.node.protocols import PROTOCOLS
 from gong.node.types import LOST_DISK, Address, ReplicaId, ReplicaInfo, Role, majority
 from gong.node.wire.messages import (
@@ -195,14 +194,16 @@ def with_cause(error: str, problem: str) -> str:
     return f"{problem} (last error: {error})" if problem else error
 
 
-async def check_is_lost(cluster: ClusterConfig) -> None:
+async def check_is_lost(shards: Iterable[Sequence[ReplicaInfo]]) -> None:
     """Raise AdminError if a shard has a leader, or has enough running replicas to elect one."""
-    for shard in range(len(cluster.shards)):
-        group = cluster.group(shard)
+    for group in shards:
         heard: list[StatusReply] = []
         for member in group:
             with suppress(CannotConnect):
-                heard.append(await status_of(Address.parse(member.client_address)))
+                status = await status_of(Address.parse(member.client_address))
+                # One that was restarted with an empty directory cannot help to elect a leader.
+                if _can_vote(status) or status.change.startswith(LOADING):
+                    heard.append(status)
         why = next((f"replica {s.replica} leads" for s in heard if s.role == Role.LEADER.value), "")
         if not why and 2 * len(heard) > len(group):
             why = f"{len(heard)} of {len(group)} replicas are running"

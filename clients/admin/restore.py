@@ -8,10 +8,10 @@ from typing import Final
 import trio
 
 from gong.clients import ClientError, KvClient, open_client
-from gong.clients.admin.backup_file import Pair, pairs
 from gong.clients.admin.discovery import Found, client_of
 from gong.clients.admin.errors import AdminError
 from gong.clients.admin.shard_copy import copying
+from gong.node.backup_file import Pair, pairs
 
 _PUTS_AT_ONCE: Final = 64
 _PUT_CHARACTERS_MAX: Final = 64 * 1024

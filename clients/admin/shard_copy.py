@@ -6,8 +6,8 @@ A leader that answers a query has executed every write that was acknowledged ear
 leaderless protocol, this holds for any replica. A copy that starts later contains those writes.
 """
 
-from collections.abc import AsyncIterator, Sequence
-from contextlib import AsyncExitStack, asynccontextmanager
+from collections.abc import AsyncGenerator, AsyncIterator, Sequence
+from contextlib import AsyncExitStack, aclosing, asynccontextmanager
 from dataclasses import dataclass
 from hashlib import sha256
 from random import Random
@@ -15,9 +15,9 @@ from typing import Final
 
 import trio
 
-from gong.clients.admin.backup_file import Pair
 from gong.clients.connection import CannotConnect
 from gong.clients.conversation import Conversation, Refused, converse
+from gong.node.backup_file import Pair
 from gong.node.errors import WireError
 from gong.node.state_machine.kv import KeyValueStore
 from gong.node.types import Address, ClientId, Query, ReplicaInfo, RequestNumber, Role
@@ -25,6 +25,7 @@ from gong.node.wire.messages import (
     CopyReply,
     CopyRequest,
     Executed,
+    NotExecuted,
     StatusReply,
     StatusRequest,
     leads_not,
@@ -46,17 +47,24 @@ class ShardCopy:
 
     async def pieces(self) -> AsyncIterator[Sequence[Pair]]:
         """Yield keys and values in batches. Raises CannotConnect if the transfer fails."""
-        store, digest = KeyValueStore(), sha256()
+        store = KeyValueStore()
+        async with aclosing(self.encoded()) as pieces:
+            async for piece in pieces:
+                try:
+                    found = [pair for part in store.decode([piece]) for pair in part.values.items()]
+                except WireError as error:
+                    raise CannotConnect(
+                        f"this cluster is not a key-value store: {error}"
+                    ) from error
+                yield found
+
+    async def encoded(self) -> AsyncGenerator[bytes]:
+        """Yield the pieces as the application has encoded them. Raises CannotConnect."""
+        digest = sha256()
         reply, part = self._first, 0
         while not reply.digest:
             digest.update(reply.piece)
-            try:
-                found = [
-                    pair for part in store.decode([reply.piece]) for pair in part.values.items()
-                ]
-            except WireError as error:
-                raise CannotConnect(f"this cluster is not a key-value store: {error}") from error
-            yield found
+            yield reply.piece
             part += 1
             reply = await _part(self._replica, part)
         if digest.digest() != reply.digest:
@@ -113,6 +121,8 @@ async def _copy_of(replica: Conversation, before: StatusReply) -> ShardCopy:
     question = Query(ClientId(Random().getrandbits(62)), RequestNumber(1), b"")
     answer = await replica.ask(question, object)
     after = await replica.ask(StatusRequest(), StatusReply)
+    if isinstance(answer, NotExecuted) and _leadership(before) == _leadership(after):
+        raise CannotConnect(f"replica {before.replica} cannot copy its state: {answer.reason}")
     if not isinstance(answer, Executed) or _leadership(before) != _leadership(after):
         raise CannotConnect(f"replica {before.replica} is no longer the leader")
     try:

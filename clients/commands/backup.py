@@ -7,13 +7,13 @@ import json
 from collections.abc import Awaitable, Callable, Iterator, Sequence
 from contextlib import AsyncExitStack, contextmanager
 from dataclasses import replace
+from functools import partial
 from pathlib import Path
 from typing import Final
 
 import click
 import trio
 
-from gong.clients.admin.backup_file import Description, Writer, check
 from gong.clients.admin.cluster_status import check_is_lost, diagnose, with_cause
 from gong.clients.admin.discovery import Contact, Found
 from gong.clients.admin.restore import NotRestored, check_is_new, holds, put_all
@@ -22,11 +22,15 @@ from gong.clients.commands.cluster_options import admin_options, options_of, sha
 from gong.clients.connection import CannotConnect
 from gong.command_line import ExitCode
 from gong.input_errors import InputError, as_input_error
+from gong.node.backup_file import Description, Writer, check
 from gong.node.config import load_config
 from gong.node.errors import ConfigError, NodeError
-from gong.node.rescue import state_on_disk
+from gong.node.object_backup import ObjectBackup, snapshot_of, write_object
+from gong.node.protocols.registry import OBJECT_PROTOCOL
+from gong.node.rescue import object_on_disk, state_on_disk
 from gong.node.types import Address, ReplicaId
 
+_RETRY_S: Final = 0.2
 _FILE: Final = click.argument("file", type=click.Path(path_type=Path, dir_okay=False))
 _OVERWRITE: Final = click.option("--overwrite", is_flag=True, help="Replace FILE if it exists.")
 
@@ -37,7 +41,7 @@ _OVERWRITE: Final = click.option("--overwrite", is_flag=True, help="Replace FILE
 @admin_options
 @click.pass_context
 def backup(context: click.Context, file: Path, *, overwrite: bool) -> ExitCode:
-    """Save all keys of a running cluster to FILE.
+    """Save all keys of a running cluster, or its replicated object, to FILE.
 
     The backup contains every write that was acknowledged before the command started. The cluster
     keeps serving requests meanwhile.
@@ -48,6 +52,9 @@ def backup(context: click.Context, file: Path, *, overwrite: bool) -> ExitCode:
     async def take() -> ExitCode:
         with _writing(file, overwrites=overwrite) as writer:
             found = await _named(await contact.find())
+            if found.protocol == OBJECT_PROTOCOL:
+                _finish_object(file, writer, await _copy_object(found, options.timeout_s))
+                return ExitCode.VALID
             writer.begin(cluster=found.cluster, protocol=found.protocol, shards=len(found.shards))
             # Start every copy before reading any, so that they are as close in time as possible.
             async with AsyncExitStack() as copies:
@@ -67,6 +74,21 @@ def backup(context: click.Context, file: Path, *, overwrite: bool) -> ExitCode:
     return _run(take, contact)
 
 
+async def _copy_object(found: Found, timeout_s: float) -> ObjectBackup:
+    """Copy an object from its leader, and start again if that fails midway."""
+    deadline = trio.current_time() + timeout_s
+    while True:
+        try:
+            left_s = max(deadline - trio.current_time(), _RETRY_S)
+            async with copying(found.shards[0].replicas, timeout_s=left_s) as copy:
+                pieces = [piece async for piece in copy.encoded()]
+            return ObjectBackup(found.cluster, copy.slot, snapshot_of(copy.slot, pieces))
+        except CannotConnect:
+            if trio.current_time() + _RETRY_S >= deadline:
+                raise
+        await trio.sleep(_RETRY_S)
+
+
 @click.command("describe", epilog="Example: gong admin describe monday.gong")
 @_FILE
 @click.option("--json", "as_json", is_flag=True, help="Print one JSON object.")
@@ -81,16 +103,16 @@ def describe(file: Path, *, as_json: bool) -> ExitCode:
 
 
 def _to_json(description: Description) -> dict[str, object]:
-    header = description.header
+    header, has_keys = description.header, not description.is_of_object
     return {
         "cluster": header.cluster,
         "protocol": header.protocol,
         "created": header.made,
         "format_version": header.version,
         "bytes": description.size_bytes,
-        "keys": description.end.keys,
+        "keys": description.end.keys if has_keys else None,
         "shards": [
-            {"shard": shard.shard, "slot": shard.slot, "keys": keys}
+            {"shard": shard.shard, "slot": shard.slot, "keys": keys if has_keys else None}
             for shard, keys in description.shards
         ],
         "sha256": description.end.sha256,
@@ -99,17 +121,19 @@ def _to_json(description: Description) -> dict[str, object]:
 
 def _to_lines(description: Description) -> list[str]:
     header = description.header
+    contents = [("keys", str(description.end.keys))]
+    for shard, keys in description.shards:
+        state = f"the state after slot {shard.slot}"
+        contents.append((f"shard {shard.shard}", f"{_keys(keys)}, {state}"))
+        if description.is_of_object:
+            contents = [("object", state)]
     rows = [
         ("cluster", header.cluster),
         ("protocol", header.protocol),
         ("created", header.made),
         ("format", f"version {header.version}"),
         ("size", f"{description.size_bytes} bytes"),
-        ("keys", str(description.end.keys)),
-        *(
-            (f"shard {shard.shard}", f"{_keys(keys)}, the state after slot {shard.slot}")
-            for shard, keys in description.shards
-        ),
+        *contents,
         ("sha256", f"{description.end.sha256} (verified)"),
     ]
     return [f"{name:<9} {text if text.isprintable() else repr(text)}" for name, text in rows]
@@ -132,8 +156,13 @@ def restore(context: click.Context, file: Path, *, continues: bool) -> ExitCode:
     the command reads all keys back and compares them with FILE.
     """
     options = options_of(context)
-    contact = options.contact()
     description = check(file)
+    if description.is_of_object:
+        raise InputError(
+            f"{file}: is a backup of a replicated object; start the members of a new cluster with"
+            f" gong.open_replicated(…, restore={str(file)!r})"
+        )
+    contact = options.contact()
 
     async def put_back() -> ExitCode:
         try:
@@ -163,7 +192,13 @@ def restore(context: click.Context, file: Path, *, continues: bool) -> ExitCode:
     "--config",
     type=click.Path(path_type=Path),
     metavar="FILE",
-    help="The configuration file of the cluster.  [required]",
+    help="The configuration file of a key-value store.",
+)
+@click.option(
+    "--directory",
+    type=click.Path(path_type=Path),
+    metavar="DIR",
+    help="For a replicated object, instead of --config: the `directory` of the member.",
 )
 @click.option(
     "--id",
@@ -175,7 +210,12 @@ def restore(context: click.Context, file: Path, *, continues: bool) -> ExitCode:
 )
 @click.pass_context
 def rescue(
-    context: click.Context, file: Path, replicas: Sequence[int], *, overwrite: bool
+    context: click.Context,
+    file: Path,
+    directory: Path | None,
+    replicas: Sequence[int],
+    *,
+    overwrite: bool,
 ) -> ExitCode:
     """Make a backup from the disk of a stopped replica.
 
@@ -184,8 +224,18 @@ def rescue(
     """
     # With TLS, running replicas respond only to a client that has certificates.
     config = options_of(context).config
+    if directory is not None:
+        if config is not None:
+            raise InputError("--config and --directory cannot be combined; pass one of them")
+        if len(replicas) != 1:
+            raise InputError("--id: pass exactly one replica")
+        member = ReplicaId(replicas[0])
+        return _run(partial(_rescue_object, file, directory, member, overwrite=overwrite))
     if config is None:
-        raise InputError("--config is missing; pass the configuration file of the cluster")
+        raise InputError(
+            "--config is missing; pass the configuration file of the cluster, or --directory for"
+            " a replicated object"
+        )
     with as_input_error(ConfigError):
         cluster = load_config(config)
     with as_input_error(ConfigError, where="--id"):
@@ -199,7 +249,7 @@ def rescue(
         )
 
     async def take() -> ExitCode:
-        await check_is_lost(cluster)
+        await check_is_lost(map(cluster.group, range(len(cluster.shards))))
         with _writing(file, overwrites=overwrite) as writer:
             writer.begin(
                 cluster=cluster.cluster, protocol=cluster.protocol, shards=len(cluster.shards)
@@ -211,10 +261,29 @@ def rescue(
                 writer.begin_shard(shard, slot)
                 for some in pieces:
                     writer.add(some)
+            if not writer.keys:
+                raise _Broken(f"the data directory holds no key, so {file} was not written")
             _finish(file, writer, slots)
         return ExitCode.VALID
 
     return _run(take)
+
+
+async def _rescue_object(
+    file: Path, directory: Path, member: ReplicaId, *, overwrite: bool
+) -> ExitCode:
+    with _writing(file, overwrites=overwrite) as writer:
+        backup, members = object_on_disk(directory, member)
+        await check_is_lost([members])
+        if backup is None:
+            raise _Broken(f"member {member} never received the object, so {file} was not written")
+        _finish_object(file, writer, backup)
+    return ExitCode.VALID
+
+
+def _finish_object(file: Path, writer: Writer, backup: ObjectBackup) -> None:
+    write_object(writer, backup)
+    click.echo(f"{file}: the object of cluster {backup.cluster!r} after slot {backup.slot}")
 
 
 async def _named(found: Found) -> Found:
@@ -253,7 +322,7 @@ def _writing(file: Path, *, overwrites: bool) -> Iterator[Writer]:
 
 
 class _Broken(Exception):
-    """The backup file could not be written."""
+    """The backup file could not be written, or there was nothing to save."""
 
 
 def _run(work: Callable[[], Awaitable[ExitCode]], contact: Contact | None = None) -> ExitCode:

@@ -91,5 +91,6 @@ PARTS: Final[ReplicaParts] = replace(
     starting_over=(
         "read the entries from the other replicas and propose them to a new log in new directories"
     ),
+    rescuing="read the entries from another replica, and propose them to a new log",
 )
 PROTOCOL: Final = Protocol(name="log", replica="gong.node.embedded.core:PARTS", has_leader=False)

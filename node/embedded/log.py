@@ -498,7 +498,7 @@ def _config(
     group = ",".join(map(str, sorted(addresses)))
     return ClusterConfig(
         cluster=f"{name} of {group if len(group) < 24 else f'{crc32(group.encode()):08x}'}",
-        data_dir=Path(directory),
+        data_dir=Path(directory).absolute(),
         replicas=tuple(
             ReplicaConfig(id=ReplicaId(number), peer_address=address, client_address=address)
             for number, address in addresses.items()

@@ -71,6 +71,8 @@ class ReplicaParts:
         "begin another cluster with a backup of this one (gong admin backup, gong admin restore)"
     )
     """The advice for an operator when a replica cannot be taken back, as a clause."""
+    rescuing: str = "gong admin rescue, gong admin restore"
+    """The steps that create a new cluster from the data of one replica."""
     may_rejoin: bool = True
     """Whether a replica that lost its disk can rejoin by asking its peers."""
     vouches: Mapping[type, Callable[[Any], HardState]] = field(default_factory=dict)

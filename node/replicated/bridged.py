@@ -51,6 +51,8 @@ class BlockingMember(_MemberProxy, Blocking, Generic[T]):
     version: int
     object: T
     call: Callable[..., Any]
+    backup = blocking_form(Member.backup)
+    remove_member = blocking_form(Member.remove_member)
     changed = blocking_form(Member.changed)
     leading: Callable[[], AbstractContextManager[Lead]]
 

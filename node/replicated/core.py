@@ -182,5 +182,9 @@ PARTS: Final = replace(
     messages={**MULTIPAXOS.messages, 59: Busy, 60: Forward, 61: Commit, 62: Confirm, 63: Confirmed},
     filling=replace(MULTIPAXOS.filling, lost=(*MULTIPAXOS.filling.lost, Forward)),
     starting_over="take a backup, and pass it to the members of a new cluster as `restore`",
+    rescuing=(
+        "stop all members, run `gong admin rescue FILE --directory DIR --id ID` for one that has"
+        " its data, and start all members with empty directories and restore=FILE"
+    ),
 )
 PROTOCOL: Final = Protocol(name="object", replica="gong.node.replicated.core:PARTS")

@@ -60,7 +60,7 @@ class Host:
         self._core: ObjectCore | None = None
         self._replica: Replica | None = None
         self._hint: LeaderHint | None = None
-        self._is_closed = False
+        self.is_closed = False
         self._pauses = Sparingly()
         self.leader: int | None = None
         self.token: int | None = None
@@ -101,14 +101,14 @@ class Host:
     def close(self) -> None:
         """End all calls, waits and leads."""
         self._on_leader(None)
-        self._is_closed = True
+        self.is_closed = True
         self._caller.give_up(math.inf, lambda: _CLOSED)
         self.executions.unpark_all()
         self.elections.unpark_all()
 
     def check_is_usable(self) -> None:
         """Raise Rejected if the member has stopped, or Diverged if its object may be wrong."""
-        if self._is_closed:
+        if self.is_closed:
             raise Rejected(_CLOSED)
         if doubt := self._doubt():
             raise Diverged(
@@ -183,7 +183,7 @@ class Host:
 
     def _on_leader(self, hint: LeaderHint | None) -> None:
         self._hint = hint
-        if self._replica is None or self._is_closed:
+        if self._replica is None or self.is_closed:
             return
         self.leader, self.token = None if hint is None else hint.leader, None
         if hint is not None and hint.role is Role.LEADER:

@@ -3,13 +3,17 @@
 from collections.abc import AsyncIterator, Awaitable, Callable, Coroutine
 from contextlib import asynccontextmanager, suppress
 from dataclasses import dataclass
+from pathlib import Path
 from typing import Any, NoReturn
 
 import trio
 
 from gong.node.outcomes import Rejected
+from gong.node.replicated.backup import save
 from gong.node.replicated.calls import Calls
 from gong.node.replicated.host import Host
+from gong.node.replicated.membership import Membership
+from gong.node.types import ReplicaId
 
 
 @dataclass(slots=True)
@@ -76,9 +80,9 @@ class Callee:
 class Member(Callee):
     """One member of a replicated object. Use `open_replicated` to create it."""
 
-    def __init__(self, host: Host, me: int) -> None:
+    def __init__(self, host: Host, me: int, membership: Membership) -> None:
         super().__init__(host.calls, host.perform)
-        self._host = host
+        self._host, self._membership = host, membership
         self.me = me
         """The id of this member."""
 
@@ -91,6 +95,34 @@ class Member(Callee):
     def version(self) -> int:
         """The number of updates that this member has executed since the object was created."""
         return self._host.state.version
+
+    async def backup(self, path: str | Path, *, overwrite: bool = False) -> None:
+        """Save the object to a file, with every update that was acknowledged before this call.
+
+        The file appears only once it is complete and durable.
+
+        Raises:
+            Rejected: No majority has confirmed in time that this member is up to date.
+            NotEncodable: The object holds a value that cannot be encoded.
+            Diverged: The members' objects differ, and no majority agrees on one.
+            InputError: The file cannot be created, or it exists and `overwrite` is false.
+            OSError: Writing has failed, for example because the disk is full.
+        """
+        await save(self._host, Path(path).absolute(), overwrite=overwrite)  # noqa: ASYNC240 - no I/O
+
+    async def remove_member(self, member: int) -> None:
+        """Remove a member permanently, unless that was done before. Its id cannot be used again.
+
+        The block of that member raises `Removed`. If a member removes itself, its block continues
+        instead, and its later calls are rejected.
+
+        Raises:
+            Rejected: Nothing was changed, for example because the others have no live majority.
+            Indeterminate: The time is up, and the member may still be removed.
+        """
+        if not isinstance(member, int):
+            raise TypeError(f"expected the id of a member, found {member!r:.80}")
+        await self._membership.remove(ReplicaId(member))
 
     async def changed(self, after: int | None = None) -> int:
         """Wait until `version` exceeds `after`, by default its current value, and return it."""

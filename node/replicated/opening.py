@@ -6,26 +6,29 @@ from contextlib import asynccontextmanager
 from functools import cache, partial
 from pathlib import Path
 from random import Random
-from typing import Any
+from typing import Any, NamedTuple
 
 import msgspec
 import trio
 
 from gong.node.config import ClusterConfig, ReplicaConfig, timing_problem
 from gong.node.embedded.arguments import check_name, check_timeout, member_addresses
-from gong.node.errors import ClassMismatch, ConfigError, Diverged, NodeError, NotEncodable
+from gong.node.errors import ClassMismatch, ConfigError, Diverged, NodeError, NotEncodable, Removed
 from gong.node.outcomes import Rejected
 from gong.node.protocols.registry import OBJECT_PROTOCOL
+from gong.node.replicated.backup import prepare_founding, set_initial_snapshot
 from gong.node.replicated.bridged import bridged_member
 from gong.node.replicated.calls import CREATE, Calls
 from gong.node.replicated.host import NOT_DETERMINISTIC, Host
 from gong.node.replicated.member import Member
+from gong.node.replicated.membership import Membership
 from gong.node.replicated.outside import screen
 from gong.node.replicated.replay import OutcomesFile, ReplayMismatch
 from gong.node.replicated.values import encode
 from gong.node.runtime.bootstrap.founding import find_identity
 from gong.node.runtime.bootstrap.newcomer import check_is_new
 from gong.node.runtime.bootstrap.starting import load_remembered, with_repair_advice
+from gong.node.runtime.identity import Founder, LostItsDisk
 from gong.node.runtime.nursery import bare_errors
 from gong.node.runtime.persistence.disk import OsDisk
 from gong.node.runtime.persistence.journal import has_records
@@ -47,7 +50,8 @@ async def open_replicated(
     timing: Timing = Timing(),  # noqa: B008 - it is frozen
     snapshots: Snapshots = Snapshots(journal_bytes=2 * 1024 * 1024),  # noqa: B008 - it is frozen
     timeout_s: float = 5.0,
-    join: bool = False,
+    join: str | bool | None = False,
+    restore: str | Path | None = None,
     tls: Tls | None = None,
     listen: str | None = None,
     metrics: str | None = None,
@@ -60,14 +64,18 @@ async def open_replicated(
 
     Args:
         kind: An ordinary class with deterministic methods. The object starts as `kind()`.
-        members: The address of each member as HOST:PORT, by its id.
+        members: The address of each member as HOST:PORT, by its id. After the first start, or with
+            `join`, only this member's is needed.
         me: The id of this member.
         directory: Where this member stores its data.
         name: The name of the cluster. Members with another name are refused.
         timing: The timing of heartbeats and elections.
         snapshots: When a snapshot replaces the log.
         timeout_s: The time limit of each call, including its retries.
-        join: Whether this is a new member, which `gong admin add` will add to a running cluster.
+        join: The address of any member of a running cluster, as HOST:PORT. The block begins once
+            this process has been added to it. With True, `gong admin add` has to add the process.
+        restore: A backup with which a new cluster begins. All of its members need the same file. A
+            member of an existing cluster ignores it.
         tls: The certificates, with which the members and `gong admin` authenticate each other.
         listen: The address to bind, if it is not this member's address in `members`.
         metrics: The address at which to serve Prometheus metrics and health probes.
@@ -84,24 +92,26 @@ async def open_replicated(
     check_name(name)
     config = ClusterConfig(
         cluster=name,
-        data_dir=Path(directory),
+        data_dir=Path(directory).absolute(),  # noqa: ASYNC240 - it reads no file
         replicas=_replicas(members, me, _address("listen", listen), _address("metrics", metrics)),
         protocol=OBJECT_PROTOCOL,
         timing=_checked("timing", timing, Timing),
         snapshots=_checked("snapshots", snapshots, Snapshots),
-        tls=None if tls is None else _checked("tls", tls, Tls),
+        tls=None if tls is None else _absolute(_checked("tls", tls, Tls)),
     )
     _check(config, timeout_s)
     calls, random = Calls(kind, types), Random()  # system-seeded, so that incarnations differ
     host = Host(calls, _initial(calls), random, timing, timeout_s)
     host.machine.screen = partial(screen, host)
-    running = _Running(host, config, ReplicaId(me), random, joins=join)
+    membership = Membership(host, config, ReplicaId(me), timeout_s)
+    start = _first_start(join, restore)
+    running = _Running(host, membership, config, ReplicaId(me), random, start=start)
     error = None
     with bare_errors(NodeError, MemoryError):
         async with trio.open_nursery() as tasks:
             await tasks.start(running.run)
             try:
-                yield Member(host, me)
+                yield Member(host, me, membership)
             except Exception as raised:
                 error = raised  # it is raised as it is, after the lead has been handed over
             finally:
@@ -110,14 +120,37 @@ async def open_replicated(
         raise error
 
 
+class _FirstStart(NamedTuple):
+    """What a member does if its directory is empty."""
+
+    contact: Address | None
+    """The member through which it joins."""
+    waits_to_be_added: bool
+    backup: Path | None
+
+
+def _first_start(join: str | bool | None, restore: str | Path | None) -> _FirstStart:
+    contact = None if isinstance(join, bool) else _address("join", join)
+    if join and restore is not None:
+        raise ConfigError("join and restore cannot be combined: only a new cluster is restored")
+    return _FirstStart(contact, join is True, None if restore is None else Path(restore).absolute())
+
+
 class _Running:
     """The task that runs the replica."""
 
     def __init__(
-        self, host: Host, config: ClusterConfig, me: ReplicaId, random: Random, *, joins: bool
+        self,
+        host: Host,
+        membership: Membership,
+        config: ClusterConfig,
+        me: ReplicaId,
+        random: Random,
+        *,
+        start: _FirstStart,
     ) -> None:
         self._host, self._config, self._me = host, config, me
-        self._random, self._joins = random, joins
+        self._membership, self._random, self._start = membership, random, start
         self._asking, self._told_to_stop = trio.CancelScope(), trio.Event()
         self._outcomes = OutcomesFile(OsDisk(), config.journal_path(me).parent)
 
@@ -133,6 +166,10 @@ class _Running:
                     timers.start_soon(self._host.run)
                     await self._serve(cache(task_status.started))
                     timers.cancel_scope.cancel()
+        except Removed:
+            self._membership.has_left = True
+            if not self._membership.leaving:
+                raise
         except Diverged as error:
             raise Diverged(f"{NOT_DETERMINISTIC}. A comparison found that {error}") from None
         except ReplayMismatch as error:
@@ -150,16 +187,14 @@ class _Running:
 
     async def _serve(self, started: Callable[[], None]) -> None:
         config, me, disk, identity = self._config, self._me, OsDisk(), None
+        joins = False
         with self._asking:
             has_journal = await trio.to_thread.run_sync(has_records, disk, config.journal_path(me))
             load = partial(self._outcomes.load, has_journal=has_journal)
             self._host.state.before_restart = await trio.to_thread.run_sync(load)
-            if has_journal:
-                self._joins = False  # the journal says what this member is
-            elif self._joins:
-                await check_is_new(config, me)
-            else:
-                identity = await find_identity(config, me, disk, self._random, on_asking=started)
+            if not has_journal:  # otherwise the journal says what this member is
+                config, identity = await self._find_identity(started)
+                joins = identity is None
         if self._asking.cancelled_caught:
             return
         async with open_replica(
@@ -169,12 +204,34 @@ class _Running:
             core=self._host.make_core,
             machine=self._host.machine,
             identity=identity,
-            joins=self._joins,
+            joins=joins,
             remembered=await load_remembered(config, me),
         ) as replica:
             self._host.begin(replica, self._outcomes)
+            if self._start.contact is not None and identity is None:
+                await self._membership.join(replica, self._start.contact)
             started()
             await self._told_to_stop.wait()
+
+    async def _find_identity(
+        self, started: Callable[[], None]
+    ) -> tuple[ClusterConfig, Founder | LostItsDisk | None]:
+        """Return the members and the identity of a member without data. It is None for a new one."""
+        config, me, disk, start = self._config, self._me, OsDisk(), self._start
+        journal, is_new = config.journal_path(me), start.waits_to_be_added
+        if start.contact is not None:
+            config, is_member = await self._membership.survey(start.contact)
+            is_new = not is_member
+        prepare = partial(prepare_founding, disk, journal, self._host.calls, start.backup)
+        initial_state = await trio.to_thread.run_sync(prepare)
+        if is_new:
+            await check_is_new(config, me)
+            return config, None
+        founding = msgspec.structs.replace(config, initial_state=initial_state)
+        identity = await find_identity(founding, me, disk, self._random, on_asking=started)
+        if not isinstance(identity, Founder):
+            await trio.to_thread.run_sync(set_initial_snapshot, disk, journal, b"")
+        return config, identity
 
 
 def _initial(calls: Calls) -> object:
@@ -229,6 +286,13 @@ def _checked(name: str, value: object, kind: type[msgspec.Struct]) -> Any:  # no
         return msgspec.convert(msgspec.to_builtins(value, enc_hook=str), kind)
     except msgspec.ValidationError as error:
         raise ConfigError(f"{name}: {error}") from None
+
+
+def _absolute(tls: Tls) -> Tls:
+    """The files are read again for each connection, and the application may change its directory."""
+    names = {field: getattr(tls, field) for field in ("certificate", "key", "authority")}
+    paths = {field: str(Path(name).absolute()) for field, name in names.items() if name}
+    return msgspec.structs.replace(tls, **paths)
 
 
 def _check(config: ClusterConfig, timeout_s: object) -> None:

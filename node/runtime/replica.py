@@ -75,7 +75,7 @@ from gong.node.runtime.protocol import protocol_of, settings_of
 from gong.node.runtime.ticker import Ticker
 from gong.node.state_machine.sessions import SessionedStateMachine
 from gong.node.tls.names import replica_name
-from gong.node.types import Address, ReplicaId, ReplicaInfo, Role
+from gong.node.types import Address, Configuration, ReplicaId, ReplicaInfo, Role
 from gong.node.wire.framing import frame
 from gong.node.wire.messages import (
     FRAME_BYTES_MAX,
@@ -134,7 +134,7 @@ class Replica:
             random,
             lambda: self._core.status().configuration.removed,
             hard_state=hard_state_of(core.status()) if protocol.vouches else None,
-            way_back=way_back(len(config.group(self._own.shard)), protocol),
+            way_back=way_back(len(self._members()), protocol),
             credentials=self._credentials,
             guard=guard,
         )
@@ -204,6 +204,11 @@ class Replica:
             self.comparison.on_tick()
         own_votes.on_tick()
         complaints.on_tick()
+
+    @property
+    def configuration(self) -> Configuration:
+        """The newest members that this replica knows to be chosen."""
+        return self._core.status().configuration
 
     def _members(self) -> tuple[ReplicaId, ...]:
         """Return the replicas whose majority decides which state is correct."""

@@ -6,7 +6,7 @@ from random import Random
 import pytest
 
 from gong.clients import KvClient, open_client
-from gong.clients.admin import backup_file
+from gong.node import backup_file
 from gong.node.config import load_config
 from gong.node.epochs import EpochFile
 from gong.node.runtime.bootstrap.rollback_guard import Remembered

@@ -67,10 +67,11 @@ def obstacle(status: Status, change: Add | Remove) -> str:
         if len(members) == 1:
             return f"replica {change.replica} is the only member"
         return ""
-    return _obstacle_to_adding(change.info, configuration)
+    return obstacle_to_adding(change.info, configuration)
 
 
-def _obstacle_to_adding(newcomer: ReplicaInfo, configuration: Configuration) -> str:
+def obstacle_to_adding(newcomer: ReplicaInfo, configuration: Configuration) -> str:
+    """Explain why these members cannot be joined by `newcomer`, or return "" if they can."""
     replica, members = newcomer.replica, configuration.members
     if replica in members:
         return f"replica {replica} is already a member"

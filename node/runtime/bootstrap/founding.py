@@ -19,7 +19,8 @@ from gong.node.config import ClusterConfig
 from gong.node.errors import NotTrusted, StorageError, TurnedAway, WireError
 from gong.node.marks import sometimes
 from gong.node.protocols.parts import parts_of
-from gong.node.runtime.bootstrap.newcomer import ask_status, join_option
+from gong.node.protocols.registry import OBJECT_PROTOCOL
+from gong.node.runtime.bootstrap.newcomer import ask_status
 from gong.node.runtime.bootstrap.recovery import check_may_rejoin
 from gong.node.runtime.bootstrap.unready import say_why
 from gong.node.runtime.counters import Counters
@@ -248,8 +249,10 @@ class Founding:
             return f"; the members of this cluster are fixed: to use different members, {advice}"
         known = {info.replica: info.client_address for info in self._members}
         member = known.get(stranger.knows, "HOST:PORT")
+        if config.protocol == OBJECT_PROTOCOL:
+            return f"; to add it, start it with join={member!r}"
         return (
-            f"; to add it, start it with {join_option(config)} and then run: gong admin --replica"
+            f"; to add it, start it with --join and then run: gong admin --replica"
             f" {member} add {self._replica} {own.client_address}"
         )
 

@@ -10,7 +10,7 @@ joined.
 """
 
 from functools import partial
-from typing import Final
+from typing import Final, TypeVar
 
 import trio
 
@@ -26,10 +26,13 @@ from gong.node.wire.messages import (
     CLIENT_CODEC,
     FRAME_BYTES_MAX,
     ClientHello,
+    Goodbye,
     StatusReply,
     StatusRequest,
 )
 from gong.node.wire.preface import Speaker, preface
+
+T = TypeVar("T")
 
 _log = logger("newcomer")
 
@@ -56,7 +59,7 @@ async def check_is_new(config: ClusterConfig, replica: ReplicaId) -> None:
     replies: list[StatusReply] = []
     credentials = config.credentials(replica_name(replica))
 
-    async def ask(address: Address) -> None:
+    async def note_status(address: Address) -> None:
         try:
             reply = await ask_status(address, config.cluster, credentials)
         except (OSError, trio.BrokenResourceError, WireError) as error:
@@ -69,7 +72,7 @@ async def check_is_new(config: ClusterConfig, replica: ReplicaId) -> None:
     with trio.move_on_after(TIMEOUT_S):
         async with trio.open_nursery() as nursery:
             for member in others:
-                nursery.start_soon(partial(ask, member.client_address))
+                nursery.start_soon(partial(note_status, member.client_address))
     option = join_option(config)
     rejoining = "with --lost-disk" if option == "--join" else f"without {option}"
     for reply in replies:
@@ -91,10 +94,17 @@ async def ask_status(
     address: Address, cluster: str, credentials: Credentials | None
 ) -> StatusReply:
     """Request a replica's status. Raises OSError, BrokenResourceError or WireError."""
+    return await ask(address, cluster, credentials, StatusRequest(), StatusReply)
+
+
+async def ask(
+    address: Address, cluster: str, credentials: Credentials | None, request: object, kind: type[T]
+) -> T:
+    """Send one request to a client port, and return its response, with the errors of `ask_status`."""
     async with await connect(address, credentials, cluster=cluster) as stream:
         asked = [
             frame(CLIENT_CODEC.encode(message), FRAME_BYTES_MAX)
-            for message in (ClientHello(cluster), StatusRequest())
+            for message in (ClientHello(cluster), request)
         ]
         await stream.send_all(preface(Speaker.CLIENT) + b"".join(asked))
         decoder = FrameDecoder(FRAME_BYTES_MAX)
@@ -103,7 +113,9 @@ async def ask_status(
             payload = decoder.next_frame()
             if payload is not None:
                 reply = CLIENT_CODEC.decode(payload)
-                if isinstance(reply, StatusReply):
+                if isinstance(reply, kind):
                     return reply
-                raise WireError(f"expected a status response, received {reply!r}")
+                if isinstance(reply, Goodbye):
+                    raise WireError(reply.reason)
+                raise WireError(f"expected a {kind.__name__}, received {reply!r}")
     raise trio.BrokenResourceError("the connection was closed before a response arrived")

@@ -65,8 +65,7 @@ def check_may_rejoin(members: int, protocol: ReplicaParts) -> None:
         raise TurnedAway(
             f"a replica of a cluster of {members} cannot rejoin without its disk, because the"
             " other replicas do not form a quorum; put its directory back as it was when it"
-            " stopped, or create a new cluster from the remaining data (gong admin rescue, gong"
-            " admin restore)"
+            f" stopped, or create a new cluster from the remaining data ({protocol.rescuing})"
         )
 
 
@@ -89,7 +88,7 @@ def mending(members: int, protocol: ReplicaParts) -> str:
     except TurnedAway:
         return (
             "put its directory back as it was when the replica stopped, or create a new cluster"
-            " from a backup or from the remaining data (gong admin rescue, gong admin restore)"
+            f" from a backup or from the remaining data ({protocol.rescuing})"
         )
     return (
         "move its directory aside and start it again; it will recover the missing state from the"

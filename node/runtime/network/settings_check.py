@@ -21,6 +21,8 @@ def shared_settings(config: ClusterConfig) -> tuple[SharedSetting, ...]:
     }
     if "coordination" in config.rules.options:
         found["coordination"] = config.coordination
+    if config.initial_state:
+        found["initial state"] = config.initial_state
     return tuple(SharedSetting(name, value) for name, value in found.items())
 
 

@@ -122,8 +122,11 @@ class ClusterFile:
     def _log_founding(self) -> None:
         ours = self.affiliation
         fields = {"cluster_id": ours.cluster_id and ours.cluster_id.text}
+        has_data = snapshots.INITIAL in self._disk.names(self.path.parent)
         _log.warning(
-            "FOUNDED A NEW, EMPTY CLUSTER %r: %s. If you expected existing data, stop all "
+            "FOUNDED A NEW CLUSTER %r FROM A BACKUP: %s"
+            if has_data
+            else "FOUNDED A NEW, EMPTY CLUSTER %r: %s. If you expected existing data, stop all "
             "replicas now and check which data directory they were started with (data_dir)",
             ours.cluster,
             describe(ours),

@@ -415,6 +415,20 @@ def has_records(disk: Disk, path: Path) -> bool:
     return bool(_switched_length(header) or _read_groups(data, crc32(header))[0])
 
 
+def owner_of(disk: Disk, path: Path) -> str:
+    """Return the cluster that an existing journal names, or "" if it has no valid header."""
+    file = disk.open(path)
+    try:
+        view = file.view()
+        header = view[: min(len(view), FILE_HEADER_BYTES)]
+    finally:
+        file.close()
+    if not header.startswith(FILE_MAGIC) or len(header) < FILE_HEADER_BYTES:
+        return ""
+    *_, length = _FILE_HEADER.unpack_from(header)
+    return header[_FILE_HEADER.size :][:length].decode(errors="replace")
+
+
 @dataclass(frozen=True, slots=True, kw_only=True)
 class _Owner:
     """The owner of a journal. A replica that used another's journal would keep wrong promises."""

@@ -48,6 +48,11 @@ _DAMAGED = sometimes("a damaged snapshot is refused")
 _OLDER_SERVES = sometimes("an older snapshot serves where the newest is damaged")
 
 PREFIX: Final = "snapshot-"
+INITIAL: Final = "initial-state"
+"""The snapshot with which a founder begins, if any. It must not count before the journal has records,
+because a snapshot without a journal means that the journal was lost.
+"""
+INITIAL_SLOT: Final = 1
 _UNFINISHED: Final = ".new"
 _TRAILER_MAGIC: Final = b"gong-origin"
 _TRAILER_END: Final = struct.Struct(f">II{len(_TRAILER_MAGIC)}s")
@@ -176,6 +181,8 @@ def recover(
     """
     with _translated(directory, "cannot be read"):
         _remove_unfinished(disk, directory)
+        if INITIAL in disk.names(directory):
+            disk.rename(directory / INITIAL, path_of(directory, INITIAL_SLOT))
         slots = slots_in(disk, directory)
     if len(slots) > 1:
         _SEVERAL.hit()

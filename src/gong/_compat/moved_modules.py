@@ -123,7 +123,7 @@ MOVED: Final[dict[str, str]] = {
     "harness.certificates": "harness.store.certificates",
     "harness.cli.admin": "clients.commands.admin",
     "harness.cli.backup": "clients.commands.backup",
-    "harness.cli.backup_file": "clients.admin.backup_file",
+    "harness.cli.backup_file": "node.backup_file",
     "harness.cli.bench": "harness.store.cli.bench",
     "harness.cli.campaign_display": "harness.store.cli.campaign_display",
     "harness.cli.cluster_options": "clients.commands.cluster_options",

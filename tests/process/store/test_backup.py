@@ -6,9 +6,9 @@ import pytest
 import trio
 
 from gong.clients import KvClient, open_client
-from gong.clients.admin.backup_file import Writer, check, pairs
 from gong.clients.admin.shard_copy import copying
 from gong.clients.connection import CannotConnect
+from gong.node.backup_file import Writer, check, pairs
 from tests.support.processes import PATIENT, TIMEOUT_S, Running, gong, running_cluster
 
 pytestmark = pytest.mark.process

@@ -43,9 +43,10 @@ class Group(dict):
 
     async def _run(self, me, kind, options, task_status):
         options = {"timeout_s": TIMEOUT_S, **self._options, **options}
+        members = options.pop("members", self.addresses)
         try:
             with trio.CancelScope() as self._scopes[me]:
-                async with gong.open_replicated(kind, self.addresses, me=me, **options) as self[me]:
+                async with gong.open_replicated(kind, members, me=me, **options) as self[me]:
                     task_status.started()
                     await trio.sleep_forever()
         except NodeError as error:
@@ -54,6 +55,22 @@ class Group(dict):
             self.errors[me] = error
         finally:
             self.pop(me, None)
+
+    def add_addresses(self, *members):
+        for me, port in zip(members, free_ports(len(members), Random()), strict=True):
+            self.addresses.setdefault(me, f"127.0.0.1:{port}")
+
+    async def join(self, me, through, **options):
+        """Start a member that knows only its own address and that of one other member."""
+        self.add_addresses(me)
+        alone = {me: self.addresses[me]}
+        await self.start(me, members=alone, join=self.addresses[through], **options)
+
+    def connect(self, *members, kind=None, **options):
+        """Return a client that knows the addresses of these members, or else of all."""
+        addresses = [self.addresses[me] for me in members or self.addresses]
+        options = {"timeout_s": TIMEOUT_S, **options}
+        return gong.connect_replicated(kind or self._kind, addresses, **options)
 
     async def crash(self, *members):
         for me in members:

@@ -71,4 +71,4 @@ async def test_a_majority_that_is_slow_to_answer_is_not_lost(
         with pytest.raises(
             AdminError, match="2 of 3 replicas are running, so the majority is not lost"
         ):
-            await check_is_lost(config)
+            await check_is_lost([config.group(0)])

@@ -7,9 +7,9 @@ from pathlib import Path
 
 import pytest
 
-from gong.clients.admin.backup_file import Writer, check, pairs
-from gong.clients.admin.errors import AdminError
 from gong.harness.cli import main
+from gong.input_errors import InputError
+from gong.node.backup_file import Writer, check, pairs
 
 PAIRS = [("colour", "blue"), ("✓ [\n", '"]'), ("", "")]
 
@@ -43,12 +43,12 @@ def test_every_cut_and_every_changed_byte_is_noticed(tmp_path: Path) -> None:
     whole = path.read_bytes()
     for length in range(len(whole)):
         path.write_bytes(whole[:length])
-        with pytest.raises(AdminError, match=r"b\.gong: is "):
+        with pytest.raises(InputError, match=r"b\.gong: is "):
             check(path)
     for place in range(len(whole)):
         for bit in (1, 128):  # The high bit makes the line invalid UTF-8.
             path.write_bytes(whole[:place] + bytes([whole[place] ^ bit]) + whole[place + 1 :])
-            with pytest.raises(AdminError, match=r"b\.gong: is "):
+            with pytest.raises(InputError, match=r"b\.gong: is "):
                 check(path)
 
 
@@ -90,7 +90,7 @@ def test_describe_reports_each_shard_without_a_cluster(
 def test_a_foreign_file_is_refused_by_name(data: bytes, says: str, tmp_path: Path) -> None:
     path = tmp_path / "b.gong"
     path.write_bytes(data)
-    with pytest.raises(AdminError) as refused:
+    with pytest.raises(InputError) as refused:
         check(path)
     assert f"{path}: {says}" in str(refused.value)
 
@@ -102,15 +102,15 @@ def test_invalid_pairs_are_rejected_before_any_is_used(tmp_path: Path) -> None:
     )
     end = {"keys": 2, "sha256": hashlib.sha256(lines).hexdigest()}
     path.write_bytes(lines + json.dumps(end, separators=(",", ":")).encode() + b"\n")
-    with pytest.raises(AdminError, match="line 3: expected a key and its value, both strings"):
+    with pytest.raises(InputError, match="line 3: expected a key and its value, both strings"):
         check(path)
 
 
 def test_input_that_can_be_read_only_once_is_rejected(tmp_path: Path) -> None:
     os.mkfifo(tmp_path / "pipe")
-    with pytest.raises(AdminError, match="pipe: is not a regular file"):
+    with pytest.raises(InputError, match="pipe: is not a regular file"):
         check(tmp_path / "pipe")
-    with pytest.raises(AdminError, match="pipe: is not a regular file"):
+    with pytest.raises(InputError, match="pipe: is not a regular file"):
         Writer(tmp_path / "pipe", overwrites=True)
 
 
@@ -124,7 +124,7 @@ def test_a_link_stays_and_leads_to_the_new_backup(tmp_path: Path) -> None:
 def test_an_existing_file_is_kept_unless_overwriting_is_allowed(tmp_path: Path) -> None:
     path = tmp_path / "b.gong"
     path.write_text("precious")
-    with pytest.raises(AdminError, match="already exists"):
+    with pytest.raises(InputError, match="already exists"):
         write(path)
     assert path.read_text() == "precious"
     check(write(path, overwrites=True))

@@ -24,9 +24,11 @@ from typing import Any, Final
 
 import msgspec
 
-from gong.clients.admin.errors import AdminError
+from gong.input_errors import InputError
 
 VERSION: Final = 1
+OBJECT_VERSION: Final = 2
+"""The pairs of such a file are not keys, but the records of `gong.node.object_backup`."""
 _BEGINS: Final = b'{"gong-backup":'
 _ENDS: Final = b'{"keys":'
 _DECODING_ERRORS: Final = (msgspec.DecodeError, UnicodeDecodeError, RecursionError)
@@ -69,12 +71,23 @@ class Description:
     """Each shard with its number of keys."""
     size_bytes: int
 
+    @property
+    def is_of_object(self) -> bool:
+        """Whether it holds a replicated object instead of keys."""
+        return self.header.version == OBJECT_VERSION
+
 
 class Writer:
     """A backup that is being written. `finish()` gives it its name, `abandon()` removes it."""
 
-    def __init__(self, path: Path, *, overwrites: bool = False) -> None:
-        """Raises AdminError if the file cannot be created, or exists and may not be replaced."""
+    def __init__(
+        self, path: Path, *, overwrites: bool = False, option: str = "--overwrite"
+    ) -> None:
+        """Raises InputError if the file cannot be created, or exists and may not be replaced.
+
+        `option` is how the user allows it to be replaced.
+        """
+        self._option = option
         self._name = path
         self._path = Path(os.path.realpath(path))
         """If `path` is a symbolic link, its target is replaced."""
@@ -85,17 +98,17 @@ class Writer:
                 prefix=f"{self._path.name}.", suffix=".unfinished", dir=self._path.parent
             )
         except OSError as error:
-            raise AdminError(f"{path}: cannot be written: {error.strerror}") from error
+            raise InputError(f"{path}: cannot be written: {error.strerror}") from error
         self._unfinished = Path(name)
         self._file = os.fdopen(descriptor, "wb")
         self._digest = sha256()
         self._encoder = msgspec.json.Encoder()
         self.keys = 0
 
-    def begin(self, *, cluster: str, protocol: str, shards: int) -> None:
+    def begin(self, *, cluster: str, protocol: str, shards: int, version: int = VERSION) -> None:
         """Write the first line."""
         made = datetime.now(UTC).strftime("%Y-%m-%dT%H:%M:%SZ")
-        self._write([Header(VERSION, cluster, protocol, shards, made)])
+        self._write([Header(version, cluster, protocol, shards, made)])
 
     def begin_shard(self, shard: int, slot: int) -> None:
         """Start the section that holds the state of `shard` after `slot`."""
@@ -133,7 +146,7 @@ class Writer:
     def _check_is_new(self) -> None:
         _check_is_file(self._name)
         if self._path.exists() and not self._overwrites:
-            raise AdminError(f"{self._name}: already exists; pass --overwrite to replace it")
+            raise InputError(f"{self._name}: already exists; pass {self._option} to replace it")
 
     def _write(self, lines: Iterable[Any]) -> None:
         data = self._encoder.encode_lines(lines)
@@ -142,7 +155,7 @@ class Writer:
 
 
 def check(path: Path) -> Description:
-    """Read and verify a whole backup. Raises AdminError if it is truncated, damaged or invalid."""
+    """Read and verify a whole backup. Raises InputError if it is truncated, damaged or invalid."""
     _check_is_file(path)
     digest = sha256()
     last, keys, invalid = b"", 0, ""
@@ -163,15 +176,15 @@ def check(path: Path) -> Description:
                 keys_before.append(keys)
         size_bytes = file.tell()
     if not last.startswith(_ENDS) or not last.endswith(b"\n"):
-        raise AdminError(f"{path}: is truncated: the last line, with the checksum, is missing")
+        raise InputError(f"{path}: is truncated: the last line, with the checksum, is missing")
     try:
         end = msgspec.json.decode(last, type=End)
     except _DECODING_ERRORS as error:
-        raise AdminError(f"{path}: is damaged in its last line: {error}") from error
+        raise InputError(f"{path}: is damaged in its last line: {error}") from error
     if (keys, digest.hexdigest()) != (end.keys, end.sha256):
-        raise AdminError(f"{path}: is damaged: its checksum or its number of keys does not match")
+        raise InputError(f"{path}: is damaged: its checksum or its number of keys does not match")
     if invalid:  # The checksum matches, so another program wrote this line.
-        raise AdminError(f"{path}, {invalid}")
+        raise InputError(f"{path}, {invalid}")
     counts = (after - before for before, after in pairwise([*keys_before, keys]))
     return Description(header, end, tuple(zip(shards, counts, strict=True)), size_bytes)
 
@@ -194,9 +207,9 @@ def _invalid_pair(number: int, line: bytes) -> str:
 
 
 def _check_is_file(path: Path) -> None:
-    """Raises AdminError for a pipe or a device: a backup is read more than once."""
+    """Raises InputError for a pipe or a device: a backup is read more than once."""
     if path.exists() and not path.is_file():
-        raise AdminError(f"{path}: is not a regular file; a backup cannot be a pipe or a device")
+        raise InputError(f"{path}: is not a regular file; a backup cannot be a pipe or a device")
 
 
 def pairs(path: Path) -> Iterator[Pair]:
@@ -211,21 +224,21 @@ def _opened(path: Path) -> Any:  # noqa: ANN401 - a file of bytes
     try:
         return path.open("rb")
     except OSError as error:
-        raise AdminError(f"{path}: {error.strerror}") from error
+        raise InputError(f"{path}: {error.strerror}") from error
 
 
 def _header(path: Path, line: bytes) -> Header:
     if not line:
-        raise AdminError(f"{path}: is empty, so it is not a backup")
+        raise InputError(f"{path}: is empty, so it is not a backup")
     if not line.startswith(_BEGINS):
-        raise AdminError(f"{path}: is not a gong backup: it begins with {line[:20]!r}")
+        raise InputError(f"{path}: is not a gong backup: it begins with {line[:20]!r}")
     try:
         version = msgspec.json.decode(line)["gong-backup"]
-        if version != VERSION:
-            raise AdminError(
+        if version not in (VERSION, OBJECT_VERSION):
+            raise InputError(
                 f"{path}: is a backup in format version {json.dumps(version)}, but this gong "
-                f"reads only version {VERSION}"
+                f"reads only versions {VERSION} and {OBJECT_VERSION}"
             )
         return msgspec.json.decode(line, type=Header)
     except _DECODING_ERRORS as error:
-        raise AdminError(f"{path}: is damaged in its first line: {error}") from error
+        raise InputError(f"{path}: is damaged in its first line: {error}") from error

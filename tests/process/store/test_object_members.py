@@ -1,0 +1,135 @@
+"""Claim: processes join and leave a replicated object from Python, and no list has to be edited."""
+
+import shutil
+from random import Random
+
+import pytest
+import trio
+
+import gong
+from gong.harness.cluster.network.ports import free_ports
+from gong.node.errors import ConfigError, Removed
+from gong.node.replicated import Timing, membership
+from tests.support.node.objects import OFTEN, Notes, open_group, until
+
+pytestmark = pytest.mark.process
+
+
+def members_of(member):
+    return member._host.replica.configuration.members
+
+
+async def test_all_members_are_replaced_and_restart_with_what_they_first_knew(tmp_path):
+    async with open_group(Notes, tmp_path, snapshots=OFTEN) as group, group.connect() as client:
+        for note in range(20):
+            await client.object.add(note)
+        for old, new in ((1, 4), (2, 5), (3, 6)):
+            await group.join(new, through=old)
+            assert new in members_of(group[new])
+            await group[new].remove_member(old)
+            assert type(await until(lambda: group.errors.get(old))) is Removed  # noqa: B023
+            await client.object.add(new)
+        await group.crash(4, 5, 6)
+        for old, new in ((1, 4), (2, 5), (3, 6)):
+            await group.join(new, through=old)  # which has been gone for a while
+        for caller in (client, *group.values()):
+            assert await caller.object.all() == [*range(20), 4, 5, 6]
+        await group[4].remove_member(1)
+        assert members_of(group[4]) == (4, 5, 6)
+
+
+async def test_processes_join_one_member_at_the_same_time_and_outlive_it(tmp_path):
+    async with open_group(Notes, tmp_path, count=1) as group:
+        async with trio.open_nursery() as joining:
+            for me in (2, 3):
+                joining.start_soon(group.join, me, 1)
+        await group[3].object.add("a")
+        await group.crash(1)
+        assert await group[2].object.add("b") == 2
+        await group.crash(2, 3)
+        for me in (1, 2):
+            await group.start(me, members={me: group.addresses[me]})
+        assert await group[1].object.all() == ["a", "b"]
+
+
+async def test_a_joined_member_recovers_from_a_lost_disk_before_it_votes(tmp_path, caplog):
+    async with open_group(Notes, tmp_path, count=2) as group:
+        await group.join(3, through=1)
+        await group[3].object.add("a")
+        await group.crash(3)
+        shutil.rmtree(tmp_path / "replica-3")
+        await group.join(3, through=2)
+        assert await group[3].object.all() == ["a"]
+    assert "it will recover its state from the other replicas before it votes" in caplog.text
+
+
+async def test_a_join_that_was_interrupted_is_completed_at_the_next_start(tmp_path, monkeypatch):
+    async def crash(*_):
+        raise ConfigError("crashed")
+
+    async with open_group(Notes, tmp_path, count=1) as group:
+        await group[1].object.add("a")
+        with monkeypatch.context() as early:
+            early.setattr(membership.Membership, "join", crash)
+            with pytest.raises(ConfigError, match="crashed"):
+                await group.join(2, through=1)
+        await group.join(2, through=1)
+        assert members_of(group[2]) == (1, 2)
+        assert await group[2].object.all() == ["a"]
+
+
+@pytest.mark.parametrize("who", ["leader", "follower"])
+async def test_a_member_that_removes_itself_keeps_its_block(tmp_path, who):
+    async with open_group(Notes, tmp_path) as group:
+        me = await getattr(group, who)()
+        await group[me].remove_member(me)
+        with pytest.raises(gong.Rejected, match="has stopped"):
+            await group[me].object.add("a")
+        assert await group[me % 3 + 1].object.add("b") == 1
+        assert not group.errors
+
+
+async def test_a_removal_that_would_stop_the_object_is_rejected(tmp_path):
+    async with open_group(Notes, tmp_path) as group:
+        leader, dead = group[await group.leader()], await group.follower()
+        [alive] = group.keys() - {leader.me, dead}
+        await group.crash(dead)
+        with pytest.raises(gong.Rejected, match="it is not a member; the members are 1, 2, 3"):
+            await leader.remove_member(9)
+        with pytest.MonkeyPatch.context() as impatient:
+            impatient.setattr(leader._membership, "_timeout_s", 1.5)
+            with pytest.raises(gong.Rejected, match="only 1 of the other members"):
+                await leader.remove_member(alive)
+        await leader.remove_member(dead)
+        await leader.remove_member(alive)
+        with pytest.raises(gong.Rejected, match="it is the only member"):
+            await leader.remove_member(leader.me)
+        assert await leader.object.add("a") == 1
+
+
+async def test_a_join_that_cannot_succeed_says_why(tmp_path, monkeypatch):
+    own, nobody = (f"127.0.0.1:{port}" for port in free_ports(2, Random()))
+    monkeypatch.setattr(membership, "UNHEARD_S", 1)
+    async with open_group(Notes, tmp_path) as group:
+        await group[1].remove_member(3)
+        for me, options, message in (
+            (3, {}, "replica 3 was removed"),
+            (2, {}, "replica 2 is already a member"),
+            (4, {"members": {4: group.addresses[2]}}, "is already used by replica 2"),
+            (4, {"join": own}, "this member's own address"),
+            (4, {"join": "nowhere"}, "join: 'nowhere' is not HOST:PORT"),
+            (4, {"join": nobody, "timeout_s": 0.3}, f"found no leader through {nobody}"),
+            (4, {"name": "other", "timeout_s": 1}, "'other'"),
+            (4, {"timing": Timing(lease_ticks=9), "timeout_s": 1}, "leases"),
+            (4, {"restore": "file"}, "cannot be combined"),
+            (4, {"listen": nobody}, f"the leader does not reach this member at {own}"),
+        ):
+            usual = {
+                "members": {me: own},
+                "join": group.addresses[1],
+                "directory": tmp_path / "new",
+            }
+            with pytest.raises(ConfigError, match=message):
+                async with gong.open_replicated(Notes, me=me, **usual | options):
+                    pass
+        assert await group[1].object.add("a") == 1
