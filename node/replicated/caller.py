@@ -2,6 +2,7 @@
 
 An update keeps its number in the member's session, so it is executed once however often it is sent.
 Reads wait for a query that began after them, and all waiting reads share one query.
+A call that some member cannot execute is held back, while the others go on.
 
 When its time is up, an update that was ever sent is Indeterminate, and any other call is Rejected.
 """
@@ -17,7 +18,8 @@ import trio
 
 from gong.node.core.interface import Propose, Read
 from gong.node.outcomes import ClientError, Indeterminate, Rejected
-from gong.node.replicated.state import ObjectState
+from gong.node.replicated.machine import CHECKPOINT
+from gong.node.replicated.state import NotExecutableError, ObjectState
 from gong.node.runtime.ticker import clock_ns
 from gong.node.state_machine.sessions import Told
 from gong.node.types import OPEN_SESSION, ClientId, Command, Query, RequestNumber
@@ -43,6 +45,8 @@ class Call:
     """The number of an update that has been sent."""
     may_be_skipped: bool = False
     """Whether a snapshot, which may include this update, was installed after it was sent."""
+    obstacle: str = ""
+    """Why the call is held back, if it is."""
 
     def result(self) -> bytes:
         """Return the encoded outcome of a call that is done, or raise the reason why it has none."""
@@ -66,7 +70,11 @@ class Caller:
         self._nonce = self._new_nonce()
         self._session: ClientId | None = None
         self.is_set_up = False
-        """Whether the object exists, with all the attributes that this member's class expects."""
+        """Whether the object exists, with each attribute of this class that all members can take."""
+        self._set_up_obstacle = ""
+        self._announcement: bytes | None = None
+        """What this member has proposed about its class, and has not yet found in the log."""
+        self._held: dict[Call, None] = {}
         self._unsent: OrderedDict[Call, None] = OrderedDict()
         self._sent: OrderedDict[RequestNumber, Call] = OrderedDict()
         self._sent_bytes = 0
@@ -77,6 +85,7 @@ class Caller:
         self._reads: dict[Call, None] = {}
         """The reads that need the next query."""
         self._updates_timer, self._query_timer = _Stall(repeat_s), _Stall(repeat_s)
+        self._announcement_timer = _Stall(repeat_s)
 
     def _new_nonce(self) -> ClientId:
         """Return a number above the name of any session."""
@@ -95,15 +104,16 @@ class Caller:
             del self._sent[call.number]
             self._sent_bytes -= len(call.body)
         else:
-            for calls in (self._unsent, self._reads, self._covered):
+            for calls in (self._unsent, self._reads, self._covered, self._held):
                 calls.pop(call, None)
 
     def route(self, post: Callable[[Any], None] | None) -> None:
         """Send everything to a new leader through `post`, or nothing while there is no leader."""
         self._post = post
+        self._announcement = None
         self._repeat_updates()
         self._repeat_query()
-        self._advance()
+        self._reconsider()
 
     def repeat_overdue(self) -> None:
         """Repeat the requests that may have been lost. Call this regularly."""
@@ -112,15 +122,20 @@ class Caller:
             self._repeat_updates()
         if self._query_timer.is_overdue(self._query if self._covered else None):
             self._repeat_query()
-        self._advance()
+        if self._announcement_timer.is_overdue(self._announcement):
+            self._announcement = None
+        self._reconsider()  # a member may have been removed
 
     def give_up(self, now: float, why: Callable[[], str]) -> None:
         """End the calls whose deadline is not after `now`."""
-        calls = (*self._sent.values(), *self._unsent, *self._covered, *self._reads)
+        calls = (*self._sent.values(), *self._unsent, *self._covered, *self._reads, *self._held)
         late = [call for call in calls if call.deadline <= now]
         reason = why() if late else ""
         for call in late:
-            self._finish(call, _unknown(reason) if call.number else _rejected(reason))
+            if call.number:
+                self._finish(call, _unknown(reason))
+            else:
+                self._finish(call, _rejected(call.obstacle or self._set_up_obstacle or reason))
 
     # ── For the state machine ────────────────────────────────────────────────────────────────
 
@@ -137,6 +152,8 @@ class Caller:
         elif self._session is None and type(answer) is Opened and answer.client == self._nonce:
             self._session, self._last = answer.session, OPEN_SESSION
             self._advance()
+        elif answer.client == CHECKPOINT.client:
+            self._reconsider()
 
     def on_confirmed(self, query: Query) -> None:
         """Perform the reads that began before `query`."""
@@ -171,19 +188,78 @@ class Caller:
         self._session, self._nonce = None, self._new_nonce()
         self._repeat_updates()
 
+    def _reconsider(self) -> None:
+        """Go on with what has waited for the other members, whose offers may have changed."""
+        for call in reversed(self._held):
+            call.obstacle = ""
+            if call.is_read:
+                self._reads[call] = None
+            else:
+                self._unsent[call] = None
+                self._unsent.move_to_end(call, last=False)
+        self._held.clear()
+        if self._state.lacks_attributes and self._missing() is not None:
+            self.is_set_up = False
+        self._advance()
+        if self.is_set_up or self._set_up_obstacle:
+            self._announce()
+
+    def _announce(self) -> None:
+        """Propose this member's offer, unless it is in the log or on its way there."""
+        due = self._state.offers.due()
+        if self._post is None or due == self._announcement or not self.has_space():
+            return
+        self._announcement = due
+        if due is not None:
+            self._post(Propose(Command(CHECKPOINT.client, CHECKPOINT.number, OPEN_SESSION, due)))
+
+    def _missing(self) -> bytes | None:
+        """Return the call that creates or extends the object, if it is needed and can be sent."""
+        self._set_up_obstacle, self._state.lacks_attributes = "", False
+        if (body := self._state.missing(self._initial)) is None:
+            return None
+        try:
+            return self._state.admit(body, is_read=False)
+        except NotExecutableError as error:
+            if self._state.exists and self._state.offers.is_switched:
+                self._state.lacks_attributes = True  # the old methods do not need them
+            else:
+                self._set_up_obstacle = f"the object cannot be set up yet, because {error}"
+            return None
+
+    def _set_up(self) -> None:
+        if self._sent:
+            return
+        if (body := self._missing()) is not None:
+            self._send(Call(body, is_read=False, on_done=lambda: None))
+        else:
+            self.is_set_up = not self._set_up_obstacle
+            self._announce()
+
+    def _admits(self, call: Call) -> bool:
+        """Hold a call back, and return False, unless all members can execute it."""
+        try:
+            call.body = self._state.admit(call.body, is_read=call.is_read)
+        except NotExecutableError as error:
+            call.obstacle = str(error)
+            self._held[call] = None
+            return False
+        return True
+
     def _advance(self) -> None:
         """Send what can be sent now."""
         if self._post is None or self._session is None:
             return
         if not self.is_set_up:
-            if self._sent:
-                return
-            if (body := self._state.missing(self._initial)) is not None:
-                self._send(Call(body, is_read=False, on_done=lambda: None))
-                return
-            self.is_set_up = True
+            self._set_up()
+        if not self.is_set_up:
+            return
         while self._unsent and self._has_room():
-            self._send(self._unsent.popitem(last=False)[0])
+            call, _ = self._unsent.popitem(last=False)
+            if self._admits(call):
+                self._send(call)
+        if self._state.lacks_attributes:
+            self._reads = dict.fromkeys(filter(self._admits, self._reads))
         if self._reads and not self._covered:
             self._covered, self._reads = self._reads, {}
             self._query = Query(self._query.client, RequestNumber(self._query.number + 1), b"")

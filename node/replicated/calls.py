@@ -1,28 +1,28 @@
 """Encode the calls of a class's methods, perform them, and encode their outcomes.
 
     call      [method, the number of keywords, keyword…, argument…]
-    outcome   "=" [result]   or   "!" [module, class, place, arguments, attributes] of an exception
+    outcome   "=" [result]   or   "!" and an exception, as `exceptions` encodes it
 
 A method behaves as in plain Python and in the checker's models: what it has changed before an exception
 stays changed, and an iterator that it returns becomes a list.
 """
 
 import inspect
-import reprlib
-import sys
 from collections.abc import Iterable, Iterator, MappingView
-from contextlib import suppress
 from functools import lru_cache
 from pathlib import PurePath
-from traceback import format_exception_only, walk_tb
+from traceback import walk_tb
+from types import ClassMethodDescriptorType
 from typing import Any, Final, NamedTuple
 
 from gong.methods import is_read_only, public_methods
 from gong.node.errors import ClassMismatch, ConfigError, NotEncodable
 from gong.node.outcomes import Rejected
-from gong.node.replicated.classes import ATOMS, Classes
-from gong.node.replicated.reading import comparable
-from gong.node.replicated.values import decode, encode
+from gong.node.replicated.classes import Classes
+from gong.node.replicated.exceptions import Exceptions
+from gong.node.replicated.models import ATOMS
+from gong.node.replicated.reading import Use, comparable
+from gong.node.replicated.values import Encoder, decode, encode
 from gong.node.wire.messages import COMMAND_BYTES_MAX
 
 CREATE: Final = "<create>"
@@ -40,6 +40,10 @@ class Invocation(NamedTuple):
     method: str
     arguments: list[Any]
     named: dict[str, Any]
+
+    def as_values(self) -> list[Any]:
+        """Return the values that are encoded."""
+        return [self.method, len(self.named), *self.named, *self.arguments, *self.named.values()]
 
 
 class Calls:
@@ -65,28 +69,33 @@ class Calls:
         self.last_failure = ""
         """The class and the place of the last exception that a method has raised."""
         self._misfit = lru_cache(maxsize=1024)(self._find_misfit)
-        self._raised: dict[tuple[str, str], type[BaseException]] = {}
-        """The classes of past exceptions, since one that a function defines has no global name."""
+        self._exceptions = Exceptions(self.classes)
+
+    def signature(self, method: str) -> inspect.Signature | None:
+        """Return the parameters that a caller supplies. Many built-in methods do not state them."""
+        try:
+            signature = inspect.signature(getattr(self.kind, method), follow_wrapped=False)
+        except ValueError:
+            return None
+        parameters = list(signature.parameters.values())
+        defined = inspect.getattr_static(self.kind, method)
+        is_static = isinstance(defined, staticmethod | ClassMethodDescriptorType)
+        if parameters and not is_static and parameters[0].kind < inspect.Parameter.VAR_POSITIONAL:
+            del parameters[0]  # `self`
+        return signature.replace(parameters=parameters)
 
     def _find_misfit(self, method: str, count: int, keywords: tuple[str, ...]) -> str:
         """Return why the class cannot take such a call, or an empty string."""
         if method not in self.methods:
             return "" if method in (CREATE, EXTEND) else f"{self.name} has no method {method}"
-        count += not isinstance(inspect.getattr_static(self.kind, method), staticmethod)
-        try:
-            signature = inspect.signature(getattr(self.kind, method), follow_wrapped=False)
-            signature.bind(*range(count), **dict.fromkeys(keywords))
-        except ValueError:  # many methods of built-in types have no signature
-            return ""
-        except TypeError as error:
-            return f"{self.name}.{method}(): {error}"
-        return ""
+        problem = misfit(self.signature(method), count, keywords)
+        return problem and f"{self.name}.{method}(): {problem}"
 
     def encode(self, method: str, arguments: tuple[Any, ...], named: dict[str, Any]) -> bytes:
         """Encode a call. Raises TypeError, NotEncodable, or Rejected if it is too large."""
-        if misfit := self._misfit(method, len(arguments), tuple(named)):
-            raise TypeError(misfit)
-        values = [method, len(named), *named, *arguments, *named.values()]
+        if problem := self._misfit(method, len(arguments), tuple(named)):
+            raise TypeError(problem)
+        values = Invocation(method, list(arguments), named).as_values()
         try:
             body = encode(self.classes, values, _argument_names(len(arguments), *named))
         except NotEncodable as error:
@@ -98,101 +107,72 @@ class Calls:
             )
         return body
 
-    def decode(self, body: bytes) -> Invocation:
+    def decode(self, body: bytes, uses: list[Use] | None = None) -> Invocation:
         """Decode a call. Raises ClassMismatch if this member's class cannot take it."""
-        method, keywords, *values = decode(self.classes, body)
+        method, keywords, *values = decode(self.classes, body, uses)
         named = {}
         if keywords:
             named = dict(zip(values[:keywords], values[-keywords:], strict=True))
             values = values[keywords:-keywords]
-        if misfit := self._misfit(method, len(values), tuple(named)):
-            raise ClassMismatch(f"the log has a call that this member cannot execute: {misfit}")
+        if problem := self._misfit(method, len(values), tuple(named)):
+            raise ClassMismatch(f"this member cannot execute a call: {problem}")
         return Invocation(method, values, named)
 
-    def perform(self, target: object, call: Invocation) -> tuple[bytes, bytes]:
+    def perform(
+        self, target: object, call: Invocation, encoder: Encoder, *, is_old: bool
+    ) -> tuple[bytes, bytes]:
         """Call a method. Return its outcome, and the part of it on which all members must agree.
 
         That part leaves out an exception's message, which may differ between versions of Python.
+        While `is_old`, it is what gong 0.7.0 computes.
         """
         try:
             result = getattr(target, call.method)(*call.arguments, **call.named)
             if type(result) not in ATOMS and isinstance(result, Iterator | MappingView):
                 result = list(result)  # type: ignore[arg-type]
-        except (Exception, SystemExit) as error:
+        except KeyboardInterrupt:
+            raise  # it comes from this process, and not from the call
+        except BaseException as error:
             if isinstance(error, MemoryError) and call.method not in self.read_only:
                 raise  # the other members may have had enough memory
             frame, line = list(walk_tb(error.__traceback__))[-1]
             place = f"{self.name}.{call.method} ({PurePath(frame.f_code.co_filename).name}:{line})"
             self.last_failure = f"{type(error).__name__} in {place}"
             return self.raised(error, place), type(error).__name__.encode()
+        if is_old and (old := encoder.old([result], ("result",))):
+            return _RETURNED + old, _RETURNED + comparable(old)
         try:
-            data = encode(self.classes, [result], ("result",))
+            data, compared = encoder.both([result], ("result",))
         except NotEncodable as error:
             problem = f"{self.name}.{call.method} was executed, but its {error}"
             return self.raised(NotEncodable(problem)), _RAISED
-        return _RETURNED + data, _RETURNED + comparable(data)
+        return _RETURNED + data, _RAISED if is_old else _RETURNED + compared
 
     def raised(self, error: BaseException, place: str = "") -> bytes:
-        """Return the outcome that raises a copy of `error`. Parts that cannot be encoded become text."""
-        given: Any = OSError.__reduce__(error)[1] if isinstance(error, OSError) else error.args
-        if isinstance(error, BaseExceptionGroup):
-            given = error.message, list(map(self.raised, error.exceptions))
-        elif type(copy := _rebuilt(type(error), "", given)) is not type(error):
-            given, error = ["".join(format_exception_only(error)).strip()], copy
-        name = type(error).__module__, type(error).__qualname__
-        self._raised[name] = type(error)
-        arguments = list(map(self._encodable, given))
-        attributes = {key: self._encodable(value) for key, value in vars(error).items()}
-        return _RAISED + encode(self.classes, [*name, place, arguments, attributes], ("error",))
-
-    def _encodable(self, value: object) -> object:
+        """Return the outcome that raises a copy of `error`."""
         try:
-            # It will be nested as deeply as here.
-            encode(self.classes, [[value]], ("value",))
-        except NotEncodable:
-            return reprlib.repr(value).encode(errors="replace").decode()
-        return value
+            return _RAISED + self._exceptions.encode(error, place)
+        except (NotEncodable, RecursionError):
+            problem = f"{place} raised a {type(error).__name__} that cannot be encoded"
+            return _RAISED + self._exceptions.encode(NotEncodable(problem), "")
 
     def result(self, outcome: bytes) -> Any:  # noqa: ANN401 - whatever the method returns
         """Return a copy of the method's result, or raise a copy of its exception."""
         if outcome.startswith(_RETURNED):
             return decode(self.classes, outcome[1:])[0]
-        raise self._error(outcome)
+        raise self._exceptions.decode(outcome[1:])
 
-    def _error(self, outcome: bytes) -> BaseException:
-        module, name, place, arguments, attributes = decode(self.classes, outcome[1:])
-        kind = self._raised.get((module, name)) or _find(module, name)
-        if isinstance(kind, type) and issubclass(kind, BaseExceptionGroup):
-            arguments[1] = list(map(self._error, arguments[1]))
-        error = _rebuilt(kind, name, arguments)
-        vars(error).update(attributes)
-        if place:
-            error.add_note(f"raised by the replicated call of {place}")
-        return error
+
+def misfit(signature: inspect.Signature | None, count: int, keywords: Iterable[str]) -> str:
+    """Return why a method cannot take so many arguments and these keywords, or an empty string."""
+    try:
+        if signature is not None:
+            signature.bind(*range(count), **dict.fromkeys(keywords))
+    except TypeError as error:
+        return str(error)
+    return ""
 
 
 @lru_cache(maxsize=1024)
 def _argument_names(count: int, *keywords: str) -> tuple[str, ...]:
     return (*(f"args[{index}]" for index in range(count)), *keywords)
-
-
-def _find(module: str, name: str) -> object:
-    found: object = sys.modules.get(module)
-    for part in name.split("."):
-        found = getattr(found, part, None)
-    return found
-
-
-def _rebuilt(kind: object, name: str, arguments: list[Any]) -> BaseException:
-    """Create an exception without its own constructor, whose parameters need not match `args`.
-
-    An extension's class cannot be created like this, so its nearest base class stands in for it.
-    """
-    for each in kind.__mro__ if isinstance(kind, type) else ():
-        if issubclass(each, BaseException):
-            base: Any = next(base for base in each.__mro__ if base.__module__ == "builtins")
-            with suppress(TypeError, ValueError):
-                error: BaseException = base.__new__(each, *arguments)
-                base.__init__(error, *arguments)
-                return error
-    return RuntimeError(name, *arguments)

@@ -5,27 +5,34 @@ Decoding imports nothing, and never calls the application's constructors. A name
 module, so a class can move, and one member may run as `__main__` what another one imports.
 """
 
+import re
 import sys
 from collections import Counter, OrderedDict, defaultdict, deque
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import suppress
-from dataclasses import MISSING, dataclass, field, fields
-from datetime import date, datetime, time, timedelta, timezone
+from copy import copy
+from dataclasses import MISSING, dataclass, field
+from datetime import UTC, date, datetime, time, timedelta, timezone
 from decimal import Decimal
-from enum import Enum, Flag
+from enum import Enum, Flag, auto
 from fractions import Fraction
-from operator import attrgetter
+from functools import cached_property
+from inspect import getattr_static
+from itertools import repeat
+from operator import attrgetter, contains, or_
 from pathlib import PosixPath, PurePosixPath
 from random import Random
 from types import MemberDescriptorType, ModuleType, SimpleNamespace
-from typing import Any, Final, NoReturn
+from typing import Any, Final, NoReturn, get_args, get_origin
 from uuid import UUID
 from zoneinfo import ZoneInfo
 
 from gong.node.errors import ClassMismatch
+from gong.node.replicated import generics
+from gong.node.replicated.models import ATOMS, FIELDS_SET, PLAIN, Model, model_of, parametrized
 
-ATOMS: Final = frozenset({type(None), bool, int, float, str, bytes})
-"""CBOR stores these types as they are."""
+ROOT: Final = "."
+"""The name of the replicated class itself. The names of standard classes begin with it too."""
 
 MAPPINGS: Final = (dict, OrderedDict, defaultdict)
 COLLECTIONS: Final = (list, deque, set, tuple, frozenset)
@@ -34,6 +41,22 @@ Conversion = tuple[Callable[[Any], Any], Callable[[Any], Any]]
 """A function that turns an immutable value into a simpler one, and its inverse."""
 
 _CLOCK: Final = ("hour", "minute", "second", "microsecond", "tzinfo", "fold")
+
+_datetime_parts: Final = attrgetter("year", "month", "day", *_CLOCK)
+
+
+def _datetime_text(value: datetime) -> object:
+    """Return text where that loses nothing, because it is encoded several times faster."""
+    if (value.tzinfo is None or value.tzinfo is UTC) and not value.fold:
+        return value.isoformat()
+    return _datetime_parts(value)
+
+
+def _datetime_from(parts: Any) -> datetime:  # noqa: ANN401 - from one of the functions above
+    if type(parts) is str:
+        return datetime.fromisoformat(parts)
+    return datetime(*parts[:-1], fold=parts[-1])  # noqa: DTZ001 - a part
+
 
 _CONVERSIONS: Final[dict[type, Conversion]] = {
     complex: (attrgetter("real", "imag"), lambda parts: complex(*parts)),
@@ -45,20 +68,48 @@ _CONVERSIONS: Final[dict[type, Conversion]] = {
     PurePosixPath: (str, PurePosixPath),
     date: (date.toordinal, date.fromordinal),
     time: (attrgetter(*_CLOCK), lambda parts: time(*parts[:-1], fold=parts[-1])),
-    datetime: (
-        attrgetter("year", "month", "day", *_CLOCK),
-        lambda parts: datetime(*parts[:-1], fold=parts[-1]),  # noqa: DTZ001 - a part
-    ),
+    datetime: (_datetime_parts, _datetime_from),
     timedelta: (attrgetter("days", "seconds", "microseconds"), lambda parts: timedelta(*parts)),
     timezone: (lambda zone: zone.__getinitargs__(), lambda parts: timezone(*parts)),
     ZoneInfo: (lambda zone: zone.key or _nameless(zone), ZoneInfo),
 }
+
+
+class Surrogates(str):
+    """Marks a string with a lone surrogate, which CBOR's own strings cannot hold."""
+
+    __slots__ = ()
+
+
+_NEWER_CONVERSIONS: Final[dict[type, Conversion]] = {
+    Surrogates: (
+        lambda text: text.encode(errors="surrogatepass"),
+        lambda data: data.decode(errors="surrogatepass"),
+    ),
+    re.Pattern: (attrgetter("pattern", "flags"), lambda parts: re.compile(*parts)),
+}
+
+_NEWER: Final = (*_NEWER_CONVERSIONS, *generics.ALIASES)
+"""The types that `Style.OLD` lacks."""
 
 _BASES: Final[tuple[type, ...]] = (
     OrderedDict, defaultdict, dict, list, deque, set, bytearray, tuple, frozenset, Random,
     SimpleNamespace,
 )  # fmt: skip
 """The types with contents other than attributes, from which an application's class may derive."""
+
+
+class Style(Enum):
+    """A way to take instances apart. A reader need not know which one was used."""
+
+    OLD = auto()
+    """Exactly the bytes of gong 0.7.0, whose members must read them and compare their digests."""
+    EXACT = auto()
+    """This has more types, and treats the fields of attrs and pydantic like those of a dataclass."""
+    COMPARED = auto()
+    """For digests only. It leaves out what depends on when a member last loaded a snapshot: whether
+    two frozen instances are identical, and what they have cached.
+    """
 
 
 @dataclass(frozen=True, slots=True)
@@ -76,13 +127,21 @@ class Shape:
     has_dict: bool = False
     slots: tuple[str, ...] = ()
     has_hooks: bool = False
-    """Whether the class defines `__getstate__` or `__setstate__`."""
-    is_delicate: bool = False
-    """Whether decoding runs code of the application, which may fail."""
+    """Whether instances are stored by `__getstate__` and `__setstate__`."""
+    has_own_hash: bool = False
+    """Whether the hash may depend on attributes that are not decoded yet."""
     fields: tuple[str, ...] = ()
-    """The attributes that the constructor of a dataclass sets."""
+    """See `Model`."""
     defaults: dict[str, Any] = field(default_factory=dict)
-    """The defaults of those fields, if they are atoms, members of enums or empty tuples."""
+    omitted: tuple[str, ...] = ()
+    """The attributes that this style leaves out."""
+    is_compared_as_it_is: bool = True
+    """Whether `Style.EXACT` and `Style.COMPARED` certainly give the same bytes."""
+
+    @property
+    def has_own_hooks(self) -> bool:
+        """Whether the hooks are the application's, which may fail or look at other objects."""
+        return self.has_hooks and _is_own(self.kind)
 
     def are_default(self, name: str, values: list[Any]) -> bool:
         """Whether all these values of an attribute are exactly its default."""
@@ -99,7 +158,24 @@ class Shape:
         for name in self.slots:
             with suppress(AttributeError):  # the slot is empty
                 found[name] = object.__getattribute__(value, name)
+        for name in self.omitted:
+            found.pop(name, None)
         return found
+
+    def rows(self, values: list[Any]) -> list[dict[str, Any]]:
+        """Return `attributes` of each value, with loops that run in C. Do not change the rows."""
+        rows = list(map(vars, values)) if self.has_dict else [{}] * len(values)
+        if any(any(map(contains, rows, repeat(name))) for name in self.omitted):
+            return list(map(self.attributes, values))
+        if not self.slots:
+            return rows
+        columns = [map(object.__getattribute__, values, repeat(name)) for name in self.slots]
+        pairs = map(zip, repeat(self.slots), zip(*columns, strict=True))
+        in_slots = map(dict, pairs)
+        try:
+            return list(map(or_, rows, in_slots) if self.has_dict else in_slots)
+        except AttributeError:  # a slot is empty
+            return list(map(self.attributes, values))
 
     def set_attributes(self, value: object, attributes: dict[str, Any]) -> None:
         """Set attributes without calling the class's `__setattr__`."""
@@ -123,15 +199,29 @@ class Classes:
 
     def __init__(self, root: type, others: Iterable[type] = ()) -> None:
         """Offer `root`, `others`, and the classes that the modules of `root` define or import."""
-        standard = (*ATOMS, *_CONVERSIONS, *_BASES, Counter, type)
+        standard = (*ATOMS, *_CONVERSIONS, *_BASES, *_NEWER, Counter, type)
         self._by_name: dict[str, type] = {f".{kind.__name__}": kind for kind in standard}
-        self._by_name["."] = root
+        self._by_name[ROOT] = root
         self._names = {kind: name for name, kind in self._by_name.items()}
         modules = [sys.modules.get(base.__module__) for base in root.__mro__ if _is_own(base)]
         for kind in (*others, *_classes_in([*root.__mro__, *filter(None, modules)])):
             if self._by_name.setdefault(_name_of(kind), kind) is kind:
                 self._names.setdefault(kind, _name_of(kind))
+        self.style = Style.EXACT
         self._shapes: dict[type, Shape] = {}
+        self._styles = {self.style: self}
+
+    def styled(self, style: Style) -> "Classes":
+        """Return the same classes with the shapes of another style."""
+        if style not in self._styles:
+            other = copy(self)
+            other.style, other._shapes = style, {}  # noqa: SLF001 - of this class
+            self._styles[style] = other
+        return self._styles[style]
+
+    def items(self) -> Iterable[tuple[str, type]]:
+        """Return each class with its name."""
+        return self._by_name.items()
 
     def shape_of(self, value: object) -> Shape:
         """Return the shape of a value that is not an atom. Raises UnsupportedError."""
@@ -154,77 +244,147 @@ class Classes:
             raise ClassMismatch(f"this member cannot create an instance of its class {name}")
         return shape
 
-    def _class(self, name: str) -> type:
-        if name not in self._by_name:
-            raise ClassMismatch(f"this member does not know the class {name}")
-        return self._by_name[name]
+    def _class(self, name: str) -> Any:  # noqa: ANN401 - a class or a subscripted generic
+        if name in self._by_name:
+            return self._by_name[name]
+        if "[" in name:
+            return generics.parsed(name, self._class)
+        raise ClassMismatch(f"this member does not know the class {name}")
+
+    def _find_name(self, kind: type) -> str | None:
+        if self.style is Style.OLD:
+            return None if kind in _NEWER else self._names.get(kind)
+        if parametrized(kind):
+            # pydantic validates with these arguments, so none of them may be replaced.
+            name = generics.written(kind, self._names.get, unnamed="?")
+            if "?" not in name:
+                return name
+        return self._names.get(kind)
 
     def _name(self, kind: type) -> str:
-        if kind not in self._names:
+        if (name := self._find_name(kind)) is None:
             raise UnsupportedError(kind, f"the class {kind.__qualname__}")
-        return self._names[kind]
+        return name
+
+    def _alias_conversion(self, alias_type: Any) -> Conversion:  # noqa: ANN401 - a class
+        def write(alias: object) -> str:
+            text = generics.written(alias, self._names.get, unnamed=generics.ANY)
+            if text == generics.ANY:
+                raise UnsupportedError(alias, f"the type {alias}")
+            return text
+
+        def read(text: str) -> object:
+            alias = self._class(text)
+            return alias_type(get_origin(alias) or alias, get_args(alias))
+
+        return write, read
+
+    def _conversion(self, kind: type) -> Conversion | None:
+        if kind is type:
+            return self._name, self._class
+        if kind is datetime and self.style is not Style.OLD:
+            return _datetime_text, _datetime_from
+        if kind in generics.ALIASES:
+            return self._alias_conversion(kind)
+        if issubclass(kind, Flag):
+            return attrgetter("_value_"), kind
+        if issubclass(kind, Enum):
+            names = {id(member): member.name for member in kind}
+            return lambda it: names.get(id(it)) or _nameless(it), kind.__members__.__getitem__
+        return _CONVERSIONS.get(kind) or _NEWER_CONVERSIONS.get(kind)
 
     def _describe(self, kind: type) -> Shape | None:
-        if (name := self._names.get(kind)) is None:
+        if (name := self._find_name(kind)) is None:
             return None
-        conversion = _CONVERSIONS.get(kind)
-        if kind is type:
-            conversion = self._name, self._class
-        elif issubclass(kind, Flag):
-            conversion = attrgetter("_value_"), kind
-        elif issubclass(kind, Enum):
-            names = {id(member): member.name for member in kind}
-            conversion = lambda it: names.get(id(it)) or _nameless(it), kind.__members__.__getitem__
-        shape = Shape(kind, name, conversion) if conversion else _composite(kind, name)
+        conversion = self._conversion(kind)
+        shape = Shape(kind, name, conversion) if conversion else _composite(kind, name, self.style)
         if shape is not None:
             self._shapes[kind] = shape
         return shape
 
 
-def _composite(kind: Any, name: str) -> Shape | None:  # noqa: ANN401 - any class
+def _composite(kind: Any, name: str, style: Style) -> Shape | None:  # noqa: ANN401 - any class
     base: Any = next((base for base in _BASES if issubclass(kind, base)), object)
     try:
         base.__new__(kind)
     except TypeError:  # a base class that is written in C has contents that cannot be seen
         return None
+    model = model_of(kind)
+    if style is Style.OLD and model.library != "dataclasses":
+        model = PLAIN
     options = getattr(kind, "__dataclass_params__", None)
     is_value = base in (tuple, frozenset) or bool(options and options.frozen and options.eq)
-    has_hooks = any(
-        getattr(getattr(kind, hook, None), "__module__", None) not in (None, "dataclasses")
-        for hook in ("__getstate__", "__setstate__")
-    )
     # The generated hash of a frozen dataclass only combines those of its fields, like a tuple's.
     code = getattr(kind.__hash__, "__code__", None)
     is_generated = is_value and code is not None and code.co_qualname.startswith("__create_fn__")
     has_own_hash = not is_generated and kind.__hash__ not in (None, object.__hash__, base.__hash__)
-    # The replicated class itself gets its new attributes through the log.
-    declared = [
-        each
-        for each in (fields(kind) if options and name != "." else ())
-        if each.init or each.default_factory is not MISSING or not kind.__dictoffset__
-    ]
+    not_compared = _not_compared(kind, model)
+    is_compared = style is Style.COMPARED
+    omitted = not_compared if is_compared else ()
+    slots = slots_of(kind) if style is Style.OLD else _slots_in_order(kind, model)
     return Shape(
         kind,
         name,
         base=base,
-        has_identity=not is_value,
+        has_identity=not (is_value or (is_compared and model.is_frozen)),
         has_dict=kind.__dictoffset__ != 0,
-        slots=tuple(
-            slot
-            for each in reversed(kind.__mro__)
-            if "__slots__" in vars(each)
-            for slot, member in vars(each).items()
-            if isinstance(member, MemberDescriptorType)
-        ),
-        has_hooks=has_hooks,
-        is_delicate=_is_own(kind) and (has_hooks or has_own_hash),
-        fields=tuple(each.name for each in declared),
-        defaults={each.name: each.default for each in declared if _is_constant(each.default)},
+        slots=tuple(slot for slot in slots if slot not in omitted),
+        has_hooks=_has_hooks(kind, model),
+        has_own_hash=has_own_hash,
+        # The replicated class itself gets its new attributes through the log.
+        fields=() if name == ROOT else model.fields,
+        defaults={} if name == ROOT else model.defaults,
+        omitted=omitted,
+        is_compared_as_it_is=not not_compared and (is_value or not model.is_frozen),
     )
 
 
-def _is_constant(value: object) -> bool:
-    return type(value) in ATOMS or isinstance(value, Enum) or (type(value) is tuple and not value)
+def _has_hooks(kind: type, model: Model) -> bool:
+    """A library's own hooks store just the attributes, so they are not needed."""
+    if hasattr(kind, "_attrs_cached_hash"):
+        return True  # these hooks also reset the hash
+    for name in ("__getstate__", "__setstate__"):
+        module = getattr(getattr(kind, name, None), "__module__", None)
+        if module is not None and module.partition(".")[0] not in ("dataclasses", model.library):
+            return True
+    return False
+
+
+def slots_of(kind: type) -> list[str]:
+    """Return the slots of a class. Python sorts those of each base class by their names."""
+    return [
+        slot
+        for each in reversed(kind.__mro__)
+        if "__slots__" in vars(each)
+        for slot, member in vars(each).items()
+        if isinstance(member, MemberDescriptorType)
+    ]
+
+
+def _slots_in_order(kind: type, model: Model) -> list[str]:
+    """Return the slots that hold state, with the fields first."""
+    slots = [
+        slot
+        for slot in slots_of(kind)
+        if isinstance(getattr_static(kind, slot), MemberDescriptorType)  # not hidden by a subclass
+    ]
+    fields = [name for name in model.fields if name in slots]
+    if model.library == "attr" and hasattr(kind, "__setstate__"):
+        return fields  # attrs keeps cached properties in the other slots, and does not save them
+    return fields + [slot for slot in slots if slot not in fields]
+
+
+def _not_compared(kind: type, model: Model) -> tuple[str, ...]:
+    """Return the attributes in which equal instances may differ."""
+    names = []
+    if model.library == "pydantic":
+        names.append(FIELDS_SET)  # a mutable set, even in a frozen instance
+    elif kind.__dictoffset__ and hasattr(kind, "__class_getitem__"):
+        names.append("__orig_class__")  # its text depends on the classes that a member knows
+    if model.is_frozen:
+        for base in kind.__mro__:
+            names += (name for name, it in vars(base).items() if isinstance(it, cached_property))
+    return tuple(names)
 
 
 def _nameless(value: object) -> NoReturn:

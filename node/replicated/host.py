@@ -61,7 +61,8 @@ class Host:
         self._replica: Replica | None = None
         self._hint: LeaderHint | None = None
         self.is_closed = False
-        self._pauses = Sparingly()
+        self._pauses, self._alarms = Sparingly(), Sparingly()
+        self._has_alarm = False
         self.leader: int | None = None
         self.token: int | None = None
         """The ballot with which this member leads, as one number."""
@@ -90,6 +91,9 @@ class Host:
         """Attach the replica, which has replayed its journal."""
         assert self._core is not None
         self._replica = replica
+        membership = self._core.membership
+        self.state.offers.me = replica.replica
+        self.state.offers.members = lambda: membership.members
         self._caller.has_space = replica.client_port.has_space
         self.state.on_pause = self._on_pause
         self.state.before_encoding = self._announce_pause
@@ -156,6 +160,7 @@ class Host:
             self._caller.give_up(now, self._why_late)
             self._caller.repeat_overdue()
             self.state.allow_audits(self._heartbeat_s)
+            self._report_alarm()
             if self._doubt():
                 self.executions.unpark_all()
             if self._replica is None or self.token is None:
@@ -164,9 +169,26 @@ class Host:
             pause_s = max(CHECKPOINT_S, self.state.encoding_s / CHECKPOINT_SHARE)
             if not self._caller.has_space():
                 self._replica.client_port.let_another_lead()
-            elif now >= compared_at + pause_s and not self.machine.point(1):
+            elif now >= compared_at + pause_s and self._has_changed():
                 compared_at = now
                 self._replica.inbox.post(Propose(CHECKPOINT))
+
+    def _has_changed(self) -> bool:
+        """Whether another checkpoint could find anything new."""
+        if self.state.alarm:
+            return self.state.version != self.state.alarm_version
+        return not self.machine.point(1)
+
+    def _report_alarm(self) -> None:
+        if self.state.alarm:
+            consequence = (
+                "This member goes on serving, but its log grows until a call has repaired this"
+            )
+            self._alarms.log(_log, "%s. %s", self.state.alarm, consequence)
+        elif self._has_alarm:
+            _log.warning("the state of %s can be saved again", self.calls.name)
+            self._alarms = Sparingly()
+        self._has_alarm = bool(self.state.alarm)
 
     def _why_late(self) -> str:
         if self._replica is None:

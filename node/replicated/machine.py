@@ -5,9 +5,12 @@ at different slots. So the leader proposes a checkpoint from time to time, at wh
 their objects and compare the digests.
 """
 
+import time
 from collections.abc import Callable
+from contextlib import suppress
 from typing import Any, ClassVar, Final, Protocol, TypeVar
 
+from gong.node.errors import NotEncodable
 from gong.node.replicated.state import ObjectState
 from gong.node.state_machine.sessions import SessionedStateMachine, Told
 from gong.node.state_machine.snapshot import Capture, State
@@ -17,7 +20,14 @@ from gong.node.wire.messages import FRAME_BYTES_MAX, Executed
 _T = TypeVar("_T")
 
 CHECKPOINT: Final = Command(ClientId(0), RequestNumber(1), RequestNumber(0), b"")
-"""No session has this name, so the command changes nothing."""
+"""No session has this name, so the command changes nothing. With a body, it announces an offer."""
+
+REPLAY_S: Final = 3.0
+"""A snapshot is due once the calls since the last one took this long, because a restart repeats them.
+This leaves a margin for a slower start, and for the calls that run while the snapshot is written.
+"""
+REPLAY_PER_ENCODING: Final = 4
+"""For a very large object, the limit rises so that encoding takes at most a fifth of the time."""
 
 SESSIONS_MAX: Final = 256
 """Each start of a member or a client opens a session. The members must agree on this limit."""
@@ -52,6 +62,8 @@ class ObjectMachine(SessionedStateMachine):
         self.is_recent: Callable[[int], bool] = lambda _slot: False
         """Whether a checkpoint is worth its cost. A member that catches up skips the old ones."""
         self._checkpoint = self._digest = 0
+        self._replay_s = 0.0
+        """The time that the slots since the last capture took."""
         self._failure: BaseException | None = None
 
     def _unless_failed(self, work: Callable[..., _T], *arguments: Any) -> _T:  # noqa: ANN401
@@ -64,6 +76,8 @@ class ObjectMachine(SessionedStateMachine):
             raise self._failure
         try:
             return work(*arguments)
+        except NotEncodable:
+            raise  # encoding changes nothing
         except BaseException as error:
             self._failure = error
             raise
@@ -76,16 +90,23 @@ class ObjectMachine(SessionedStateMachine):
         configuration: Configuration | None = None,
         name: int | None = None,
     ) -> None:
-        """Execute the next slot. Raises ClassMismatch or NotEncodable."""
+        """Execute the next slot. Raises ClassMismatch."""
 
         def tell_both(answer: Told) -> None:
             self._observer.on_answer(answer)
             tell(_for_client(answer) if type(answer) is Executed else answer)
 
+        special = [command.body for command in commands if command.client == CHECKPOINT.client]
+        for announcement in filter(None, special):
+            self._unless_failed(self._state.offers.take, announcement)
+        began = time.monotonic()
         execute = super().execute_and_tell
         self._unless_failed(execute, slot, commands, tell_both, configuration, name)
-        if CHECKPOINT in commands and self.is_recent(slot) and self.may_capture():
-            self._checkpoint, self._digest = slot, self._unless_failed(self._inner.digest)
+        self._replay_s += time.monotonic() - began
+        if CHECKPOINT.body in special and self.is_recent(slot) and self._is_replay_checked():
+            with suppress(NotEncodable):  # the state has raised its alarm, and this is no point
+                self._digest = self._unless_failed(self._state.digest)
+                self._checkpoint = slot
         self.on_executed()
 
     def read(self, query: Query) -> Executed:
@@ -108,17 +129,32 @@ class ObjectMachine(SessionedStateMachine):
         """Return the digest at the last checkpoint."""
         return self._digest
 
-    def may_capture(self) -> bool:
-        """Whether the replay after a restart has been checked."""
+    def _is_replay_checked(self) -> bool:
         return self._state.version >= self._state.before_restart[0]
+
+    @property
+    def alarm(self) -> str:
+        """Why the state cannot be saved. Each checkpoint finds out whether that still holds."""
+        return self._state.alarm
+
+    def may_capture(self) -> bool:
+        """Whether the replay after a restart has been checked, and there is no alarm."""
+        return self._is_replay_checked() and not self.alarm
+
+    def is_replay_slow(self) -> bool:
+        """Whether a restart would spend too long on the slots since the last capture."""
+        return self._replay_s > max(REPLAY_S, REPLAY_PER_ENCODING * self._state.encoding_s)
 
     def capture(self) -> Capture:
         """Capture the state. Raises NotEncodable."""
-        return self._unless_failed(super().capture)
+        captured = self._unless_failed(super().capture)
+        self._replay_s = 0.0
+        return captured
 
     def restore(self, state: State) -> None:
         """Replace the state with that of a snapshot."""
         super().restore(state)
+        self._replay_s = 0.0
         self._observer.on_restored()
         self.on_executed()
 

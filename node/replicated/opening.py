@@ -24,6 +24,7 @@ from gong.node.replicated.member import Member
 from gong.node.replicated.membership import Membership
 from gong.node.replicated.outside import screen
 from gong.node.replicated.replay import OutcomesFile, ReplayMismatch
+from gong.node.replicated.state import SharedAttribute
 from gong.node.replicated.values import encode
 from gong.node.runtime.bootstrap.founding import find_identity
 from gong.node.runtime.bootstrap.newcomer import check_is_new
@@ -178,6 +179,8 @@ class _Running:
                 f" the change is a deliberate repair, delete {self._outcomes.path} to accept the"
                 " new results"
             ) from None
+        except SharedAttribute as error:
+            raise ClassMismatch(str(error)) from None
         except ClassMismatch as error:
             advice = "Its data is intact, so start it again with a class that has what is missing"
             raise ClassMismatch(f"{error}. {advice}") from error.__cause__

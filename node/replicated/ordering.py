@@ -1,16 +1,20 @@
 """Put the items of a set into an order that is the same in every process."""
 
+from collections.abc import Iterator
 from itertools import chain, repeat
 from typing import Any, Final
 from uuid import UUID
 
 import cbor2
 
-from gong.node.replicated.classes import ATOMS, COLLECTIONS, MAPPINGS, Classes, UnsupportedError
+from gong.node.replicated.classes import COLLECTIONS, MAPPINGS, Classes, UnsupportedError
+from gong.node.replicated.models import ATOMS
 from gong.node.state_machine.digest import hashed
 
 _LEVELS: Final = (1, 2, 4, 8, 16, 32, 100)
 """An item may refer to the whole object, so it is examined only until it differs from the others."""
+
+_SORTABLE: Final = ({str}, {int}, {bytes})
 
 
 class Ordering:
@@ -21,10 +25,15 @@ class Ordering:
         self._known: dict[tuple[int, int], tuple[int, object]] = {}
         """Each digest is kept with its value, whose `id` could otherwise be used again."""
 
+    def each_sorted(self, sets: list[list[Any]]) -> Iterator[list[Any]]:
+        """Like `sorted` for each of many sets."""
+        kinds = set(map(type, chain.from_iterable(sets)))
+        return map(sorted if kinds in _SORTABLE else self.sorted, sets)
+
     def sorted(self, items: list[Any]) -> list[Any]:
         """Return the items in their order. Raises UnsupportedError."""
         kinds = set(map(type, items))
-        if kinds in ({str}, {int}, {bytes}):
+        if kinds in _SORTABLE:
             return sorted(items)
         if kinds <= ATOMS | {UUID} or (
             kinds == {tuple} and ATOMS.issuperset(map(type, chain.from_iterable(items)))
@@ -44,8 +53,10 @@ class Ordering:
         return sorted(items, key=lambda item: digests[id(item)])
 
     def _digest(self, value: Any, levels: int) -> int:  # noqa: ANN401 - any value
+        if type(value) is str:
+            return hashed(value.encode(errors="surrogatepass"))
         if type(value) in ATOMS:
-            return hashed(value.encode() if type(value) is str else b"\xff" + cbor2.dumps(value))
+            return hashed(b"\xff" + cbor2.dumps(value))
         if not levels:
             return 0
         if known := self._known.get((id(value), levels)):

@@ -1,69 +1,115 @@
 """Rebuild the values that `values` has encoded. That module describes the format.
 
-Filling a column at a time is fast, but a shared or deferred object may still be empty when another one
-receives it. That matters only to the application's `__hash__` and `__setstate__`. Data that has both is
-therefore built one object at a time, with the parts first, as `copy.deepcopy` does.
+There are two readers. `_ColumnReader` fills all instances of a column at once, which is fast. But a
+shared or deferred object may then still be empty when another object receives it. Only the
+application's `__hash__` and `__setstate__` can notice that. Data that has both such objects and such
+code goes to `_DepthFirstReader`, which builds one object at a time, parts first, as `deepcopy` does.
+
+Invariants of both:
+
+- The items of the array are taken in the order in which the writer has appended them. So each method
+  takes all of its items before it returns, even if its result is a lazy iterator.
+- `_objects` lists the mutable objects in the order in which the writer has numbered them. An object
+  is listed before its parts are read, because they may refer back to it.
 """
 
 from collections import OrderedDict, defaultdict, deque
-from collections.abc import Iterable, Iterator
-from contextlib import suppress
+from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass
 from itertools import chain, islice, repeat
 from operator import ior
-from typing import Any, Final
+from typing import Any, Final, NamedTuple
 
 import cbor2
 
 from gong.node.errors import ClassMismatch
-from gong.node.replicated.classes import COLLECTIONS, MAPPINGS, Classes, Shape
+from gong.node.replicated.classes import COLLECTIONS, MAPPINGS, Classes, Shape, Style
 
 MIXED, SHARED = 0, 1
+"""What a column begins with, if it has neither atoms nor the instances of one class."""
 VALUES, NUMBERED, LATER = 0, 1, 2
 """Whether instances have an identity, and whether their parts are deferred."""
 NOTHING, ATTRIBUTES, STATES, FIELDS = 0, 1, 2, 3
 """What follows the contents. The data says so, because the class may have changed since."""
 
-DEFAULTS: Final = b"\x5a"
+_NOTES: Final = b"\x5a"
 """In CBOR, this starts a byte string whose length follows in four bytes."""
+_NOTES_START: Final = 5
 
 _IMMUTABLE: Final = (tuple, frozenset)
 
 
+class Use(NamedTuple):
+    """What some data requires of a class."""
+
+    shape: Shape
+    parts: list[Any] | None
+    """The converted values or the names of the stored fields, if the data has either."""
+
+
+def with_notes(data: bytes, notes: Mapping[str, bytes]) -> bytes:
+    """Add notes to an encoding. They are not compared, and a reader ignores those that it does not know."""
+    if not notes:
+        return data
+    encoded = cbor2.dumps({**notes_of(data), **notes})
+    return b"".join((_NOTES, len(encoded).to_bytes(4), encoded, comparable(data)))
+
+
+def notes_of(data: bytes) -> dict[str, bytes]:
+    """Return the notes of an encoding."""
+    end = _end_of_notes(data)
+    return cbor2.loads(data[_NOTES_START:end]) if end else {}
+
+
 def comparable(data: bytes) -> bytes:
-    """Return the part of an encoding that stays the same when a dataclass gains a field."""
-    return data[5 + int.from_bytes(data[1:5]) :] if data.startswith(DEFAULTS) else data
+    """Return an encoding without its notes, which stays the same when a model gains a field."""
+    return data[_end_of_notes(data) :]
 
 
-def read(classes: Classes, data: bytes) -> list[Any]:
-    """Return new copies of the encoded values."""
-    columns = comparable(data)
-    defaults = {} if columns is data else cbor2.loads(data[5 : -len(columns)])
-    items = cbor2.loads(columns)
+def _end_of_notes(data: bytes) -> int:
+    if not data.startswith(_NOTES):
+        return 0
+    return _NOTES_START + int.from_bytes(data[len(_NOTES) : _NOTES_START])
+
+
+def read(classes: Classes, data: bytes, uses: list[Use] | None = None) -> list[Any]:
+    """Return new copies of the encoded values, and add what they require to `uses`."""
+    items = cbor2.loads(comparable(data))
     if len(items) == 1:  # only atoms, as in most calls
         return list(items[0])
-    with suppress(_OrderMattersError):
-        return _Reader(classes, items, defaults).read()
-    return _DepthFirstReader(classes, items, defaults).read()
+    classes = classes.styled(Style.EXACT)
+    defaults = notes_of(data)
+    uses = [] if uses is None else uses
+    try:
+        return _ColumnReader(classes, items, defaults, uses).read()
+    except _OrderMattersError:
+        return _DepthFirstReader(classes, items, defaults, uses).read()
 
 
 class _OrderMattersError(Exception):
     """The application's code could see an object that is not complete."""
 
 
-class _Reader:
-    def __init__(self, classes: Classes, items: list[Any], defaults: dict[str, bytes]) -> None:
+class _ColumnReader:
+    def __init__(
+        self, classes: Classes, items: list[Any], defaults: dict[str, bytes], uses: list[Use]
+    ) -> None:
         self._classes = classes
         self._next = iter(items).__next__
         self._defaults = defaults
+        """The encoded defaults that the writer has omitted, by `Class.field`."""
+        self._uses = uses
         self._objects: list[Any] = []
-        self._deferred: list[tuple[Shape, list[Any]]] = []
-        self._is_delicate = self._has_gaps = False
+        self._deferred: deque[tuple[Shape, list[Any]]] = deque()
+        self._runs_own_code = False
+        self._has_gaps = False
+        """Whether an object may have been handed out before it was filled."""
 
     def read(self) -> list[Any]:
         values = self._column()
-        for shape, deferred in self._deferred:  # it grows meanwhile
-            self._fill(shape, deferred)
+        while self._deferred:
+            shape, empty = self._deferred.popleft()
+            self._fill(shape, empty)
         return values
 
     def _column(self) -> list[Any]:
@@ -71,27 +117,43 @@ class _Reader:
         if type(head) is list:
             return head
         if head == MIXED:
-            groups = self._next()
-            columns = [iter(self._column()) for _ in range(max(groups) + 1)]
-            return list(map(next, map(columns.__getitem__, groups)))
+            return self._mixed()
         if head == SHARED:
-            self._has_gaps = True
-            self._column()
-            values = list(map(self._objects.__getitem__, self._next()))
+            values = self._shared()
         else:
-            values = self._instances(self._classes.named(head), self._next())
+            shape = self._classes.named(head)
+            number = self._next()
+            values = self._instances(shape, number)
+        # The caller is about to put these values into their owners, and may hash them.
         self._check_order()
         return values
 
+    def _mixed(self) -> list[Any]:
+        """Merge a column for each type. `groups` says from which of them each value comes."""
+        groups = self._next()
+        columns = [iter(self._column()) for _ in range(max(groups) + 1)]
+        sources = map(columns.__getitem__, groups)
+        return list(map(next, sources))
+
+    def _shared(self) -> list[Any]:
+        self._has_gaps = True  # a reference may lead to an object that is being filled
+        self._column()  # this adds the new objects to `_objects`
+        numbers = self._next()
+        return list(map(self._objects.__getitem__, numbers))
+
     def _check_order(self) -> None:
-        if self._is_delicate and self._has_gaps:
+        if self._runs_own_code and self._has_gaps:
             raise _OrderMattersError
 
     def _instances(self, shape: Shape, number: int) -> list[Any]:
         if shape.conversion is not None:
-            return list(map(shape.conversion[1], self._built(self._column())))
-        self._is_delicate |= shape.is_delicate
-        form, values = self._next(), self._create(shape, number)
+            _, convert_back = shape.conversion
+            converted = self._built(self._column())
+            self._uses.append(Use(shape, converted))
+            return list(map(convert_back, converted))
+        self._runs_own_code |= shape.has_own_hooks or shape.has_own_hash
+        form = self._next()
+        values = self._create(shape, number)
         if form != VALUES:
             self._objects += values
         if form == LATER:
@@ -102,47 +164,83 @@ class _Reader:
         return values
 
     def _built(self, column: list[Any]) -> list[Any]:
+        """Return the real values of a column."""
         return column
 
     def _create(self, shape: Shape, number: int) -> list[Any]:
-        contents = [self._contents(shape.base)] if shape.base in _IMMUTABLE else []
-        return list(map(shape.base.__new__, repeat(shape.kind, number), *contents))
+        """Create instances without calling their class. Immutable ones get their contents now."""
+        kinds = repeat(shape.kind, number)
+        if shape.base in _IMMUTABLE:
+            contents = self._contents(shape.base)
+            return list(map(shape.base.__new__, kinds, contents))
+        return list(map(shape.base.__new__, kinds))
 
     def _fill(self, shape: Shape, values: list[Any]) -> None:
         if shape.base not in _IMMUTABLE:
-            _put(shape.base, values, self._settings(shape.base), self._contents(shape.base))
-        _set_states(shape, values, self._states(shape))
+            settings = self._settings(shape.base)
+            contents = self._contents(shape.base)
+            _put_contents(shape.base, values, settings, contents)
+        shape, states = self._states(shape)
+        _set_states(shape, values, states)
 
     def _settings(self, base: type) -> Iterable[Any]:
+        """Return the `default_factory` or the `maxlen` of each instance."""
         return self._column() if base in (defaultdict, deque) else repeat(None)
 
     def _contents(self, base: type) -> Iterable[Iterable[Any]]:
-        """Return the items of each instance, which must be consumed in order."""
-        if base in MAPPINGS:
-            lengths, keys, items = self._next(), self._column(), self._column()
-            keys = keys * len(lengths) if len(keys) < len(items) else keys
-            return map(islice, repeat(zip(keys, items, strict=True)), lengths)
-        if base in COLLECTIONS:
-            lengths = self._next()
-            return map(islice, repeat(iter(self._column())), lengths)
-        return self._column() if base is bytearray else repeat(())
+        """Return the items of each instance. They share one iterator, so consume them in order."""
+        if base is bytearray:
+            return self._column()
+        if base not in MAPPINGS and base not in COLLECTIONS:
+            return repeat(())
+        lengths = self._next()
+        items = self._pairs(len(lengths)) if base in MAPPINGS else iter(self._column())
+        return map(islice, repeat(items), lengths)
 
-    def _states(self, shape: Shape) -> Iterable[Any]:
+    def _pairs(self, mappings: int) -> Iterator[tuple[Any, Any]]:
+        keys = self._column()
+        values = self._column()
+        if len(keys) < len(values):  # all mappings have these keys
+            keys = keys * mappings
+        return zip(keys, values, strict=True)
+
+    def _states(self, shape: Shape) -> tuple[Shape, Iterable[Any]]:
+        """Return the state of each instance, and the shape that says how to set it."""
         form = self._next()
         if form == FIELDS:
-            found: dict[str, Any] = {name: self._column() for name in self._next()}
-            columns = [found.pop(name, None) or self._default(shape, name) for name in shape.fields]
-            if found:
-                raise ClassMismatch(f"this member's {shape.name} lacks the field {min(found)}")
-            rows = zip(*columns, strict=False) if columns else repeat(())
-            return map(ior, map(dict, map(zip, repeat(shape.fields), rows)), self._contents(dict))
+            return shape, self._fields(shape)
+        self._uses.append(Use(shape, None))
         if form == ATTRIBUTES:
-            return map(dict, self._contents(dict))
-        return self._column() if form == STATES else ()
+            return shape, map(dict, self._contents(dict))
+        if form == STATES:
+            if not shape.has_hooks:  # the old style uses the hooks of attrs and pydantic too
+                shape = self._classes.styled(Style.OLD).named(shape.name)
+                self._runs_own_code = True
+            states = self._column()
+            self._check_order()
+            return shape, states
+        return shape, ()
+
+    def _fields(self, shape: Shape) -> Iterator[dict[str, Any]]:
+        """Return the attributes of each instance: this member's fields, and then any others."""
+        names = self._next()
+        self._uses.append(Use(shape, names))
+        stored = {name: self._column() for name in names}
+        others = self._contents(dict)
+        columns = [stored.pop(name, None) or self._default(shape, name) for name in shape.fields]
+        if stored:
+            raise ClassMismatch(f"this member's {shape.name} lacks the field {min(stored)}")
+        # A column of defaults has no end, but `others` has one item for each instance.
+        rows = zip(*columns, strict=False) if columns else repeat(())
+        pairs = map(zip, repeat(shape.fields), rows)
+        attributes = map(dict, pairs)
+        return map(ior, attributes, others)
 
     def _default(self, shape: Shape, name: str) -> Iterator[Any]:
-        if stored := self._defaults.get(f"{shape.name}.{name}"):
-            return repeat(read(self._classes, stored)[0])
+        """Repeat the writer's default of a field, or else this member's, if the field is new."""
+        if omitted := self._defaults.get(f"{shape.name}.{name}"):
+            [default] = read(self._classes, omitted, self._uses)
+            return repeat(default)
         if name not in shape.defaults:
             raise ClassMismatch(f"the new field {shape.name}.{name} lacks a constant default")
         return repeat(shape.defaults[name])
@@ -154,18 +252,23 @@ class _Plan:
 
     shape: Shape
     value: Any = None
+    """The instance. A mutable one exists before its parts are built, so that cycles can close."""
     setting: Any = None
     contents: Any = ()
     state: Any = None
     is_begun: bool = False
 
 
-class _DepthFirstReader(_Reader):
+class _DepthFirstReader(_ColumnReader):
+    """Reads the columns as plans, which run no code of the application, and then builds those."""
+
     def read(self) -> list[Any]:
         self._hashes: list[tuple[object, int]] = []
-        values = self._built(super().read())
-        for key, used in self._hashes:
-            if hash(key) != used:
+        """Each key, with the hash under which it was inserted."""
+        plans = super().read()
+        values = self._built(plans)
+        for key, inserted_under in self._hashes:
+            if hash(key) != inserted_under:
                 raise ValueError(f"a {type(key).__name__} is in a cycle on which its hash depends")
         return values
 
@@ -176,47 +279,46 @@ class _DepthFirstReader(_Reader):
         return [_Plan(shape) for _ in range(number)]
 
     def _fill(self, shape: Shape, values: list[Any]) -> None:
-        parts = self._settings(shape.base), self._contents(shape.base)
-        for plan, setting, contents in zip(values, *parts, strict=False):
-            plan.setting, plan.contents = setting, list(contents)
-        for plan, state in zip(values, self._states(shape), strict=False):
+        settings = self._settings(shape.base)
+        contents = self._contents(shape.base)
+        for plan, setting, items in zip(values, settings, contents, strict=False):
+            plan.setting = setting
+            plan.contents = list(items)
+        shape, states = self._states(shape)
+        for plan, state in zip(values, states, strict=False):
+            plan.shape = shape
             plan.state = state
 
     def _built(self, column: list[Any]) -> list[Any]:
+        """Build each plan once. The stack is explicit, because a chain of objects may be long."""
         stack = [iter(column)]
         while stack:
-            for part in stack[-1]:
-                if type(part) is _Plan and not part.is_begun:
-                    part.is_begun = True
-                    stack.append(self._build(part))
-                    break
-            else:
+            plan = next(filter(_is_waiting, stack[-1]), None)
+            if plan is None:
                 stack.pop()
+            else:
+                plan.is_begun = True
+                stack.append(self._build(plan))
         return list(map(_value, column))
 
     def _build(self, plan: _Plan) -> Iterator[Any]:
         """Build one instance, and yield each part that must be built before this can go on."""
-        shape, base, state = plan.shape, plan.shape.base, plan.state
+        kind, base = plan.shape.kind, plan.shape.base
         if base in _IMMUTABLE:
             yield from plan.contents
-            plan.value = base.__new__(shape.kind, self._items(plan))
+            plan.value = base.__new__(kind, self._items(plan))
         else:
-            plan.value = base.__new__(shape.kind)
-        if type(state) is dict:
-            # In a cycle, the instance is hashed early. So it gets each attribute as soon as possible.
-            shape.set_attributes(plan.value, {name: _value(part) for name, part in state.items()})
-            for name, part in state.items():
-                if type(part) is _Plan:
-                    yield part
-                    state[name] = part.value
-                    shape.set_attributes(plan.value, {name: part.value})
+            plan.value = base.__new__(kind)
+        if type(plan.state) is dict:
+            yield from _build_attributes(plan)
         if base not in _IMMUTABLE:
             yield from chain.from_iterable(plan.contents) if base in MAPPINGS else plan.contents
-            _put(base, [plan.value], [plan.setting], [self._items(plan)])
-        yield state
-        _set_states(shape, [plan.value], [_value(state)])
+            _put_contents(base, [plan.value], [plan.setting], [self._items(plan)])
+        yield plan.state
+        _set_states(plan.shape, [plan.value], [_value(plan.state)])
 
     def _items(self, plan: _Plan) -> list[Any]:
+        """Return the built contents of a plan, and note the hashes that they have now."""
         if plan.shape.base in MAPPINGS:
             items = [(_value(key), _value(item)) for key, item in plan.contents]
             self._hashes += ((key, hash(key)) for key, _ in items)
@@ -227,11 +329,31 @@ class _DepthFirstReader(_Reader):
         return items
 
 
+def _build_attributes(plan: _Plan) -> Iterator[_Plan]:
+    """In a cycle, an instance is hashed early. So it gets each attribute as soon as possible."""
+    so_far = {name: _value(part) for name, part in plan.state.items()}
+    plan.shape.set_attributes(plan.value, so_far)
+    for name, part in plan.state.items():
+        if type(part) is _Plan:
+            yield part
+            plan.state[name] = part.value
+            plan.shape.set_attributes(plan.value, {name: part.value})
+
+
+def _is_waiting(part: object) -> bool:
+    return type(part) is _Plan and not part.is_begun
+
+
 def _value(part: object) -> Any:  # noqa: ANN401 - any value
     return part.value if type(part) is _Plan else part
 
 
-def _put(base: Any, values: list[Any], settings: Iterable[Any], contents: Iterable[Any]) -> None:  # noqa: ANN401
+def _put_contents(
+    base: Any,  # noqa: ANN401 - a class
+    values: list[Any],
+    settings: Iterable[Any],
+    contents: Iterable[Any],
+) -> None:
     """Give mutable instances the contents that their built-in base class holds."""
     if base is defaultdict:
         _run(map(base.__init__, values, settings))
@@ -248,11 +370,14 @@ def _put(base: Any, values: list[Any], settings: Iterable[Any], contents: Iterab
 
 
 def _set_states(shape: Shape, values: list[Any], states: Iterable[Any]) -> None:
-    hook = getattr(shape.kind, "__setstate__", None) if shape.has_hooks else None
+    set_state = shape.set_attributes
+    if shape.has_hooks:
+        set_state = getattr(shape.kind, "__setstate__", set_state)
     for value, state in zip(values, states, strict=False):
-        if state is not None:
-            (hook or shape.set_attributes)(value, state)
+        if state is not None:  # as in `pickle`
+            set_state(value, state)
 
 
 def _run(steps: Iterator[object]) -> None:
+    """Exhaust an iterator in C."""
     deque(steps, maxlen=0)

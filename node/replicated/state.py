@@ -2,21 +2,29 @@
 
 The initial object comes through the log, like any change. If each member ran its own `__init__`, a member
 that replays the log with a newer class would differ from one that has loaded a snapshot.
+
+A state that cannot be saved stops nothing. It raises an alarm, and the log keeps all calls since the
+last snapshot, from which a restart rebuilds the object.
 """
 
+import gc
 import reprlib
 import time
 from collections.abc import Callable, Iterable, Iterator
-from contextlib import suppress
+from contextlib import contextmanager, suppress
+from functools import cache
 from typing import Any, Final
 
 from gong.node.errors import ClassMismatch, MalformedFrame, NotEncodable
 from gong.node.replicated.calls import CREATE, EXTEND, Calls, Invocation
-from gong.node.replicated.reading import comparable
+from gong.node.replicated.classes import Style
+from gong.node.replicated.offers import Offers
+from gong.node.replicated.reading import Use, comparable, notes_of, with_notes
 from gong.node.replicated.replay import ReplayMismatch
-from gong.node.replicated.values import decode, encode
+from gong.node.replicated.values import Encoder, decode, mutable_parts
 from gong.node.state_machine.digest import DIGESTS, hashed
 from gong.node.state_machine.snapshot import PIECE_BYTES
+from gong.outside_state import OutsideState
 
 FORMAT: Final = b"gong-object 1"
 """The first piece of a snapshot."""
@@ -28,12 +36,37 @@ object under a light load, as during development, and bounds the cost under a he
 """
 _AUDIT_OVERHEAD_BYTES: Final = 256
 
+_OFFERS: Final = "offers"
+"""The note of a capture that holds the members' offers."""
+
+_NEEDS_UPGRADE: Final = "its values need all members to run a newer version of gong than 0.7.0"
+
+_outside_state_of = cache(OutsideState)
+"""A class attribute outlives a member. One that is opened again must not take its data for a constant."""
+
+
+class NotExecutableError(Exception):
+    """Some member cannot execute a call yet. The message says why."""
+
+
+class SharedAttribute(ClassMismatch):
+    """A new attribute refers to an old one."""
+
 
 class ObjectState:
     """Owns the object. No reference to it, or to a part of it, leaves this class."""
 
     def __init__(self, calls: Calls) -> None:
         self._calls = calls
+        self._outside = _outside_state_of(calls.kind)
+        self._encoder = Encoder(calls.classes, self._outside.objects)
+        self.offers: Final = Offers(calls)
+        self.lacks_attributes = False
+        """Whether the new attributes of this member's class are waiting for another member."""
+        self.alarm = ""
+        """Why the last attempt to save or to compare the state has failed, if it has."""
+        self.alarm_version = 0
+        """The `version` of that attempt."""
         self._object: object = None
         self._initialized: list[str] = []
         """The attributes that have had their initial value, even if a method has deleted them."""
@@ -54,21 +87,90 @@ class ObjectState:
         self.on_pause: Callable[[str, float], None] = lambda _what, _seconds: None
         """Called with the duration of each method."""
 
+    # ── Before the log ───────────────────────────────────────────────────────────────────────
+
+    @property
+    def exists(self) -> bool:
+        """Whether the initial object has come through the log."""
+        return self._object is not None
+
     def missing(self, initial: object) -> bytes | None:
-        """Return the call that supplies what the object lacks of `initial`, if it lacks anything."""
+        """Return the call that supplies what the object lacks of `initial`, if it lacks anything.
+
+        Raises SharedAttribute.
+        """
         if self._object is None:
             return self._calls.encode(CREATE, (initial,), {})
-        new = {k: v for k, v in self._attributes(initial).items() if k not in self._initialized}
-        return self._calls.encode(EXTEND, (new,), {}) if new else None
+        attributes = self._attributes(initial, Style.EXACT)
+        new = {name: it for name, it in attributes.items() if name not in self._initialized}
+        if not new:
+            return None
+        body = self._calls.encode(EXTEND, (new,), {})
+        present = self._calls.classes.shape_of(self._object).attributes(self._object)
+        self._check_is_separate(initial, attributes, [name for name in new if name not in present])
+        return body
 
-    def _attributes(self, value: object) -> dict[str, Any]:
+    def _check_is_separate(
+        self, initial: object, attributes: dict[str, Any], new: list[str]
+    ) -> None:
+        """A new attribute travels as a copy, so it would not see what happens to the old ones."""
+        classes, name = self._calls.classes, self._calls.name
+        old = {f"self.{key}": it for key, it in attributes.items() if key not in new}
+        for key in new:
+            parts = mutable_parts(classes, [attributes[key]])
+            shared = [path for path, it in old.items() if parts & mutable_parts(classes, [it])]
+            if id(initial) in parts:
+                shared = ["self"]
+            if shared:
+                raise SharedAttribute(
+                    f"{name}.__init__ adds self.{key}, which refers to {shared[0]}, but the existing"
+                    f" object would get a detached copy. Set self.{key} to None there, and create"
+                    " it in a method, or use a property. The data is intact"
+                )
+
+    def _attributes(self, value: object, style: Style) -> dict[str, Any]:
         """Return the attributes that are stored. `__getstate__` may leave some out."""
-        shape = self._calls.classes.shape_of(value)
+        shape = self._calls.classes.styled(style).shape_of(value)
         attributes = shape.attributes(value)
         stored = value.__getstate__() if shape.has_hooks else attributes
         if not isinstance(stored, dict):
             return {}
         return {k: v for k, v in attributes.items() if k in stored and stored[k] is v}
+
+    def admit(self, body: bytes, *, is_read: bool) -> bytes:
+        """Return this member's own call in a form that all can execute. Raises NotExecutableError."""
+        if self.offers.all_are_alike or (is_read and not (self.lacks_attributes and body)):
+            return body
+        uses: list[Use] = []
+        call = self._calls.decode(body, uses)
+        if problem := self.offers.obstacle(call, uses):
+            raise NotExecutableError(problem)
+        if is_read or self.offers.is_switched:
+            return body
+        if old := self._encoder.old(call.as_values(), ("arguments",)):
+            return old
+        raise NotExecutableError(_NEEDS_UPGRADE)
+
+    def obstacle(self, body: bytes, *, is_read: bool) -> str:
+        """Return why another process's call must not be performed now, or an empty string."""
+        try:
+            method = self._calls.decode(body).method
+        except ClassMismatch as error:
+            return str(error)
+        except (TypeError, ValueError, MemoryError):
+            return "the request is not a call of a replicated object"
+        if method not in self._calls.methods:
+            return f"{self._calls.name} has no method {method}"
+        if is_read and method not in self._calls.read_only:
+            return f"this member's {self._calls.name}.{method} is not marked with @gong.read_only"
+        if not self.exists:
+            return "the object has not been created yet"
+        try:
+            return "" if self.admit(body, is_read=is_read) == body else _NEEDS_UPGRADE
+        except NotExecutableError as error:
+            return str(error)
+
+    # ── Calls ────────────────────────────────────────────────────────────────────────────────
 
     def execute(self, body: bytes) -> bytes:
         """Perform an update. Raises ClassMismatch, because skipping it would corrupt the object."""
@@ -110,20 +212,25 @@ class ObjectState:
                 raise ClassMismatch(f"another member has added an attribute: {error}") from error
             self._initialized += new
         elif self._object is None:
-            self._object, self._initialized = given, list(self._attributes(given))
+            self._object, self._initialized = given, list(self._attributes(given, Style.OLD))
 
     def query(self, body: bytes) -> bytes:
         """Perform a read. If a check finds that it has changed the object, the change is undone."""
         call = self._calls.decode(body)
-        if self._audit_bytes < self._size and call.method not in self._suspects:
+        is_audited = self._audit_bytes >= self._size or call.method in self._suspects
+        if self.alarm or not is_audited:
             return self._perform(call)[0]
-        before = self.capture()
+        self.before_encoding()
+        try:
+            before = self._encoded()
+        except NotEncodable:  # the next comparison raises the alarm
+            return self._perform(call)[0]
         self._audit_bytes = max(self._audit_bytes - self._size - _AUDIT_OVERHEAD_BYTES, 0)
         outcome, _ = self._perform(call)
         with suppress(NotEncodable):  # the read has stored that value
-            if self.capture() == before:
+            if self._encoded() == before:
                 return outcome
-        self.restore([decode(self._calls.classes, before)])
+        *_, self._object = decode(self._calls.classes, before)
         self._suspects.add(call.method)
         problem = (
             f"{self._calls.name}.{call.method} is marked with @gong.read_only, but it changed the"
@@ -138,27 +245,68 @@ class ObjectState:
 
     def _perform(self, call: Invocation) -> tuple[bytes, bytes]:
         began = time.monotonic()
-        performed = self._calls.perform(self._object, call)
+        performed = self._calls.perform(
+            self._object, call, self._encoder, is_old=not self.offers.is_switched
+        )
         self.on_pause(call.method, time.monotonic() - began)
         return performed
 
+    # ── Comparisons and snapshots ────────────────────────────────────────────────────────────
+
     def digest(self) -> int:
-        """Return a digest of the object and of all outcomes. This encodes the whole object."""
-        return hashed(comparable(self.capture())) % DIGESTS
+        """Return a digest of the object and of all outcomes. Raises NotEncodable.
+
+        This encodes the whole object, and raises or ends the alarm.
+        """
+        with self._encoding():
+            if self.offers.is_switched:
+                data = self._encoder.compared(self._values(), ("self",))
+            else:
+                data = comparable(self._encoded())
+            self._size = len(data)
+        # The members can still be compared if only a snapshot is impossible.
+        with suppress(NotEncodable):
+            if self.alarm or self._outside.changed():
+                self.capture()
+        return hashed(data) % DIGESTS
 
     def capture(self) -> bytes:
-        """Encode the state, which is faster than to copy it. Raises NotEncodable."""
+        """Encode the state, which is faster than to copy it. Raises NotEncodable, with the alarm."""
+        with self._encoding():
+            data = self._encoded()
+            if changed := self._outside.changed():
+                raise NotEncodable(
+                    f"{changed} has changed, but a snapshot has only the instance; keep all state"
+                    " in attributes that __init__ creates"
+                )
+        self.alarm = ""
+        offers = self.offers.save()
+        return with_notes(data, {_OFFERS: offers} if offers else {})
+
+    @contextmanager
+    def _encoding(self) -> Iterator[None]:
+        """Announce and measure the pause, and raise the alarm if the encoding fails."""
         self.before_encoding()
         began = time.thread_time()
-        values = [self.version, self.outcomes, *self._initialized, self._object]
         try:
-            data = encode(self._calls.classes, values, ("self",))
+            with _without_collections():
+                yield
         except NotEncodable as error:
-            raise NotEncodable(
-                f"the state of {self._calls.name} cannot be saved: {error}. The log still has"
-                " every call, so correct the class and start the members again"
-            ) from None
-        self._size, self.encoding_s = len(data), time.thread_time() - began
+            self.alarm = f"the state of {self._calls.name} cannot be saved: {error}"
+            self.alarm_version = self.version
+            raise NotEncodable(self.alarm) from None
+        finally:
+            self.encoding_s = time.thread_time() - began
+
+    def _values(self) -> list[Any]:
+        return [self.version, self.outcomes, *self._initialized, self._object]
+
+    def _encoded(self) -> bytes:
+        values = self._values()
+        old = None if self.offers.is_switched else self._encoder.old(values, ("self",))
+        # A member of 0.7.0 stops anyway if it holds a value that it cannot encode.
+        data = old or self._encoder.encode(values, ("self",))
+        self._size = len(data)
         return data
 
     def encode(self, captured: bytes) -> Iterator[bytes]:
@@ -175,8 +323,23 @@ class ObjectState:
         data, began = b"".join(pieces), time.thread_time()
         part = decode(self._calls.classes, data)
         self._size, self.encoding_s = len(data), time.thread_time() - began
-        yield part
+        yield part, notes_of(data).get(_OFFERS, b"")
 
     def restore(self, parts: Iterable[Any]) -> None:
         """Replace the state with the part that `decode` has produced."""
-        [[self.version, self.outcomes, *self._initialized, self._object]] = parts
+        [(values, offers)] = parts
+        self.version, self.outcomes, *self._initialized, self._object = values
+        self.offers.restore(offers)
+        self.alarm = ""
+
+
+@contextmanager
+def _without_collections() -> Iterator[None]:
+    """An encoding creates many short-lived containers, for which Python would scan the whole heap."""
+    was_enabled = gc.isenabled()
+    gc.disable()
+    try:
+        yield
+    finally:
+        if was_enabled:
+            gc.enable()

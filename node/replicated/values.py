@@ -12,14 +12,15 @@ loops over a column run in C. The result is one flat CBOR array, in which a colu
 Mutable objects are numbered as they appear. Equal object graphs have equal bytes in every process, so
 the members can compare digests of these bytes. Sets are sorted for that reason.
 
-A dataclass has a column for each field, unless all of that column is the field's default. Adding a field
+A model has a column for each field, unless all of that column is the field's default. Adding a field
 therefore changes no digest. The omitted defaults precede the array in a byte string, which is not
 compared, so that stored values survive a change of a default.
 """
 
 from collections import defaultdict, deque
-from collections.abc import Collection, Iterator
-from itertools import chain, compress, count, islice
+from collections.abc import Collection, Iterable, Iterator
+from contextlib import suppress
+from itertools import chain, compress, count, islice, repeat
 from operator import attrgetter, itemgetter
 from typing import Any, Final
 
@@ -27,17 +28,18 @@ import cbor2
 
 from gong.node.errors import ClassMismatch, NotEncodable
 from gong.node.replicated.classes import (
-    ATOMS,
     COLLECTIONS,
     MAPPINGS,
     Classes,
     Shape,
+    Style,
+    Surrogates,
     UnsupportedError,
 )
+from gong.node.replicated.models import ATOMS
 from gong.node.replicated.ordering import Ordering
 from gong.node.replicated.reading import (
     ATTRIBUTES,
-    DEFAULTS,
     FIELDS,
     LATER,
     MIXED,
@@ -46,7 +48,10 @@ from gong.node.replicated.reading import (
     SHARED,
     STATES,
     VALUES,
+    Use,
+    comparable,
     read,
+    with_notes,
 )
 
 _DEFERRED_DEPTH: Final = 32
@@ -55,61 +60,166 @@ _DEFERRED_DEPTH: Final = 32
 _DEPTH_MAX: Final = 100
 """Immutable values cannot be deferred. A fixed limit refuses the same values on every member."""
 
+_COPIES_MAX: Final = 1 << 20
+"""A digest repeats a frozen instance for each reference. Nested sharing makes that exponential."""
+
 _SETTING: Final = {defaultdict: attrgetter("default_factory"), deque: attrgetter("maxlen")}
 
 _flat: Final = chain.from_iterable
 
 
 def encode(classes: Classes, values: list[Any], names: Collection[str]) -> bytes:
-    """Encode values. Raises NotEncodable, whose message calls the last values by `names`."""
-    try:
-        if ATOMS.issuperset(map(type, values)):
-            return cbor2.dumps([values])
-        writer = _Writer(classes)
-        data = writer.write(values)
-        # Bytes that cannot be decoded would stop all members, or replace the log with a useless file.
-        if writer.is_delicate and _Writer(classes).write(read(classes, data)) != data:
-            raise ValueError("a decoded copy differs from the original")  # noqa: TRY301
-    except MemoryError:
-        raise
-    except Exception as error:
-        named = zip(names, values[-len(names) :], strict=False)
-        raise NotEncodable(_explain(classes, dict(named), error)) from None
-    return data
+    """Encode values, and check that they can be decoded.
+
+    Raises NotEncodable, whose message calls the last values by `names`.
+    """
+    return _of_atoms(values) or _Writer(classes).encode(values, names, always_decodes=True)
 
 
-def decode(classes: Classes, data: bytes) -> list[Any]:
-    """Return new copies of the encoded values. Raises ClassMismatch."""
+def decode(classes: Classes, data: bytes, uses: list[Use] | None = None) -> list[Any]:
+    """Return new copies of the encoded values, and add to `uses`. Raises ClassMismatch."""
     try:
-        return read(classes, data)
+        return read(classes, data, uses)
     except (ClassMismatch, MemoryError):
         raise
     except Exception as error:
         raise ClassMismatch(f"a value does not fit this member's classes: {error!r}") from error
 
 
-class _Writer:
-    def __init__(self, classes: Classes) -> None:
+def mutable_parts(classes: Classes, values: list[Any]) -> set[int]:
+    """Return the `id` of each mutable object that these encodable values consist of."""
+    writer = _Writer(classes.styled(Style.EXACT))
+    writer.write(values)
+    parts = _flat(writer.numbered)
+    compared = classes.styled(Style.COMPARED)
+    return {id(part) for part in parts if compared.shape_of(part).has_identity}
+
+
+class Encoder:
+    """Encodes what the members produce, which is their object and the results of its methods.
+
+    Invariant: members whose objects are equal get the same bytes to compare, whenever each of them
+    last loaded a snapshot. After that, one member has a copy of a constant where another has the
+    constant itself. So each reference to one of the `constants` is stored as a separate copy.
+    """
+
+    def __init__(self, classes: Classes, constants: Iterable[object]) -> None:
         self._classes = classes
+        self._constants = {id(constant): constant for constant in constants}
+
+    def encode(self, values: list[Any], names: Collection[str]) -> bytes:
+        """Encode values. Raises NotEncodable."""
+        return self._writer(Style.EXACT).encode(values, names)
+
+    def compared(self, values: list[Any], names: Collection[str]) -> bytes:
+        """Return the bytes that the members compare. Raises NotEncodable."""
+        try:
+            data = self._writer(Style.COMPARED).encode(values, names)
+        except NotEncodable:  # perhaps only because frozen instances are deeply nested
+            data = self.encode(values, names)
+        return comparable(data)
+
+    def both(self, values: list[Any], names: Collection[str]) -> tuple[bytes, bytes]:
+        """Return the results of `encode` and `compared`, usually for the cost of one."""
+        if data := _of_atoms(values):
+            return data, data
+        writer = self._writer(Style.EXACT)
+        data = writer.encode(values, names)
+        if writer.is_compared_as_it_is:
+            return data, comparable(data)
+        return data, self.compared(values, names)
+
+    def old(self, values: list[Any], names: Collection[str]) -> bytes | None:
+        """Return the bytes that gong 0.7.0 writes, or None if it cannot encode the values."""
+        try:
+            return _of_atoms(values) or _Writer(self._classes.styled(Style.OLD)).encode(
+                values, names
+            )
+        except NotEncodable:
+            return None
+
+    def _writer(self, style: Style) -> "_Writer":
+        return _Writer(self._classes.styled(style), self._constants)
+
+
+def _of_atoms(values: list[Any]) -> bytes | None:
+    """Encode the values of most calls quickly, or return None."""
+    if ATOMS.issuperset(map(type, values)):
+        with suppress(UnicodeEncodeError):
+            return cbor2.dumps([values])
+    return None
+
+
+class _Writer:
+    """Encodes one list of values."""
+
+    def __init__(self, classes: Classes, constants: Collection[int] = ()) -> None:
+        self._classes = classes
+        self._constants = constants
+        self._needs_check = False
+        """Whether decoding may fail, because it runs code of the application."""
+        self._marks_surrogates = False
+        self._keys_open = 0
+        """How many columns of keys or of set items are being written."""
+        self.is_compared_as_it_is = True
+        self._start()
+
+    def _start(self) -> None:
         self._out: list[Any] = []
         self._numbers: dict[int, int] = {}
-        self._alive: list[list[Any]] = []
-        """The numbered objects, because the `id` of a temporary one could be used again."""
+        self.numbered: list[list[Any]] = []
+        """These are kept alive, because the `id` of a temporary object could be used again."""
         self._deferred: deque[tuple[Shape, list[Any]]] = deque()
-        self._ordering = Ordering(classes)
+        self._ordering = Ordering(self._classes)
         self._defaults: dict[str, bytes] = {}
-        self.is_delicate = False
+
+    def encode(
+        self, values: list[Any], names: Collection[str], *, always_decodes: bool = False
+    ) -> bytes:
+        """Like `write`, but check the result if necessary. Raises NotEncodable."""
+        try:
+            data = self.write(values)
+            if self._needs_check and self._classes.style is not Style.COMPARED:
+                self._check(data)
+            elif always_decodes:
+                read(self._classes, data)
+        except MemoryError:
+            raise
+        except Exception as error:
+            named = zip(names, values[-len(names) :], strict=False)
+            raise NotEncodable(_explain(self._classes, dict(named), error)) from None
+        return data
+
+    def _check(self, data: bytes) -> None:
+        """Bytes that cannot be decoded would stop all members, or replace the log uselessly."""
+        copies = read(self._classes, data)
+        if _Writer(self._classes).write(copies) != data:
+            raise ValueError("a decoded copy differs from the original")
 
     def write(self, values: list[Any]) -> bytes:
+        try:
+            return self._write(values)
+        except UnicodeEncodeError:
+            # Such strings are rare, and looking for them doubles the cost of all others.
+            self._marks_surrogates = True
+            self._start()
+            return self._write(values)
+
+    def _write(self, values: list[Any]) -> bytes:
         self._column(values, 0)
         while self._deferred:
             self._parts(*self._deferred.popleft(), 0)
-        if not self._defaults:
-            return cbor2.dumps(self._out)
-        defaults = cbor2.dumps(self._defaults)
-        return DEFAULTS + len(defaults).to_bytes(4) + defaults + cbor2.dumps(self._out)
+        return with_notes(cbor2.dumps(self._out), self._defaults)
+
+    def _keys(self, values: list[Any], depth: int) -> None:
+        """Write a column whose values are hashed when they are decoded."""
+        self._keys_open += 1
+        self._column(values, depth)
+        self._keys_open -= 1
 
     def _column(self, values: list[Any], depth: int) -> None:
+        if self._marks_surrogates:
+            values = list(map(_marked, values))
         if ATOMS.issuperset(map(type, values)):
             self._out.append(values)
             return
@@ -128,8 +238,13 @@ class _Writer:
         if depth > _DEPTH_MAX:
             raise UnsupportedError(values[0], f"nested more than {_DEPTH_MAX} levels deep")
         shape, numbers = self._classes.shape_of(values[0]), self._numbers
-        self.is_delicate |= shape.is_delicate
+        self._needs_check |= shape.has_own_hooks
+        self._needs_check |= shape.has_own_hash and self._keys_open > 0
+        self.is_compared_as_it_is &= shape.is_compared_as_it_is
+        if len(values) > _COPIES_MAX and self._classes.style is Style.COMPARED:
+            raise UnsupportedError(values[0], "repeated too often")
         if shape.has_identity:
+            values = self._without_constants(values)
             new = dict(zip(map(id, values), count(len(numbers))))
             if len(new) < len(values) or not numbers.keys().isdisjoint(new.keys()):
                 self._out.append(SHARED)
@@ -138,7 +253,7 @@ class _Writer:
                 self._out.append(list(map(numbers.__getitem__, map(id, values))))
                 return
             numbers.update(new)
-            self._alive.append(values)
+            self.numbered.append(values)
         self._out += shape.name, len(values)
         if shape.conversion is not None:
             self._column(list(map(shape.conversion[0], values)), depth)
@@ -148,6 +263,15 @@ class _Writer:
         else:
             self._out.append(NUMBERED if shape.has_identity else VALUES)
             self._parts(shape, values, depth)
+
+    def _without_constants(self, values: list[Any]) -> list[Any]:
+        """Replace each reference to a constant with a copy of its own."""
+        if not self._constants or not any(map(self._constants.__contains__, map(id, values))):
+            return values
+        exact = self._classes.styled(Style.EXACT)
+        found = {id(value): value for value in values if id(value) in self._constants}
+        encoded = {key: _Writer(exact).write([value]) for key, value in found.items()}
+        return [read(exact, encoded[id(it)])[0] if id(it) in found else it for it in values]
 
     def _parts(self, shape: Shape, values: list[Any], depth: int) -> None:
         """Write the contents that the built-in base class holds, and then the attributes."""
@@ -162,14 +286,15 @@ class _Writer:
             self._out.append(_packed(list(map(base.__len__, values))))
             items = map(base.__iter__, values)
             if base in (set, frozenset):
-                items = map(self._ordering.sorted, map(list, items))
-            self._column(list(_flat(items)), depth)
+                in_order = self._ordering.each_sorted(list(map(list, items)))
+                self._keys(list(_flat(in_order)), depth)
+            else:
+                self._column(list(_flat(items)), depth)
         if shape.has_hooks:
             self._out.append(STATES)
             self._column([value.__getstate__() for value in values], depth)
         elif shape.slots or shape.has_dict:
-            attributes: Any = shape.attributes if shape.slots else vars
-            self._attributes(shape, list(map(attributes, values)), depth)
+            self._attributes(shape, shape.rows(values), depth)
         else:
             self._out.append(NOTHING)
 
@@ -186,9 +311,11 @@ class _Writer:
             for column in columns.values():
                 self._column(column, depth)
             if max(map(len, rows)) == size:
-                rows = [{}] * len(rows)
-            else:
-                rows = [dict(islice(row.items(), size, None)) for row in rows]
+                # No instance has other attributes: these are the lengths, keys and values.
+                self._out += bytes(len(rows)), [], []
+                return
+            others = map(islice, map(dict.items, rows), repeat(size), repeat(None))
+            rows = list(map(dict, others))
         else:
             self._out.append(ATTRIBUTES)
         self._mappings(dict, rows, depth)
@@ -202,8 +329,17 @@ class _Writer:
             if len(first) * len(values) == len(keys) and first * len(values) == keys:
                 keys = first
         self._out.append(_packed(lengths))
-        self._column(keys, depth)
+        self._keys(keys, depth)
         self._column(list(_flat(map(base.values, values))), depth)
+
+
+def _marked(value: object) -> object:
+    if type(value) is str and not value.isascii():
+        try:
+            value.encode()
+        except UnicodeEncodeError:
+            return Surrogates(value)
+    return value
 
 
 def _packed(numbers: list[int]) -> bytes | list[int]:
@@ -213,8 +349,6 @@ def _packed(numbers: list[int]) -> bytes | list[int]:
 
 def _explain(classes: Classes, named: dict[str, Any], error: Exception) -> str:
     """Say which value caused `error`, and by which path it is reached."""
-    if isinstance(error, UnicodeEncodeError):
-        error = UnsupportedError(error.object, "a string with a lone surrogate")
     if not isinstance(error, UnsupportedError):
         return f"{' or '.join(named)} cannot be encoded and decoded again: {error!r}"
     queue, seen = deque(named.items()), dict[int, object]()
@@ -238,9 +372,10 @@ def _steps(classes: Classes, value: Any) -> Iterator[tuple[str, object]]:  # noq
     if shape.base in MAPPINGS:
         for key, item in dict.items(value):
             yield ".keys()[…]", key
-            yield f"[{key!r:.40}]" if type(key) in ATOMS else "[…]", item
+            is_short = type(key) in ATOMS and not (type(key) is int and key.bit_length() > 128)
+            yield f"[{key!r:.40}]" if is_short else "[…]", item
     elif shape.base in COLLECTIONS:
-        for index, item in enumerate(value):
+        for index, item in enumerate(shape.base.__iter__(value)):
             yield "{…}" if shape.base in (set, frozenset) else f"[{index}]", item
     for name, item in shape.attributes(value).items():
         yield f".{name}", item

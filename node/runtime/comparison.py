@@ -81,9 +81,8 @@ class Comparison:
         if point or not self._machine.next_point:  # a new cluster has executed nothing
             digests[point] = StateDigest(point, self._machine.digest(), self._is_copy)
         ascending = tuple(digests[each] for each in sorted(digests))
-        return CheckReply(
-            self._kind, ascending, self._machine.next_point, self.equal_upto, "", False
-        )
+        next_point, alarm = self._machine.next_point, self._machine.alarm
+        return CheckReply(self._kind, ascending, next_point, self.equal_upto, alarm, False)
 
     # ── Called by the driver ────────────────────────────────────────────────────
 

@@ -271,6 +271,10 @@ class Replica:
             lag=self._core.status().lag,
         )
 
+    def alarm(self) -> str:
+        """Return why the state cannot be saved, or an empty string. The replica still serves."""
+        return self._machine.alarm
+
     def obstacle(self) -> str:
         """Return the reason why this replica is not ready, or an empty string if it is ready."""
         group = self.config.group(self._own.shard)

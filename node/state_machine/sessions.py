@@ -208,6 +208,15 @@ class SessionedStateMachine:
         """Whether the current state may replace the log."""
         return True
 
+    def is_replay_slow(self) -> bool:
+        """Whether the slots since the last capture took so long that a snapshot is due for that reason."""
+        return False
+
+    @property
+    def alarm(self) -> str:
+        """Why the state cannot be saved at present, or an empty string."""
+        return ""
+
     def capture(self) -> Capture:
         """Capture the state after `executed_upto`, including the sessions and their results.
 

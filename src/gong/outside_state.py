@@ -48,6 +48,11 @@ class OutsideState:
         self._calls = Counter[str]()
         self._calls_since_comparison = 0
 
+    @property
+    def objects(self) -> list[object]:
+        """The objects of which this state consisted at first, apart from numbers and strings."""
+        return self._alive
+
     def changed(self) -> str | None:
         """Return the first thing that has changed, such as `the class attribute Seats.taken`."""
         self._calls_since_comparison = 0

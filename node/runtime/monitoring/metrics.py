@@ -41,6 +41,9 @@ class Measured(Protocol):
     def status(self) -> StatusReply:
         """Return the current status."""
 
+    def alarm(self) -> str:
+        """Return why the state cannot be saved, or an empty string."""
+
 
 class ReplicaMetrics(Collector):
     """A prometheus-client collector for one replica."""
@@ -88,6 +91,11 @@ class ReplicaMetrics(Collector):
         yield Gauge("gong_accepted_upto", "The highest accepted slot", status.accepted_upto)
         yield Gauge(
             "gong_snapshot_slot", "Last slot covered by the newest snapshot", status.snapshot_slot
+        )
+        yield Gauge(
+            "gong_alarm",
+            "1 while the state cannot be saved as a snapshot, otherwise 0",
+            float(bool(self._replica.alarm())),
         )
         yield Gauge(
             "gong_truncated_upto",

@@ -21,6 +21,7 @@ from typing import Final, Protocol
 
 import trio
 
+from gong.node.runtime.forks import keep_from_children
 from gong.node.types import Address
 
 BACK_OFF_MIN_S: Final = 0.02
@@ -163,6 +164,8 @@ class _Dialling:
                 stream = await trio.open_tcp_stream(self._address.host, self._address.port)
             except OSError:
                 return False
+            if isinstance(stream, trio.SocketStream):  # a simulated stream has no descriptor
+                keep_from_children(stream.socket)
             if self._found is None:
                 self._found = stream
                 attempts.cancel_scope.cancel()

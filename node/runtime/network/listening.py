@@ -20,6 +20,7 @@ import trio
 from gong.node.errors import ConfigError, TooManyFiles
 from gong.node.runtime.counters import Counters
 from gong.node.runtime.descriptors import clients_below
+from gong.node.runtime.forks import keep_from_children
 from gong.node.runtime.logs import logger
 from gong.node.tls.credentials import Credentials
 from gong.node.types import Address
@@ -101,6 +102,7 @@ class _RejectingListener(trio.abc.Listener[trio.SocketStream]):
         self._port = port
         self._counters = counters
         self._spare = _spare()
+        keep_from_children(listener.socket)
 
     async def accept(self) -> trio.SocketStream:
         """Return the next connection for which a descriptor is available."""
@@ -108,11 +110,14 @@ class _RejectingListener(trio.abc.Listener[trio.SocketStream]):
             # Wait first, because accept() reports a lack of descriptors even with an empty queue.
             await trio.lowlevel.wait_readable(self._listener.socket)
             try:
-                return await self._listener.accept()
+                stream = await self._listener.accept()
             except OSError as error:
                 if error.errno not in _FULL:
                     raise
                 await self._turn_away(error)
+            else:
+                keep_from_children(stream.socket)
+                return stream
 
     async def aclose(self) -> None:
         """Stop listening."""

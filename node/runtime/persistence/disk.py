@@ -19,6 +19,7 @@ import trio
 
 from gong.node.core.interface import Image
 from gong.node.errors import StorageError
+from gong.node.runtime.forks import keep_from_children
 
 T = TypeVar("T")
 
@@ -185,6 +186,11 @@ class OsFile:
         self._flushed = self._end
         self.is_short = False
         """See `KeepsRoom`."""
+        keep_from_children(self)
+
+    def fileno(self) -> int:
+        """Return the descriptor, or -1 after `close`."""
+        return self._descriptor
 
     def read(self) -> bytes:
         """Read the whole file."""
@@ -257,7 +263,8 @@ class OsFile:
             if status.st_nlink and self._end < status.st_size:
                 os.ftruncate(self._descriptor, self._end)
         finally:
-            _close(self._descriptor)
+            descriptor, self._descriptor = self._descriptor, -1
+            _close(descriptor)
 
     def _write(self, offset: int, data: bytes) -> None:
         """Write until everything is written: a signal or a nearly full disk makes short writes."""

@@ -12,7 +12,7 @@ threads is unsafe.
 
 import math
 from collections.abc import AsyncGenerator, Callable, Iterable
-from contextlib import aclosing
+from contextlib import aclosing, suppress
 from dataclasses import dataclass
 from functools import partial
 from typing import Any, Final
@@ -20,7 +20,7 @@ from typing import Any, Final
 import trio
 
 from gong.node.core.interface import Snapshot, SnapshotSaved
-from gong.node.errors import NoSpace, ProtocolViolation, WireError
+from gong.node.errors import NoSpace, NotEncodable, ProtocolViolation, WireError
 from gong.node.runtime.inbox import Inbox
 from gong.node.runtime.logs import Sparingly, logger
 from gong.node.runtime.persistence.disk import Disk
@@ -107,8 +107,10 @@ class Snapshotter:
             newest=self._newest,
             journal_bytes=grown,
         )
-        if is_due() and is_due(is_being_sent=trio.current_time() < self._is_sent_until):
-            self._post(_Take(self._machine.capture()))
+        is_long = is_due() and is_due(is_being_sent=trio.current_time() < self._is_sent_until)
+        if is_long or self._machine.is_replay_slow():
+            with suppress(NotEncodable):  # the machine has raised its alarm, and the log stays
+                self._post(_Take(self._machine.capture()))
 
     def install(self, snapshot: Snapshot) -> None:
         """Decode and persist a snapshot that a peer has sent."""

@@ -1,9 +1,9 @@
 """Claim: members share one object through crashes, and a mistake in its class is loud and loses nothing."""
 
+import multiprocessing
 import shutil
 import time
 from contextlib import nullcontext
-from itertools import count
 from random import Random
 
 import pytest
@@ -14,13 +14,13 @@ from gong.harness.cluster.network.ports import free_ports
 from gong.node.core.interface import Propose, Received
 from gong.node.replicated import Snapshots, machine
 from gong.node.replicated.core import Confirm, Confirmed, Forward, ObjectCore
+from gong.node.runtime.monitoring.metrics import ReplicaMetrics
 from gong.node.runtime.persistence.journal import Journal
 from gong.node.types import LOST_DISK, Command
 from tests.support.node.objects import OFTEN, Notes, open_group, until
 
 pytestmark = pytest.mark.process
 
-TICKETS = count()
 ALWAYS = Snapshots(slots=1, slots_kept=0)
 
 
@@ -46,10 +46,13 @@ class Counting(Notes):
 
 class Careless(Notes):
     def draw(self):
-        self.notes.append(next(TICKETS))
+        self.notes.append(Random().random())
 
     def keep(self):
         self.notes.append({"callback": lambda: None})
+
+    def forget(self):
+        self.notes.pop()
 
     def dawdle(self):
         time.sleep(0.7)
@@ -59,8 +62,6 @@ class Careless(Notes):
 class Corrected(Careless):
     def draw(self):
         self.notes.append(-1)
-
-    keep = draw
 
 
 @pytest.fixture
@@ -226,7 +227,7 @@ async def test_work_is_cancelled_with_the_lead_and_tokens_rise(tmp_path, losses)
     assert leads[0].token < leads[1].token
 
 
-async def test_a_class_is_changed_one_member_at_a_time(tmp_path):
+async def test_a_class_is_changed_one_member_at_a_time(tmp_path, monkeypatch):
     async with open_group(Notes, tmp_path) as group:
         for me in (1, 2, 3):
             await group[me].object.add(me)
@@ -237,11 +238,14 @@ async def test_a_class_is_changed_one_member_at_a_time(tmp_path):
         for member in group.values():
             await member.object.all()
         assert len({member._host.state.digest() for member in group.values()}) == 1
-        assert await group[1].object.tag("early") == ["new", "early"]
-        assert "Notes has no method tag" in str(await until(lambda: group.errors.get(3)))
-        assert type(group.errors[3]) is gong.ClassMismatch
+        with monkeypatch.context() as impatient:
+            impatient.setattr(group[1]._host, "_timeout_s", 0.2)
+            with pytest.raises(gong.Rejected, match=r"member 3 cannot.*no method tag"):
+                await group[1].object.tag("early")
+        assert await group[3].object.add(4) == 4
+        await group.crash(3)
         await group.start(3, NewNotes)
-        assert await group[3].object.tag("late") == ["new", "early", "late"]
+        assert await group[1].object.tag("late") == ["new", "late"]
 
 
 async def test_a_member_that_differs_from_the_majority_stops(tmp_path):
@@ -296,14 +300,50 @@ async def test_members_whose_snapshots_all_differ_are_repaired_one_at_a_time(tmp
         assert await group[1].object.add("again") == 2
 
 
-async def test_a_state_that_cannot_be_encoded_is_named_and_no_call_is_lost(tmp_path):
-    async with open_group(Careless, tmp_path, count=1) as group:
+async def test_a_state_that_cannot_be_encoded_raises_an_alarm_until_a_call_repairs_it(
+    tmp_path, caplog
+):
+    async with open_group(Careless, tmp_path, count=1, snapshots=ALWAYS) as group:
         await group[1].object.add("a")
         await group[1].object.keep()
-        error = await until(lambda: group.errors.get(1))
-        assert "self.notes[1]['callback'] cannot be encoded" in str(error)
-        await group.start(1, Corrected)
-        assert await group[1].object.all() == ["a", -1]
+        await until(lambda: "self.notes[1]['callback'] cannot be encoded" in caplog.text)
+        await group.crash(1)
+        await group.start(1)
+        assert await group[1].object.add("b") == 3
+        replica = group[1]._host._replica
+        await until(lambda: "callback" in replica.comparison.report().problem)
+        assert b"gong_alarm 1" in ReplicaMetrics(replica).text()
+        slot = replica.status().executed_upto
+        await group[1].object.forget()
+        await group[1].object.forget()
+        await until(lambda: replica.status().truncated_upto > slot)
+        assert not replica.alarm()
+        assert await group[1].object.all() == ["a"]
+
+
+async def test_slow_methods_cause_a_snapshot(tmp_path, monkeypatch):
+    monkeypatch.setattr(machine, "REPLAY_S", 0.5)
+    async with open_group(Careless, tmp_path, count=1) as group:
+        await group[1].object.dawdle()
+        await until(lambda: group[1]._host._replica.status().snapshot_slot)
+
+
+@pytest.mark.filterwarnings("ignore:.*fork.*:DeprecationWarning")
+async def test_a_forked_worker_holds_nothing_of_the_members(tmp_path):
+    async with open_group(Notes, tmp_path, count=2) as group:
+        await group[1].object.add("a")
+        context = multiprocessing.get_context("fork")
+        started = context.Event()
+        worker = context.Process(target=lambda: started.set() or time.sleep(1000))
+        worker.start()
+        try:
+            await until(started.is_set)
+            await group.crash(2)
+            await group.start(2)
+            assert await group[2].object.add("b") == 2
+        finally:
+            worker.kill()
+            worker.join()
 
 
 async def test_a_slow_method_runs_once_and_is_reported(tmp_path, caplog):

@@ -2,17 +2,21 @@
 
 import io
 from collections import defaultdict
-from dataclasses import make_dataclass
+from dataclasses import dataclass, make_dataclass
+from functools import cached_property
 from random import Random
 from unittest.mock import Mock
 
+import attrs
 import pytest
 
 import gong
+from gong.node.replicated import machine as machines
 from gong.node.replicated.calls import Calls
 from gong.node.replicated.machine import ObjectMachine
 from gong.node.replicated.state import ObjectState
 from gong.node.types import Command, Query
+from tests.support.node.object_log import Log
 
 
 class Full(Exception):
@@ -231,3 +235,76 @@ def test_groups_and_exceptions_that_cannot_be_rebuilt_keep_their_messages():
         calls.result(
             calls.raised(ExceptionGroup("outer", [odd, ExceptionGroup("", [Full(size=3)])]))
         )
+
+
+async def test_state_in_a_class_attribute_is_never_replaced_by_a_snapshot():
+    class Flags:
+        flags = {}  # noqa: RUF012 - the mistake
+
+        def set(self, name):
+            self.flags[name] = True
+
+    log = Log(Flags, size=1)
+    log.save(1)
+    log.call(1, "set", "beta")
+    for _ in range(2):  # the second member finds the data that the first has left in the class
+        assert log.digests()
+        assert "Flags.flags has changed" in log[1].state.alarm
+        with pytest.raises(gong.NotEncodable):
+            log.save(1)
+        log.start(1, Flags)
+
+
+@dataclass(frozen=True)
+class Word:
+    text: str
+
+    @cached_property
+    def length(self):
+        return len(self.text)
+
+
+@attrs.frozen
+class Commit:
+    parents: tuple = ()
+
+
+class Shares:
+    def __init__(self):
+        self.words, self.head = [], Commit()
+
+    def share(self):
+        self.words = [Word("a")] * 2
+
+    def measure(self):
+        return self.words[0].length
+
+    def commit(self, count):
+        for _ in range(count):
+            self.head = Commit((self.head,))
+
+
+async def test_what_a_shared_frozen_value_has_cached_is_not_compared():
+    log = Log(Shares, size=2)
+    log.call(1, "share")
+    log.save(2)
+    log.start(2, Shares)
+    log.call(1, "measure")
+    assert len(log.digests()) == 1
+
+
+async def test_a_long_chain_of_frozen_instances_is_still_compared():
+    log = Log(Shares, size=1)
+    log.call(1, "commit", 200)
+    assert log.digests()
+
+
+async def test_a_snapshot_is_due_when_a_replay_would_be_slow(monkeypatch):
+    log, clock = Log(Box, size=1), Mock()
+    monkeypatch.setattr(machines, "time", clock)
+    clock.monotonic.side_effect = range(0, 100, 2)  # each slot takes two seconds
+    for is_slow in (False, True):
+        log.call(1, "drain")
+        assert log[1].machine.is_replay_slow() == is_slow
+    log.save(1)
+    assert not log[1].machine.is_replay_slow()

@@ -2,7 +2,7 @@
 
 import io
 import re
-from collections import OrderedDict, defaultdict
+from collections import Counter, OrderedDict, defaultdict
 from copy import deepcopy
 from dataclasses import dataclass, field, make_dataclass
 from functools import reduce
@@ -10,14 +10,27 @@ from itertools import count
 from random import Random
 from subprocess import Popen
 from types import SimpleNamespace
+from typing import Any, Generic, TypeVar
 
 import cbor2
+import pydantic
 import pytest
 
 from gong import ClassMismatch, NotEncodable
 from gong.node.replicated.classes import Classes
 from gong.node.replicated.values import decode, encode
 from tests.compatibility.project import replicated_object as sample
+
+T = TypeVar("T")
+
+
+class Cell(Generic[T]):
+    pass
+
+
+class Page(pydantic.BaseModel, Generic[T], extra="allow"):
+    items: list[T] = []
+    _seen: int = 0
 
 
 class Node:
@@ -71,7 +84,9 @@ class Index:
         self.__init__(*state)
 
 
-CLASSES = Classes(sample.Shelf, [Node, User, Doubling, Forgetful, Name, Step, Badge, Index])
+CLASSES = Classes(
+    sample.Shelf, [Node, User, Doubling, Forgetful, Name, Step, Badge, Index, Cell, Page]
+)
 
 
 def encoded(value):
@@ -96,6 +111,27 @@ def test_types_and_order_are_kept():
     user = User("shared")
     for value in (values, [user, user, values], *values):
         assert repr(copied(value)) == repr(value)
+
+
+def test_any_string_and_patterns_are_kept():
+    for value in ("\ud83d", {"\ud83d": ["ä", "\ude00\ud83d"]}, {User("\ud83d"), User("")}):
+        assert copied(value) == value
+    for pattern in (re.compile("a+", re.IGNORECASE), re.compile(b"a")):
+        assert copied(pattern) == pattern
+
+
+def test_an_instance_keeps_its_type_arguments_as_far_as_they_have_names():
+    for alias in (Counter[str], Cell[dict[str, tuple[User, ...]]], Cell[int | None]):
+        assert copied(alias()).__orig_class__ == alias
+    assert copied(Cell[T | Popen]()).__orig_class__ == Cell[Any]
+
+
+def test_a_pydantic_model_keeps_its_class_and_all_of_its_state():
+    page = Page[list[int]](more=1)
+    page._seen = 2
+    copy = copied(page)
+    assert type(copy) is type(page)
+    assert (copy, copy.model_fields_set, copy.more, copy._seen) == (page, {"more"}, 1, 2)
 
 
 def test_a_seeded_generator_continues():
@@ -124,7 +160,6 @@ def test_the_order_of_a_set_and_the_identity_of_immutable_values_do_not_matter()
     [
         ({"a": [1, io.BytesIO()]}, "it['a'][1] cannot be encoded, because it is a value of"),
         (with_attributes(Node(), d=defaultdict(lambda: 0)), "it.d.default_factory cannot"),
-        (["\ud800"], "it[0] cannot be encoded, because it is a string with a lone surrogate"),
         ({Node()}, "compared by identity"),
         (int.__new__(sample.Size, 9), "a Size that cannot be looked up"),
         (count(), "the type itertools.count"),

@@ -1,0 +1,88 @@
+"""What dataclasses, attrs and pydantic declare about a class. Neither library is imported."""
+
+import dataclasses
+from dataclasses import MISSING
+from enum import Enum
+from typing import Any, Final, NamedTuple
+
+ATOMS: Final = frozenset({type(None), bool, int, float, str, bytes})
+"""CBOR stores these types as they are."""
+
+FIELDS_SET: Final = "__pydantic_fields_set__"
+"""The slot in which a pydantic model notes which fields were given."""
+
+
+class Model(NamedTuple):
+    """The declaration of a class."""
+
+    fields: tuple[str, ...]
+    """The attributes that the constructor sets."""
+    defaults: dict[str, Any]
+    """The defaults of those fields, if they are atoms, members of enums or empty tuples."""
+    is_frozen: bool
+    library: str
+    """The module that has written the class's `__getstate__`, if the application has not."""
+
+
+PLAIN: Final = Model((), {}, is_frozen=False, library="")
+
+
+def model_of(kind: Any) -> Model:  # noqa: ANN401 - any class
+    """Return what a class declares."""
+    if _has(kind, "__dataclass_params__"):
+        return _of_dataclass(kind)
+    if _has(kind, "__attrs_attrs__"):
+        return _of_attrs(kind)
+    if _has(kind, FIELDS_SET):
+        return _of_pydantic(kind)
+    return PLAIN
+
+
+def parametrized(kind: Any) -> tuple[type, tuple[Any, ...]] | None:  # noqa: ANN401 - any class
+    """Return the origin and the arguments of a class that pydantic has made for `Box[int]`."""
+    metadata = vars(kind).get("__pydantic_generic_metadata__")
+    if not metadata or metadata["origin"] is None:
+        return None
+    return metadata["origin"], metadata["args"]
+
+
+def _of_dataclass(kind: Any) -> Model:  # noqa: ANN401 - any class
+    # Without slots, a field that is no parameter and has no factory stays a class attribute.
+    declared = {
+        field.name: field.default
+        for field in dataclasses.fields(kind)
+        if field.init or field.default_factory is not MISSING or not kind.__dictoffset__
+    }
+    return _model(declared, "dataclasses", is_frozen=kind.__dataclass_params__.frozen)
+
+
+def _of_attrs(kind: Any) -> Model:  # noqa: ANN401 - any class
+    declared = {}
+    for field in kind.__attrs_attrs__:
+        # attrs marks a missing default with a member of its own enum.
+        has_default = not type(field.default).__module__.startswith("attr.")
+        is_as_declared = has_default and field.converter is None
+        declared[field.name] = field.default if is_as_declared else MISSING
+    is_frozen = getattr(kind.__setattr__, "__name__", "") == "_frozen_setattrs"
+    return _model(declared, "attr", is_frozen=is_frozen)
+
+
+def _of_pydantic(kind: Any) -> Model:  # noqa: ANN401 - any class
+    declared = {name: field.default for name, field in kind.model_fields.items()}
+    return _model(declared, "pydantic", is_frozen=bool(kind.model_config.get("frozen")))
+
+
+def _model(declared: dict[str, Any], library: str, *, is_frozen: bool) -> Model:
+    defaults = {name: value for name, value in declared.items() if _is_constant(value)}
+    return Model(tuple(declared), defaults, is_frozen, library)
+
+
+def _is_constant(value: object) -> bool:
+    if value is MISSING:
+        return False
+    return type(value) in ATOMS or isinstance(value, Enum) or (type(value) is tuple and not value)
+
+
+def _has(kind: type, name: str) -> bool:
+    """Unlike `hasattr`, this does not ask a metaclass, which may claim to have every name."""
+    return any(name in vars(base) for base in kind.__mro__)

@@ -1,0 +1,239 @@
+"""Know what the class of each member can execute, so that no other call enters the log.
+
+Each member announces an offer, which lists its methods and classes, when it starts. The announcements
+go through the log as commands of no session, which gong 0.7.0 ignores. The last offer of a member counts
+while it is down, because it will have to execute all that it has missed.
+
+A member of 0.7.0 announces nothing, and is assumed to have the same class. It also needs `Style.OLD`.
+The members leave that style in three stages, because an offer may be from a member that has since been
+rolled back to 0.7.0:
+
+    STARTED   the member is newer than 0.7.0
+    READY     it has seen offers of all others, so it was still running when the last one started
+    SWITCHED  it has seen that all others are ready. The first such announcement changes the style.
+
+Invariant: all members change the style at the same slot. The offers themselves may differ for a moment,
+because a snapshot of 0.7.0 has none. So they decide what is proposed, and never what a call does.
+"""
+
+import inspect
+from collections.abc import Callable, Iterable, Sequence
+from enum import Enum, Flag
+from typing import Any, Final
+
+import msgspec
+
+from gong.node.replicated import generics
+from gong.node.replicated.calls import EXTEND, Calls, Invocation, misfit
+from gong.node.replicated.classes import ROOT, slots_of
+from gong.node.replicated.models import model_of
+from gong.node.replicated.reading import Use
+
+STARTED, READY, SWITCHED = 0, 1, 2
+
+_Parameter = tuple[str, int, bool]
+"""A name, a kind, and whether there is a default."""
+
+
+class Offer(msgspec.Struct, frozen=True):
+    """What the class of one member has."""
+
+    methods: dict[str, tuple[_Parameter, ...] | None]
+    """The parameters of each method, if they are known."""
+    parts: dict[str, tuple[str, ...]]
+    """The fields, slots or enum members of each class."""
+    required: dict[str, tuple[str, ...]]
+    """The fields without which an instance cannot be decoded."""
+
+
+class _Announcement(msgspec.Struct, frozen=True):
+    member: int
+    stage: int
+    offer: Offer
+
+
+class _Saved(msgspec.Struct, frozen=True):
+    is_switched: bool
+    announcements: list[_Announcement]
+
+
+class Offers:
+    """The offers that one member has found in the log."""
+
+    def __init__(self, calls: Calls) -> None:
+        self._own: Final = _offer_of(calls)
+        self._name = calls.name
+        self.me = 0
+        self.members: Callable[[], Sequence[int]] = tuple
+        """Returns the ids of all members, or none while this one is joining."""
+        self.is_switched = False
+        """Whether all members have left `Style.OLD`."""
+        self._announced: dict[int, _Announcement] = {}
+        self._differing: dict[int, Offer] = {}
+        """The offers that are not equal to this member's. Outside a deployment, there are none."""
+
+    def _others(self) -> list[int]:
+        return [member for member in self.members() or self._announced if member != self.me]
+
+    def due(self) -> bytes | None:
+        """Return this member's announcement, unless the log has it already."""
+        me = self.me
+        if me not in self.members():
+            return None  # it cannot know yet whether all others are ready
+        stage = SWITCHED
+        if not self.is_switched:
+            for other in self._others():
+                known = self._announced.get(other)
+                stage = min(stage, STARTED if known is None else known.stage + 1)
+        last = self._announced.get(me)
+        is_current = last is not None and (self.is_switched or stage == last.stage)
+        if is_current and me not in self._differing:
+            return None
+        return msgspec.json.encode(_Announcement(me, stage, self._own))
+
+    def take(self, body: bytes) -> None:
+        """Execute an announcement."""
+        announcement = msgspec.json.decode(body, type=_Announcement)
+        self.is_switched |= announcement.stage == SWITCHED
+        self._keep(announcement)
+
+    def _keep(self, announcement: _Announcement) -> None:
+        self._announced[announcement.member] = announcement
+        self._differing.pop(announcement.member, None)
+        if announcement.offer != self._own:
+            self._differing[announcement.member] = announcement.offer
+
+    def forget(self) -> None:
+        """Drop all offers, because the object moves to a cluster with other members."""
+        self._announced.clear()
+        self._differing.clear()
+
+    def save(self) -> bytes:
+        """Return what a snapshot must keep, which may be nothing."""
+        if not (self.is_switched or self._announced):
+            return b""
+        return msgspec.json.encode(_Saved(self.is_switched, list(self._announced.values())))
+
+    def restore(self, data: bytes) -> None:
+        """Replace everything with what `save` has returned."""
+        saved = msgspec.json.decode(data, type=_Saved) if data else _Saved(False, [])
+        self.forget()
+        self.is_switched = saved.is_switched
+        for announcement in saved.announcements:
+            self._keep(announcement)
+
+    @property
+    def all_are_alike(self) -> bool:
+        """Whether every member can execute whatever this one can."""
+        if not self._differing:
+            return self.is_switched
+        return self.is_switched and self._differing.keys().isdisjoint(self._others())
+
+    def obstacle(self, call: Invocation, uses: list[Use]) -> str:
+        """Return why another member cannot execute a call that this one can, or an empty string."""
+        for member in self._others():
+            offer = self._differing.get(member)
+            if offer is not None and (problem := self._lack(offer, call, uses)):
+                return (
+                    f"member {member} cannot execute it: {problem}. Start that member with the"
+                    " same class, or remove it"
+                )
+        return ""
+
+    def _lack(self, offer: Offer, call: Invocation, uses: list[Use]) -> str:
+        if call.method == EXTEND:
+            [attributes] = call.arguments
+            # A class with slots cannot take other attributes.
+            slots = offer.parts[ROOT]
+            if slots and (new := set(attributes).difference(slots)):
+                return f"its {self._name} lacks the slot {min(new)}"
+        elif call.method in self._own.methods:
+            if call.method not in offer.methods:
+                return f"its {self._name} has no method {call.method}"
+            signature = _signature(offer.methods[call.method])
+            if problem := misfit(signature, len(call.arguments), call.named):
+                return f"its {self._name}.{call.method}(): {problem}"
+        for use in uses:
+            for name, parts in self._needs(use):
+                if name not in offer.parts:
+                    return f"it does not know the class {name}"
+                if parts is None:
+                    continue
+                if unknown := parts.difference(offer.parts[name]):
+                    return f"its {name} lacks {min(unknown)}"
+                if missing := set(offer.required.get(name, ())) - parts:
+                    return f"its {name} requires {min(missing)}"
+        return ""
+
+    def _needs(self, use: Use) -> Iterable[tuple[str, set[str] | None]]:
+        """Yield each class that data names, with the parts that its instances have, if there are any."""
+        shape, parts = use
+        if shape.kind in (type, *generics.ALIASES):
+            for text in dict.fromkeys(parts or ()):
+                yield from ((name, None) for name in self._class_names(text))
+            return
+        origin, *arguments = self._class_names(shape.name)
+        yield from ((name, None) for name in arguments)
+        if issubclass(shape.kind, Flag):
+            yield origin, _bits(parts or ())
+        elif shape.conversion is not None and not issubclass(shape.kind, Enum):
+            yield origin, None
+        else:
+            yield origin, set(self._own.parts[origin] if parts is None else parts)
+
+    def _class_names(self, text: str) -> list[str]:
+        return [text] if text in self._own.parts else generics.class_names(text)
+
+
+def _offer_of(calls: Calls) -> Offer:
+    methods = {name: _parameters(calls.signature(name)) for name in calls.methods}
+    parts, required = {}, {}
+    for name, kind in calls.classes.items():
+        parts[name], needed = _parts_of(kind, is_root=name == ROOT)
+        if needed:
+            required[name] = needed
+    return Offer(methods, parts, required)
+
+
+def _parts_of(kind: Any, *, is_root: bool) -> tuple[tuple[str, ...], tuple[str, ...]]:  # noqa: ANN401
+    """Return the parts of a class, and those of them that every instance must have."""
+    if issubclass(kind, Flag):
+        values = (member.value for member in kind.__members__.values())
+        return tuple(sorted(_bits(values))), ()
+    if issubclass(kind, Enum):
+        return tuple(kind.__members__), ()
+    if issubclass(kind, tuple):
+        fields = tuple(getattr(kind, "_fields", ()))
+        return fields, fields
+    model = model_of(kind)
+    if model.fields and not is_root:
+        return model.fields, tuple(name for name in model.fields if name not in model.defaults)
+    return () if kind.__dictoffset__ else tuple(slots_of(kind)), ()
+
+
+def _bits(values: Iterable[int]) -> set[str]:
+    return {
+        f"the flag {1 << bit}"
+        for value in set(values)
+        for bit in range(value.bit_length())
+        if value >> bit & 1
+    }
+
+
+def _parameters(signature: inspect.Signature | None) -> tuple[_Parameter, ...] | None:
+    if signature is None:
+        return None
+    parameters = signature.parameters.values()
+    return tuple((each.name, int(each.kind), each.default is not each.empty) for each in parameters)
+
+
+def _signature(parameters: tuple[_Parameter, ...] | None) -> inspect.Signature | None:
+    if parameters is None:
+        return None
+    empty = inspect.Parameter.empty
+    return inspect.Signature(
+        [
+            inspect.Parameter(name, kind, default=None if has_default else empty)  # type: ignore[arg-type]
+            for name, kind, has_default in parameters
+        ]
+    )

@@ -1,0 +1,113 @@
+"""No call enters the log before all members can execute it."""
+
+from dataclasses import make_dataclass
+from enum import Flag
+from typing import NamedTuple
+
+import pytest
+
+import gong
+from gong.node.replicated.calls import CREATE, Calls
+from gong.node.replicated.offers import Offers
+from tests.support.node.object_log import Log
+from tests.support.node.objects import Notes
+
+
+class Tagged(Notes):
+    def tag(self):
+        return "tagged"
+
+
+class Report:
+    def __init__(self, source):
+        self.source = source
+
+
+def own(kind):
+    kind.__module__ = __name__
+    return kind
+
+
+async def test_a_new_method_waits_for_the_last_member_even_while_that_is_down():
+    log = Log(Notes)
+    log.stop(3)
+    log.save(1)
+    log.start(1, Tagged), log.start(2, Tagged)
+    with pytest.raises(gong.Rejected, match=r"member 3 cannot execute it.*has no method tag"):
+        log.call(1, "tag")
+    waiting = log.begin(1, "tag")
+    assert log.call(2, "add", "meanwhile") == 1
+    assert log.begin(1, "add", "too").outcome
+    assert waiting.outcome is None
+    log.start(3, Tagged)
+    assert log[1].calls.result(waiting.result()) == "tagged"
+
+
+@pytest.mark.parametrize(
+    ("old", "new", "make", "message"),
+    [
+        (Report, make_dataclass("Job", []), lambda kind: kind(), "not know the class Job"),
+        (Report, make_dataclass("Job", []), lambda kind: list[kind], "the class Job"),
+        (Flag("Mode", "A"), Flag("Mode", "A B"), lambda kind: ~kind(0), "Mode lacks the flag 2"),
+        (
+            NamedTuple("Pair", [("a", int)]),
+            NamedTuple("Pair", [("a", int), ("b", int)]),
+            lambda kind: kind(1, 2),
+            "Pair lacks b",
+        ),
+        (
+            make_dataclass("Job", ["a", "b"]),
+            make_dataclass("Job", ["a"]),
+            lambda kind: kind(1),
+            "Job requires b",
+        ),
+    ],
+)
+async def test_an_argument_that_another_member_cannot_decode_is_rejected(old, new, make, message):
+    class Bare(Notes):
+        __module__ = Notes.__module__
+
+    log = Log(Bare, [own(old)], size=2)
+    log.start(1, Bare, [own(new)])
+    with pytest.raises(gong.Rejected, match=message):
+        log.call(1, "add", make(new))
+    assert log.call(2, "all") == []
+
+
+async def test_the_calls_of_other_processes_get_the_same_check():
+    log = Log(Notes)
+    log.start(1, Tagged)
+    calls, obstacle = Calls(Tagged), log[1].state.obstacle
+    assert not obstacle(calls.encode("add", (1,), {}), is_read=False)
+    assert "member 2" in obstacle(calls.encode("tag", (), {}), is_read=False)
+    assert "not marked" in obstacle(calls.encode("add", (1,), {}), is_read=True)
+    for body in (b"", b"\xff", b"\x81\x80", b"\x81\x82\x80\0", calls.encode(CREATE, (1,), {})):
+        assert obstacle(body, is_read=False)
+
+
+@pytest.mark.parametrize("target", ["self.notes", "self"])
+async def test_a_new_attribute_that_refers_to_an_old_one_is_refused(target):
+    class Reporting(Notes):
+        def __init__(self):
+            super().__init__()
+            self.report = Report(self if target == "self" else self.notes)
+
+    log = Log(Notes, size=1)
+    with pytest.raises(gong.ClassMismatch, match=f"adds self.report, which refers to {target},"):
+        log.start(1, Reporting)
+
+
+def test_the_style_does_not_change_while_a_member_is_rolled_back_to_an_older_gong():
+    members = {me: Offers(Calls(Notes)) for me in (1, 2, 3)}
+    for me, offers in members.items():
+        offers.me, offers.members = me, lambda: (1, 2, 3)
+
+    def run(*running):
+        for me in running * 3:
+            if body := members[me].due():
+                for offers in members.values():
+                    offers.take(body)
+        return {offers.is_switched for offers in members.values()}
+
+    assert run(1) == run(2, 3) == {False}
+    assert run(1, 2, 3) == {True}
