@@ -1,6 +1,6 @@
 """Claim: a process that is not a member calls an object with the guarantees and errors of a member."""
 
-import asyncio
+import asyncio  # noqa: TID251 - a client may use it
 from concurrent.futures import ThreadPoolExecutor
 from itertools import count
 
@@ -146,10 +146,13 @@ async def test_a_result_that_fits_no_response_is_an_error_of_that_call_alone(tmp
 
 async def test_more_clients_than_sessions_lose_and_repeat_nothing(tmp_path, monkeypatch):
     monkeypatch.setattr(machine, "SESSIONS_MAX", 2)
-    async with open_group(Notes, tmp_path, count=1) as group:
-        async with group.connect() as first, group.connect() as second:
-            for number, caller in enumerate([first, second, group[1]] * 3):
-                assert await caller.object.add(number) == number + 1
+    async with (
+        open_group(Notes, tmp_path, count=1) as group,
+        group.connect() as first,
+        group.connect() as second,
+    ):
+        for number, caller in enumerate([first, second, group[1]] * 3):
+            assert await caller.object.add(number) == number + 1
 
 
 async def test_what_the_members_cannot_execute_stays_out_of_the_log(tmp_path):
@@ -196,14 +199,15 @@ async def test_a_client_needs_a_certificate_of_the_members_authority(tmp_path):
     issue(authority, tmp_path, "replica-1", "replica-1.object")
     alice = in_one_file(issue(authority, tmp_path, "alice", "alice"), tmp_path / "all.pem")
     (elsewhere := tmp_path / "elsewhere").mkdir()
-    issue(trustme.CA(), elsewhere, "bob", "bob")
+    bob = in_one_file(issue(trustme.CA(), elsewhere, "bob", "bob"), elsewhere / "all.pem")
+    bob.write_bytes(bob.read_bytes() + authority.cert_pem.bytes())
 
     def files(name):
         trusted = tmp_path / "authority.pem"
         return Tls(certificate=f"{name}.pem", key=f"{name}.key", authority=trusted)
 
     async with open_group(Notes, tmp_path, count=1, tls=files(tmp_path / "replica-1")) as group:
-        for tls in (None, files(elsewhere / "bob")):
+        for tls in (None, bob):
             async with group.connect(tls=tls) as client:
                 with pytest.raises(gong.Rejected, match=r"TLS|certificate"):
                     await client.object.add("refused")
