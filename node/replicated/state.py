@@ -123,9 +123,9 @@ class ObjectState:
                 shared = ["self"]
             if shared:
                 raise SharedAttribute(
-                    f"{name}.__init__ adds self.{key}, which refers to {shared[0]}, but the existing"
-                    f" object would get a detached copy. Set self.{key} to None there, and create"
-                    " it in a method, or use a property. The data is intact"
+                    f"{name}.__init__ adds self.{key}, which refers to {shared[0]}, but the"
+                    f" existing object would get a detached copy. Set self.{key} to None there, and"
+                    " create it in a method, or use a property. The data is intact"
                 )
 
     def _attributes(self, value: object, style: Style) -> dict[str, Any]:

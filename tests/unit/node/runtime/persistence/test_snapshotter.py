@@ -74,7 +74,10 @@ async def test_a_snapshot_is_postponed_for_a_while_if_a_peer_needs_the_log_after
 ) -> None:
     newest, captures = save(FakeDisk(), Path("/data"), 1, [bytes(1_000_000)]), []
     machine: Any = SimpleNamespace(
-        executed_upto=1, may_capture=lambda: True, capture=lambda: captures.append(1)
+        executed_upto=1,
+        may_capture=lambda: True,
+        is_replay_slow=lambda: False,
+        capture=lambda: captures.append(1),
     )
     journal: Any = SimpleNamespace(path=Path("/data/journal"), length=0, switched_length=0)
     snapshots = Snapshotter(
