@@ -76,12 +76,14 @@ class Tally:
     def summarize(self, title: str, *figures: str, singular: Sequence[str] = ()) -> None:
         """Add a line with the counts of these figures, and a line for each list that is not empty.
 
-        If the names of the figures are plural nouns, `singular` has their forms for a count of one.
+        The zeros come last, so that they do not hide a loss. If the names of the figures are plural
+        nouns, `singular` has their forms for a count of one.
         """
         words = {figure: figure.replace("_", " ") for figure in figures}
+        named = zip(figures, singular or words.values(), strict=True)
         counts = ", ".join(
             f"1 {one}" if self.count(figure) == 1 else f"{self.count(figure):,} {words[figure]}"
-            for figure, one in zip(figures, singular or words.values(), strict=True)
+            for figure, one in sorted(named, key=lambda pair: not self.count(pair[0]))
         )
         self.summary.append(f"{title}: {counts}.")
         for figure in figures:

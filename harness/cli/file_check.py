@@ -240,7 +240,7 @@ def _with_faults(verdict: Verdict, history: History, model: Model, consistency: 
         return verdict
     from gong.harness.timeline.fault_context import with_faults  # noqa: PLC0415 - only if needed
 
-    return with_faults(verdict, history, model, consistency=consistency)
+    return with_faults(verdict, history, model, consistency=consistency, is_in_order=True)
 
 
 def _warnings(history: History, model: Model, verdict: Verdict, guarantees: list[str]) -> list[str]:

@@ -38,7 +38,8 @@ def write_report(
     if model is not None:
         consistency = model.guarantee(consistency)
         checked = check(history, model, consistency=consistency)
-        verdict = as_json(with_faults(checked, history, model, consistency=consistency))
+        explained = with_faults(checked, history, model, consistency=consistency, is_in_order=True)
+        verdict = as_json(explained)
         orders = source_of(history, model, {**verdict, "consistency": consistency}, checked)
     write_history_report(
         path,

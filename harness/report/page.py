@@ -14,6 +14,7 @@ from gong.harness.diagnosis.logs import LINES_MAX, LogRow
 from gong.harness.formatting.text import name_text, visible
 from gong.harness.report.anomalies import drawings
 from gong.harness.report.assembly import asset, content_hash, data_block, script_of, template
+from gong.harness.report.clients import clients_of
 from gong.harness.report.coverage_table import columns_for
 from gong.harness.report.drawing import picture, table
 from gong.harness.report.excerpt import Excerpt
@@ -104,6 +105,8 @@ class Shown:
     """Indices of the operations of the counterexample, starting with the most important."""
     culprit: int | None = None
     """The index of the operation that cannot be placed in any order."""
+    steps: Mapping[int, str] = field(default_factory=dict)
+    """The numbers of the explanation's steps, by the index of their operation."""
     series: Sequence[Series] = ()
     origin: float = field(init=False)
     end: float = field(init=False)
@@ -145,7 +148,7 @@ def render(history: History, judged: Mapping[str, Any], subject: Subject) -> str
     """Return the HTML of the whole page. Raises ReportError if the excerpt is empty."""
     operations = history.operations
     timeline = Timeline(history)
-    faults, timings = timeline.annotations if history.has_times else Faults(), timeline.timings
+    faults, timings = timeline.annotations, timeline.timings
     figures = Figures(
         timeline, time_limit_s=subject.time_limit_s, max_unavailable_s=subject.max_unavailable_s
     )
@@ -162,6 +165,7 @@ def render(history: History, judged: Mapping[str, Any], subject: Subject) -> str
         series=latency_series(operations, timings) if history.has_times else (),
         suspects=_counterexample(judged, len(operations)),
         culprit=_culprit(judged),
+        steps=_steps(judged),
     )
     script, style = script_of(SCRIPTS), "".join(map(asset, _STYLES))
     suspects = [operations[i] for i in shown.suspects[:SUSPECTS_MAX]]
@@ -176,11 +180,13 @@ def render(history: History, judged: Mapping[str, Any], subject: Subject) -> str
         verdict=read_verdict(judged, subject.model),
         figures=read_figures(figures, judged),
         remarks=remarks_of({**judged, "warnings": warnings}),
+        has_basis=bool(judged.get("is_model_inferred")) or "probable_initial" in judged,
         anomalies=drawings(judged),
         picture=picture(suspects),
         lines=table(suspects, shown.origin, timeline.faults, has_times=history.has_times),
         listed_of=len(shown.suspects),
         culprit=shown.culprit,
+        steps=shown.steps,
         count=len(operations),
         **_timeline(shown, figures, subject),
         **_fault_tables(shown, timeline),
@@ -277,7 +283,7 @@ def _log_data(shown: Shown, subject: Subject, moments: Sequence[float]) -> list[
 def _fault_tables(shown: Shown, timeline: Timeline) -> dict[str, Any]:
     """Return the template's variables about faults and outages."""
     covered = timeline.coverage if shown.history.has_times else []
-    events = event_rows(shown.faults, shown.origin)
+    events = event_rows(shown.faults, shown.origin, has_times=shown.history.has_times)
     families = {band.family for band in shown.faults.bands}
     return {
         "families": [family for family in (*FAMILIES, "other") if family in families],
@@ -325,7 +331,7 @@ def _data(
         "origin": str(round(shown.origin)),
         "end": since(shown.end),
         "source": visible(Path(history.source).name) if history.source else "the history",
-        "concurrency": _concurrency(history.header),
+        "clients": _clients(history, selection),
         **selection.data,
         "summary": summary,
         "excerpt": {
@@ -338,6 +344,7 @@ def _data(
         "reads": sorted({f.lower() for f in timeline.names if timeline.accesses.is_read(f)}),
         "counterexample": sorted(shown.suspects[:SUSPECTS_MAX]),
         "culprit": shown.culprit,
+        "steps": shown.steps,
         "bands": [
             {
                 "kind": name_text(band.label),
@@ -355,7 +362,7 @@ def _data(
                 "f": name_text(mark.f),
                 "target": mark.target,
                 "time": since(mark.time),
-                "detail": mark.detail,
+                "detail": mark.remark,
             }
             for mark in shown.drawn(faults.marks, lambda mark: mark.time)
         ],
@@ -400,10 +407,21 @@ def _culprit(judged: Mapping[str, Any]) -> int | None:
     return index if isinstance(index, int) else None
 
 
-def _concurrency(header: Mapping[str, Any]) -> int | None:
-    """Return the number of clients. Process `p` belongs to client `p` modulo this number."""
-    value = header.get("concurrency")
-    return value if isinstance(value, int) and value > 0 else None
+def _steps(judged: Mapping[str, Any]) -> dict[int, str]:
+    steps, numbers = evidence_of(judged).get("steps"), dict[int, list[str]]()
+    for number, step in enumerate(steps if isinstance(steps, list) else (), start=1):
+        if isinstance(step, Mapping) and isinstance(index := step.get("operation"), int):
+            numbers.setdefault(index, []).append(str(number))
+    return {index: ",".join(each) for index, each in numbers.items()}
+
+
+def _clients(history: History, selection: Selection) -> list[str]:
+    """Return the client of each of the page's processes."""
+    clients = {
+        process if isinstance(process, int) else name_text(process): name_text(client)
+        for process, client in clients_of(history).items()
+    }
+    return [clients[process] for process in selection.data["processes"]]
 
 
 def table_block(title: str, values: Mapping[str, Any]) -> dict[str, Any]:

@@ -10,6 +10,7 @@ from gong.harness.report.assembly import write_page
 from gong.harness.report.excerpt import Excerpt
 from gong.harness.report.linearization import Source
 from gong.harness.report.page import Subject, render, table_block
+from gong.history.formats.jepsen_store import RUN_NAME
 from gong.history.history import History
 
 
@@ -43,9 +44,10 @@ def write_history_report(
     blocks = [table_block("Result of gong check", said)]
     if history.header:
         blocks.append(table_block("Header of the history", history.header))
+    checked = f", checked against the model {model}" if "operations" in verdict else ""
     subject = Subject(
-        title=Path(source).name,
-        subtitle=f"a history in the {history.format} format, checked against the model {model}",
+        title=_title(Path(source)) if history.source else source,
+        subtitle=f"a history in the {history.format} format{checked}",
         model=model,
         command=command or check_command(source, model, verdict.get("consistency")),
         blocks=blocks,
@@ -54,6 +56,16 @@ def write_history_report(
         excerpt=excerpt or Excerpt(),
     )
     write_page(path, render(history, verdict, subject))
+
+
+def _title(file: Path) -> str:
+    """Name the run, because all of them have a file of the same name. In a store, add its test."""
+    if not file.name.startswith(("history.", "jepsen.log")):
+        return file.name
+    parts = file.absolute().parent.resolve().parts[1:]
+    depth = 2 if "independent" in parts[-2:-1] else 0
+    is_in_store = any(RUN_NAME.fullmatch(name) for name in parts[-depth - 1 :][:1])
+    return "/".join(parts[-depth - 2 :] if is_in_store else (*parts[-1:], file.name))
 
 
 def _logs_of_a_run(history: History) -> list[Path]:

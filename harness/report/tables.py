@@ -9,6 +9,7 @@ from typing import Any, Final
 
 from gong.harness.diagnosis.logs import LOGS_MAX, LogRow, log_lines
 from gong.harness.formatting.operations import label, process_name
+from gong.harness.formatting.plurals import count_of
 from gong.harness.formatting.text import name_text, visible
 from gong.harness.report.coverage_table import COVERAGE_COLUMNS, coverage_row
 from gong.harness.timeline.bands import Band, Faults
@@ -21,17 +22,23 @@ _FOLLOWING_MAX: Final = 10_000
 """The number of lines, of all logs together, that the page can show next to its timeline."""
 
 
-def event_rows(faults: Faults, origin: float) -> list[dict[str, Any]]:
-    """Return the rows of the table of faults and events, sorted by time."""
+def event_rows(faults: Faults, origin: float, *, has_times: bool) -> list[dict[str, Any]]:
+    """Return the rows of the table of faults and events, sorted by time or else by position."""
+
+    def length(span: float) -> str:
+        return _seconds(span) if has_times else count_of(round(span), "step")
+
+    def lasted(band: Band) -> str:
+        return "to the end" if band.end is None else length(band.end - band.start)
 
     def line(start: int, what: str, target: str, lasted: str, detail: str) -> dict[str, Any]:
         return {
-            "offset": round(start - origin), "at": _seconds(start - origin),
+            "offset": round(start - origin), "at": length(start - origin),
             "what": name_text(what), "target": target, "lasted": lasted, "detail": detail,
         }  # fmt: skip
 
-    found = [line(b.start, b.label, b.target, _lasted(b), b.detail) for b in faults.bands]
-    found += [line(m.time, m.f, m.target, "", m.detail) for m in faults.marks]
+    found = [line(b.start, b.label, b.target, lasted(b), b.detail) for b in faults.bands]
+    found += [line(m.time, m.f, m.target, "", m.remark) for m in faults.marks]
     found += [line(each.time, "leads", each.name, "", each.detail) for each in faults.leaders]
     return sorted(found, key=lambda each: int(each["offset"]))
 
@@ -148,10 +155,6 @@ def log_data(directories: Sequence[Path], moments: Sequence[float], origin: floa
         if line.time is not None
     ]
     return sorted(timed, key=lambda line: line[0])
-
-
-def _lasted(band: Band) -> str:
-    return "to the end" if band.end is None else _seconds(band.end - band.start)
 
 
 def _seconds(nanoseconds: float) -> str:

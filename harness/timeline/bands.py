@@ -108,6 +108,11 @@ class Mark:
     miss: Miss | None = field(default=None, compare=False)
     """Why the action did not happen, if it did not."""
 
+    @property
+    def remark(self) -> str:
+        """The detail, after the reason why the action did not happen."""
+        return ": ".join(filter(None, (self.miss, self.detail)))
+
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Leader:

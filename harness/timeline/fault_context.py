@@ -41,12 +41,14 @@ def with_faults(
     consistency: str | None = None,
     is_of_state: bool = False,
     blamed: Sequence[Fault] = (),
+    is_in_order: bool = False,
 ) -> V:
     """Return the verdict, with `faults_in_words` at the end of the explanation of a violation.
 
     Given the `model`, this also looks for lost writes and counts them, which depends on
     when the faults ended, and for an earlier violation of the `consistency`. `is_of_state` says that the operations may only show earlier damage, as
     those that an invariant names do. `blamed` are faults that are known to have hit those operations.
+    `is_in_order` lists the likeliest causes by their times, which `with_fewer_faults` cannot shorten.
     """
     found: Any = getattr(verdict, "counterexample", None)
     if found is None:
@@ -60,7 +62,9 @@ def with_faults(
                 found, history, model, guarantee=consistency, first_fault=first
             )
             found = with_line(found, remark)
-    lines = faults_in_words(found, history, is_of_state=is_of_state, blamed=blamed)
+    lines = faults_in_words(
+        found, history, is_of_state=is_of_state, blamed=blamed, is_in_order=is_in_order
+    )
     evidence = without_faults(found.explanation) if blamed else found.explanation
     marks = Timeline(history).unpaired
     unclear = (m.f for m in marks if not m.is_healing and m.miss in (None, Miss.THREW))
@@ -105,6 +109,7 @@ def faults_in_words(
     *,
     is_of_state: bool = False,
     blamed: Sequence[Fault] = (),
+    is_in_order: bool = False,
 ) -> list[str]:
     """Describe the faults during and between the steps, starting with the likeliest cause.
 
@@ -141,6 +146,8 @@ def faults_in_words(
     if others:
         # The state is damaged soon after a request, and long before the final reads show it.
         ordered = others if is_of_state else _likeliest_first(others, involved)
+        if is_in_order:
+            ordered[:LISTED_MAX] = sorted(ordered[:LISTED_MAX], key=lambda fault: fault.start)
         texts = (f"{fault}{_when(fault, steps)}" for fault in ordered)
         lines.append(f"{'Other faults' if at_calls else 'Faults'} active at that time:")
         lines += _listed(texts, LISTED_MAX // 2 if at_calls else LISTED_MAX)

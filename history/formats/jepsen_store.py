@@ -13,7 +13,7 @@ from gong.history.formats import edn
 
 _HEAD_BYTES: Final = 1 << 20
 """The log begins with the test's options, and results that are longer list many anomalies."""
-_RUN_NAME: Final = re.compile(r"\d{8}T\d{6}\S*")
+RUN_NAME: Final = re.compile(r"\d{8}T\d{6}\S*")
 _WORKLOAD: Final = re.compile(
     r'^[{ ]:workload\s+[:"]([\w-]+)|^lein run .*?(?:-w|--workload)[ =]([\w-]+)', re.MULTILINE
 )
@@ -60,7 +60,7 @@ def recorded_test(source: str | None) -> RecordedTest:
     # Jepsen also stores the history of each key, in `independent/KEY`.
     run = directory.parents[1] if directory.parent.name == "independent" else directory
     log, results = _head(run / "jepsen.log"), _head(directory / "results.edn")
-    workload = run.parent.name if _RUN_NAME.fullmatch(run.name) else None
+    workload = run.parent.name if RUN_NAME.fullmatch(run.name) else None
     if named := _WORKLOAD.search(log):
         workload = named[1] or named[2]
     return RecordedTest(

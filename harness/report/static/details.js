@@ -35,6 +35,7 @@ function facts(i) {
   }
   if (o.session[i] >= 0) found.push(["session", `${strings[o.session[i]]}, seq ${o.seq[i]}`]);
   if (o.line[i] >= 0) found.push(["line", `${o.line[i]} of ${data.source}`]);
+  if (data.steps[o.index[i]]) found.push(["step", data.steps[o.index[i]]]);
   if (o.suspect[i] && isSuspected) {
     found.push(["suspected", i === culprit ? "no order that gong tried explains its result" : "may be part of a violation"]);
   } else if (o.suspect[i]) {

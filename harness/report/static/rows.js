@@ -8,10 +8,7 @@ const shown = { rows: [], lanes: 0, order: [], times: [[], [], []], count: 0, la
 
 const GROUPINGS = {
   // A process shares its row with the processes that replace it.
-  process: (i) => {
-    const process = data.processes[operations.process[i]];
-    return String(typeof process === "number" ? process % (data.concurrency ?? Infinity) : process);
-  },
+  process: (i) => data.clients[operations.process[i]],
   node: (i) => text(operations.node[i]) || "no node",
   key: (i) => text(operations.key[i]) || "no key",
 };
@@ -24,7 +21,7 @@ function rowLabel(row) {
   let end = Math.min(firstEndingAfter(lane, view.to), lane.length - 1);
   if (end > begin && operations.call[lane[end]] > view.to) end--;
   const [first, last] = [begin, end].map((at) => data.processes[operations.process[lane[at]]]);
-  if (typeof first !== "number") return first;
+  if (typeof first !== "number") return first === last ? first : `${first} → ${last}`;
   return first === last ? `process ${first}` : `process ${first} → ${last}`;
 }
 

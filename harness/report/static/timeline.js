@@ -41,6 +41,7 @@ function drawTimeline(canvas, scrollTop, height) {
   const hasOneOrder = focus.selected >= 0 || filter.key >= 0 || orders.length === 1;
   drawOrder(pen, hasOneOrder ? currentOrder() : null, scrollTop);
   drawFocus(pen, scrollTop);
+  drawSteps(pen, scrollTop);
   pen.restore();
   pen.font = FONT_LABEL;
   for (const row of visible) {
@@ -170,6 +171,28 @@ function textBehind(pen, box, words) {
   pen.fillStyle = ink.suspect;
   pen.fillText(words, start, box.top + BAR / 2 + 0.5);
   pen.fillStyle = under;
+}
+
+/** Put the number of each step of the explanation in front of its operation. */
+function drawSteps(pen, scrollTop) {
+  pen.font = "bold " + FONT;
+  const taken = new Map(); // by lane, where the leftmost number begins; steps may be a pixel apart
+  const steps = counterexample.filter((i) => data.steps[operations.index[i]] && shown.laneOf[i] >= 0);
+  for (const i of steps.sort((a, b) => operations.call[b] - operations.call[a])) {
+    if (operations.end[i] < view.from || operations.call[i] > view.to) continue;
+    const [number, lane] = [data.steps[operations.index[i]], shown.laneOf[i]];
+    const width = number.length * characterWidth + 7;
+    const end = Math.min(view.x(operations.call[i]) - 4, taken.get(lane) ?? Infinity);
+    const left = Math.max(end - width, GUTTER);
+    const top = lane * PITCH - scrollTop + 2;
+    taken.set(lane, left - 1);
+    pen.fillStyle = ink.text;
+    pen.beginPath();
+    pen.roundRect(left, top, width, BAR + 2, 7);
+    pen.fill();
+    pen.fillStyle = ink.paper;
+    pen.fillText(number, left + 3.5, top + BAR / 2 + 1.5);
+  }
 }
 
 /** Outline the selected and the hovered operation, over the whole time it may take effect. */
