@@ -115,8 +115,26 @@ def run(
     """Take a history through all stages. `gong.checker.check` documents the arguments and errors."""
     if isinstance(model, GuaranteeModel):
         return _check_guarantee(history, model, budget, options)
-    meter = _start_meter(budget, model, options)
     names = ObjectNames(model)
+    if is_built_in(model) or not options.distrusts_model:
+        return _run(history, model, budget, options, names)
+    from gong.checker.input.outside import guarding  # noqa: PLC0415 - see above
+    from gong.checker.input.recorded_calls import questioned  # noqa: PLC0415
+
+    header = getattr(history, "header", {})
+    with guarding(model):
+        verdict = _run(history, model, budget, options, names)
+    return questioned(verdict, names.history, header, model)
+
+
+def _run(
+    history: Iterable[Operation] | HasOperations,
+    model: Model,
+    budget: Budget,
+    options: Options,
+    names: ObjectNames,
+) -> Verdict:
+    meter = _start_meter(budget, model, options)
     decision = _decide(history, model, meter, options, names)
     if isinstance(decision, Unshrunk | NotLinearizable | Invalid):
         # These mistakes in the input can only cause a false violation, so other verdicts skip the work.
@@ -138,7 +156,7 @@ def run(
     if isinstance(verdict, NotLinearizable) and isinstance(history, History):
         verdict = _with_caveat(verdict, history, model, meter, options)
     if isinstance(verdict, NotLinearizable) and options.distrusts_model and not is_built_in(model):
-        verdict = _with_exception(verdict, names.history, model, budget)
+        verdict = _with_doubt(verdict, names.history, model, budget)
     if isinstance(verdict, Undecided) and verdict.hard_keys:
         verdict = _with_helpful_facts(verdict, names.history, options)
     return with_counts(verdict, names.history)
@@ -664,16 +682,16 @@ def _with_caveat(
     return replace(verdict, caveat=found)
 
 
-def _with_exception(
+def _with_doubt(
     verdict: NotLinearizable, history: History | list[Operation], model: Model, budget: Budget
 ) -> NotLinearizable:
-    """Say so if the violation rests on an exception of a user's class. The time may be up by now."""
-    from gong.checker.input.class_mistakes import unrecorded_exception  # noqa: PLC0415 - see above
+    """Say so if the violation may rest on a mistake in a user's class. The time may be up by now."""
+    from gong.checker.input.class_mistakes import doubt_of_class  # noqa: PLC0415 - see above
 
     meter = Meter(Budget(memory_limit_mb=budget.memory_limit_mb)).allowing(WORK_PER_S)
     with suppress(LimitReached, ModelError, VariantError), limited(meter):
         culprit = verdict.counterexample.operation
-        if found := unrecorded_exception(_listed(history), model, culprit):
+        if found := doubt_of_class(_listed(history), model, culprit):
             return replace(verdict, caveat=" ".join(filter(None, (verdict.caveat, found))))
     return verdict
 

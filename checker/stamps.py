@@ -6,24 +6,68 @@
 3. An observer repeats the number of the last update. If an object's first operation with some number
    is an observer or has an unknown outcome, no later operation with that number changes the object.
 
-An update that changes nothing, such as a refused transfer, may repeat a number as an observer does. The
-second and third rule apply to each object separately, so the numbers of other objects count as gaps.
-They do not apply to a shard that gives one number to a batch of updates, and the second rule does not
-apply to an object whose stamps name several shards.
+An update that changes nothing, such as a refused transfer, may repeat a number as an observer does. So
+may one whose change no result shows; see `Visibility`. The second and third rule apply to each object
+separately, so the numbers of other objects count as gaps. They do not apply to a shard that gives one
+number to a batch of updates, and the second rule does not apply to an object whose stamps name several
+shards.
 """
 
 from collections.abc import Hashable, Iterable, Iterator, Sequence
 from itertools import groupby, pairwise
+from typing import Final
 
 from msgspec import structs
 
 from gong.checker.errors import StepError
 from gong.checker.limits import watched
 from gong.checker.model import ILLEGAL, UNKNOWN, Action, Model, State
+from gong.checker.models.built_in import is_built_in
+from gong.checker.values import Wrapped
 from gong.history import Operation
 from gong.history.event import Stamp
 
 Shard = int | str
+
+
+_NEIGHBOURS: Final = 16
+"""How many results before an update, and how many after it, may show its change."""
+
+
+class Visibility:
+    """Says whether a result shows the change that a completed update of one object makes.
+
+    Two states of a user's model may differ in nothing that a client can see, and a server need not give
+    such a change a number. A result shows the change if it is possible in only one of the two states.
+    Only the results near the update count, which can make the stamps say less, but never more.
+    """
+
+    def __init__(self, part: Iterable[Operation], model: Model) -> None:
+        self._model = model
+        completed = (o for o in watched(part) if o.return_ is not None)
+        self._completed = sorted(completed, key=lambda o: o.return_ or 0)
+        self._positions = {o.index: at for at, o in enumerate(self._completed)}
+        self._by_stamp: dict[Stamp | None, list[Operation]] = {}
+        for operation in self._completed:
+            self._by_stamp.setdefault(operation.stamp, []).append(operation)
+        self._known: dict[tuple[int, State, State], bool] = {}
+
+    def shows(self, update: Operation, before: State, after: State) -> bool:
+        """Whether the change from `before` to `after` needs a number of its own."""
+        if is_built_in(self._model):
+            return True
+        if (name := (update.index, before, after)) not in self._known:
+            at, model = self._positions[update.index], self._model
+            near = (
+                *self._by_stamp[update.stamp][: 2 * _NEIGHBOURS],
+                *self._completed[max(0, at - _NEIGHBOURS) : at + _NEIGHBOURS + 1],
+            )
+            self._known[name] = any(
+                (_after(model, before, action) is ILLEGAL)
+                != (_after(model, after, action) is ILLEGAL)
+                for action in map(model.action, near)
+            )
+        return self._known[name]
 
 
 def batching_shards(operations: Iterable[Operation], model: Model) -> frozenset[Shard]:
@@ -45,6 +89,11 @@ def stamp_of(operation: Operation) -> Stamp:
     """Return the stamp of an operation that is known to have one."""
     assert operation.stamp is not None
     return operation.stamp
+
+
+def kind_of(action: Action) -> Hashable:
+    """Return a key that is equal only for actions that can take each other's place."""
+    return repr(action), action.value if isinstance(action.value, Wrapped) else None
 
 
 def _shards_with_overlap(operations: Sequence[Operation]) -> frozenset[Shard]:

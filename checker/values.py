@@ -38,6 +38,13 @@ class Token(Struct, frozen=True):
     content: Hashable
 
 
+class Wrapped:
+    """A value with an equality of its own. Hints and explanations look at the plain `data` in it."""
+
+    def __init__(self, data: Value) -> None:
+        self.data: Final = data
+
+
 NOT_A_NUMBER: Final = Token("number", "NaN")
 
 
@@ -120,7 +127,7 @@ def scalars(value: Value) -> list[Hashable]:
     elif isinstance(value, set | frozenset):
         value = sorted(value, key=repr)
     if not isinstance(value, list | tuple):
-        return []
+        return scalars(value.data) if isinstance(value, Wrapped) else []
     if _SCALARS.issuperset(map(type, value)):
         return list(value)
     return [scalar for item in value for scalar in scalars(item)]

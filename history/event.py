@@ -20,6 +20,8 @@ from typing import Any, Final
 
 from msgspec import UNSET, Struct, UnsetType
 
+from gong.history.python_calls import PythonCall
+
 Value = Any
 """What an operation carries or returns: any JSON value. `None` means empty or absent."""
 
@@ -61,6 +63,7 @@ class Event(Struct, frozen=True, kw_only=True, tag_field="type", omit_defaults=T
     error: Value = None
     stamp: Value = None
     """The position that the system reported with its response, if any; see `stamp_of`."""
+    pycall: PythonCall | None = None
 
 
 class Invocation(Event, frozen=True, kw_only=True, tag="invoke"):

@@ -7,6 +7,7 @@ from typing import Any, Final
 from msgspec import Struct
 
 from gong.history.event import Stamp
+from gong.history.python_calls import PythonCall
 
 MISMATCH: Final = "mismatch"
 """The `error` of a cas that was executed but found a value other than the expected one."""
@@ -161,6 +162,8 @@ class Operation(Struct, frozen=True, kw_only=True):
     """The position that the system reported for an OK operation, if any."""
     line: int | None = None
     """Line of the invocation in its file, counted from 1; a `Position` if records share the line."""
+    pycall: PythonCall | None = None
+    """What `gong.record` knows about the call beyond these fields, for a model that is a class."""
 
     @property
     def is_mismatch(self) -> bool:

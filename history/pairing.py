@@ -39,6 +39,7 @@ from gong.history.operation import (
     is_transaction,
     may_continue_after_info,
 )
+from gong.history.python_calls import PythonCall, joined
 
 NEMESIS: Final = "nemesis"
 """The process that injects faults. It is never a client, whatever its events look like."""
@@ -333,7 +334,12 @@ class Pairing:
             if not may_continue_after_info(asked.f, call.argument):
                 self._retired_processes[process] = line
             self._operations[call.slot] = _operation(
-                call, Outcome.UNKNOWN, return_time=time, error=event.error, node=event.node
+                call,
+                Outcome.UNKNOWN,
+                return_time=time,
+                error=event.error,
+                node=event.node,
+                pycall=event.pycall,
             )
         else:
             try:
@@ -407,6 +413,7 @@ def _completed(call: _Call, event: Event, output: Value, time: int, rank: int) -
         error=event.error,
         stamp=stamp_of(event.stamp) if is_ok else None,
         node=event.node,
+        pycall=event.pycall,
     )
 
 
@@ -420,6 +427,7 @@ def _operation(
     error: Value = None,
     stamp: Stamp | None = None,
     node: str | None = None,
+    pycall: PythonCall | None = None,
 ) -> Operation:
     """`node` is the node that the response names. After a redirect, it differs from the call's."""
     event = call.event
@@ -445,6 +453,7 @@ def _operation(
         error=error,
         stamp=stamp,
         line=call.line,
+        pycall=joined(event.pycall, pycall),
     )
 
 

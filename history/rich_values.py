@@ -47,6 +47,8 @@ class Instance:
         self.parts_: Final = dict(parts)
 
     def __getattr__(self, name: str) -> Any:  # noqa: ANN401 - any value
+        if name in self.__slots__:  # `copy` and `pickle` ask an object that is still empty
+            raise AttributeError(name)
         if name.startswith("__") or name not in self.parts_:
             raise AttributeError(f"{self.class_name_} has no attribute {name}")
         return self.parts_[name]
@@ -164,3 +166,29 @@ def _names(value: object) -> Iterable[str] | None:
 def is_mutable_record(value: object) -> bool:
     """Return whether `value` is an unhashable dataclass or struct, which may therefore change."""
     return type(value).__hash__ is None and _names(value) is not None
+
+
+def is_value_object(value: object) -> bool:
+    """Return whether `value` is hashable and has its own `==`, as a path or a frozen dataclass has."""
+    if type(value).__eq__ is object.__eq__:
+        return False
+    try:
+        hash(value)
+    except (TypeError, ValueError):
+        return False
+    return True
+
+
+def fields_in(value: Any) -> dict[str, Any] | None:  # noqa: ANN401 - any value
+    """Return the attributes of an object, or None if it is not one that has any."""
+    if isinstance(value, Instance):
+        return value.parts_
+    if isinstance(value, msgspec.Struct):
+        return msgspec.structs.asdict(value)
+    if callable(value):
+        return None
+    if dataclasses.is_dataclass(value):
+        return {field.name: getattr(value, field.name) for field in dataclasses.fields(value)}
+    state = object.__getstate__(value) if type(value).__module__ != "builtins" else None
+    parts = state if isinstance(state, tuple) else (state,)
+    return {name: item for part in parts if part for name, item in part.items()} or None

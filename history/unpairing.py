@@ -15,6 +15,7 @@ from gong.history.event import Event, Fail, Info, Invocation, Ok, Value
 from gong.history.marks import MarkedInvocation, Marks
 from gong.history.operation import MISMATCH, READS, TAKES, WRITES, Operation, Outcome
 from gong.history.pairing import NEMESIS
+from gong.history.python_calls import of_invocation, of_response
 
 
 def events_of(
@@ -44,7 +45,7 @@ def events_of(
             yield _response(operation, index, time, process, own=own)
         else:
             process = processes.take(operation)
-            event = _invocation(operation, index, time, process)
+            event = _invocation(operation, index, time, process, own=own)
             flag = marks and marks.get(operation.index)
             yield replace(MarkedInvocation(**asdict(event)), **{flag: True}) if flag else event
 
@@ -112,7 +113,9 @@ def _is_numbered(operation: Operation) -> bool:
     return operation.session is not None and operation.seq is not None
 
 
-def _invocation(operation: Operation, index: int, time: int, process: int | str) -> Invocation:
+def _invocation(
+    operation: Operation, index: int, time: int, process: int | str, *, own: bool
+) -> Invocation:
     return Invocation(
         index=index,
         time=time,
@@ -123,6 +126,7 @@ def _invocation(operation: Operation, index: int, time: int, process: int | str)
         session=operation.session,
         seq=operation.seq,
         node=operation.node,
+        pycall=of_invocation(operation.pycall) if own else None,
     )
 
 
@@ -152,6 +156,7 @@ def _response(
         node=operation.node,
         error=MISMATCH if operation.is_mismatch else operation.error,
         stamp=operation.stamp,
+        pycall=of_response(operation.pycall) if own else None,
     )
 
 
@@ -164,5 +169,6 @@ def _result(operation: Operation, *, own: bool) -> Value | UnsetType:
         return operation.output
     # Null can be the real result of these: a put, for example, may return the value that it replaced.
     if own:
-        return operation.value if f in WRITES and f != "put" else UNSET
+        is_repeated = f in WRITES and f != "put" and operation.pycall is None
+        return operation.value if is_repeated else UNSET
     return None if f in TAKES or f in ("echo", "put", "swap", "final-poll") else operation.value

@@ -4,17 +4,19 @@ A check copies objects and goes back to old ones. That is only right if a copy b
 and does so each time. This module compares the copies with one object that is never copied.
 """
 
-from collections.abc import Hashable, Iterator, Sequence
+from collections.abc import Callable, Hashable, Iterator, Sequence
 from contextlib import suppress
 from typing import Final, NoReturn
 
 from msgspec.structs import replace
 
 from gong.checker.errors import ModelError, StepError
+from gong.checker.input.outside import guarding
+from gong.checker.input.representations import differs_only_in_order, is_sorted
 from gong.checker.input.trials import attempt, in_likely_order, sample
 from gong.checker.limits import watched
 from gong.checker.model import ILLEGAL, UNKNOWN, Action, Model
-from gong.checker.models.classes.model import ClassModel, class_model
+from gong.checker.models.classes.model import ClassModel, class_model, is_match
 from gong.checker.models.classes.orders import Ascending, Descending
 from gong.checker.models.classes.results import Raised, readable
 from gong.checker.models.classes.snapshots import Snapshot, restored
@@ -33,6 +35,13 @@ def reject_class_mistakes(operations: Sequence[Operation], model: Model) -> None
     """
     own = class_model(model)
     assert own is not None
+    with guarding(own) as after_call:
+        _compare_copies(operations, own, after_call)
+
+
+def _compare_copies(
+    operations: Sequence[Operation], own: ClassModel, after_call: Callable[[str], None]
+) -> None:
     objects: dict[Hashable, tuple[object, Snapshot]] = {}
     calls: dict[str, list[tuple[Snapshot, Action, Value, Snapshot]]] = {}
     for operation in watched(operations):
@@ -43,6 +52,7 @@ def reject_class_mistakes(operations: Sequence[Operation], model: Model) -> None
         # The order may be one that the method need not expect. The next call then has a new object.
         with suppress(StepError):
             after = own.step(state, replace(action, output=UNKNOWN))
+            after_call(action.f)
             result = own.call(restored(state), action)
             if len(repeated := calls.setdefault(action.f, [])) < _REPEATED_MAX:
                 repeated.append((state, action, result, after))
@@ -58,6 +68,33 @@ def reject_class_mistakes(operations: Sequence[Operation], model: Model) -> None
             _refuse(own, action, f"returned {show(result)}, but {show(again)} on an equal object")
         if token(readable(value)) != token(readable(restored(after))):
             _refuse(own, action, "changed two equal objects in different ways")
+
+
+def reject_false_copies(operations: Sequence[Operation], model: Model) -> None:
+    """Refuse a class if one object gives the recorded results in this order, but its copies do not.
+
+    Unlike `reject_class_mistakes`, this covers all operations. It stops at the first wrong result.
+
+    Raises:
+        ModelError: the copies differ.
+    """
+    own = class_model(model)
+    if own is None or own.initial != model.initial:
+        return
+    original, state = own.new_object(), own.initial
+    with suppress(ModelError):  # the method need not expect this order
+        actions = map(own.action, watched(operations))
+        if all(is_match(own.call(original, action), action.output) for action in actions):
+            for operation in watched(operations):
+                if (state := own.after(state, own.action(operation))) is ILLEGAL:
+                    break
+    if state is not ILLEGAL:
+        return
+    raise ModelError(
+        f"the history is valid for one {own.name}, but not for the copies with which gong tries "
+        f"other orders ({own.place('__init__')}). A method must not depend on the order of a set, "
+        "on the identity of a value, or on anything that `copy.deepcopy` loses"
+    )
 
 
 def class_advice(operations: Sequence[Operation], model: ClassModel) -> Iterator[str]:
@@ -85,10 +122,10 @@ def class_advice(operations: Sequence[Operation], model: ClassModel) -> Iterator
             )
 
 
-def unrecorded_exception(operations: Sequence[Operation], model: Model, culprit: int) -> str | None:
-    """Return a caveat if the method of a violation's culprit raises an exception that no operation records.
+def doubt_of_class(operations: Sequence[Operation], model: Model, culprit: int) -> str | None:
+    """Return a caveat if a violation rests on an exception that no operation records, or on a sorted list.
 
-    That may be how the class refuses an impossible call, so the violation stands.
+    The class may mean to refuse the call, or to demand that order, so the violation stands.
     """
     if (own := class_model(model)) is None:
         return None
@@ -101,6 +138,14 @@ def unrecorded_exception(operations: Sequence[Operation], model: Model, culprit:
             after = attempt(own, state, replace(own.action(one), output=UNKNOWN))
             state = state if after is ILLEGAL else after
     result = own.call(restored(state), action := own.action(stuck))
+    # A recording knows whether its result was a set, but a list in a file may stand for one.
+    is_open = stuck.pycall is None and is_sorted(result)
+    if is_open and differs_only_in_order(result, action.output):
+        return (
+            f"Check the representation: {own.name}.{action.f} returns a sorted list "
+            f"({own.place(action.f)}), and the recorded result has the same elements in another "
+            "order. If the order does not matter, return a set."
+        )
     if type(result) is not Raised or any(one.output == result.name for one in watched(operations)):
         return None
     return (
@@ -111,17 +156,9 @@ def unrecorded_exception(operations: Sequence[Operation], model: Model, culprit:
 
 
 def _refuse(model: ClassModel, action: Action, what: str, *, is_copy: bool = False) -> NoReturn:
-    shared = [
-        name
-        for base in model.kind.__mro__
-        for name, member in vars(base).items()
-        if not name.startswith("__") and hasattr(member, "clear") and not callable(member)
-    ]
     advice = "A method must not use the time, random numbers or data outside its object"
     if is_copy:
         advice += ", and a sentinel for `is` must be a plain object() or a member of an Enum"
-    if shared:
-        advice += f". All copies share the class attribute {shared[0]}, so create it in __init__"
     raise ModelError(f"{model.name}.{action.f} {what} ({model.place(action.f)}). {advice}")
 
 

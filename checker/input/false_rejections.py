@@ -6,7 +6,7 @@ passes is not examined. Each rule observes what the model does with a changed ac
 """
 
 from collections import Counter, defaultdict
-from collections.abc import Callable, Hashable, Iterator, Sequence
+from collections.abc import Callable, Hashable, Sequence
 from contextlib import suppress
 from typing import Final, NoReturn
 
@@ -15,25 +15,33 @@ from msgspec.structs import replace
 from gong.checker.budget import Budget, Meter
 from gong.checker.errors import CheckerError, ModelError
 from gong.checker.input.beginning import place_of
-from gong.checker.input.class_mistakes import reject_class_mistakes
+from gong.checker.input.class_mistakes import reject_class_mistakes, reject_false_copies
+from gong.checker.input.representations import (
+    HABIT_MIN,
+    SCALAR_FORMS,
+    changed,
+    converted,
+    differs_only_in_order,
+    has_set,
+    has_type,
+    number,
+)
 from gong.checker.input.trials import Trial, attempt, in_likely_order, sample, spread
 from gong.checker.limits import LimitReached, limited, watched
 from gong.checker.model import ILLEGAL, UNKNOWN, Action, Model, State, as_written, each_of
 from gong.checker.models.classes.model import acknowledges, class_model, place_of_model
-from gong.checker.models.classes.results import Raised, UnrecordableError, as_recorded, fields_in
+from gong.checker.models.classes.results import Raised, UnrecordableError, as_recorded
 from gong.checker.models.source.comparisons import Comparisons, FailedComparison
 from gong.checker.values import Value, scalars, show, token
 from gong.checker.verdict import Counterexample
 from gong.history import Operation
+from gong.history.rich_values import fields_in
 
 _WORK_MAX: Final = 3_000_000
 """The examination takes a few thousand steps, and usually some milliseconds."""
 
 _TRIED_MAX: Final = 20
 """The number of operations with one name, and the number of states, that a rule tries."""
-
-_HABIT_MIN: Final = 3
-"""A wrong result may be 0 in place of null by chance. From this many, it is how the history is recorded."""
 
 _EMPTY: Final[tuple[Value, ...]] = (None, False, 0, "", [], {})
 
@@ -84,6 +92,7 @@ def _examine(
     tried = before + sample([one for one in part if one.call > end], 0)
     if class_model(model) is not None:
         reject_class_mistakes(tried, model)
+        reject_false_copies(part, model)
     examination = _Examination(model, ordered)
     trials, rejected = examination.replay(tried)
     action = model.action(culprit)
@@ -205,6 +214,7 @@ class _Examination:
                 self._reject_wrapped_state(trial)
                 self._reject_other_container(trial, comparisons)
             self._reject_other_scalars(trial)
+            self._reject_ordered_set(trial)
             self._reject_other_argument(trial)
         for trial in {(one.action.f, token(one.action.output)): one for one in rejected}.values():
             self._reject_other_emptiness(trial, rejected, states)
@@ -269,8 +279,8 @@ class _Examination:
         _, action, state = trial
         if action.output is UNKNOWN:
             return
-        for kind, convert, least in _SCALAR_FORMS:
-            other = _converted(action.output, convert)
+        for kind, convert, least in SCALAR_FORMS:
+            other = converted(action.output, convert)
             if token(other) == token(action.output) or not self._allows(
                 state, action, output=other
             ):
@@ -278,24 +288,42 @@ class _Examination:
             # A system that returns both forms may really be wrong.
             recorded = [one.output for one in self._actions[action.f]]
             is_habit = (
-                sum(token(_converted(one, convert)) != token(one) for one in recorded) >= least
+                sum(token(converted(one, convert)) != token(one) for one in recorded) >= least
             )
-            is_habit = is_habit and not any(_has_type(one, kind) for one in recorded)
-            if is_habit and not self._allows(state, action, output=_converted(other, _changed)):
+            is_habit = is_habit and not any(has_type(one, kind) for one in recorded)
+            if is_habit and not self._allows(state, action, output=converted(other, changed)):
                 self._refuse(
                     action,
                     f"expects {show(other)}, but {action.f} returned {show(action.output)} "
-                    f"({place_of(trial.operation)}). Use the same types on both sides",
+                    f"({place_of(trial.operation)}). Use the same types on both sides, because "
+                    "only the representation differs",
+                )
+
+    def _reject_ordered_set(self, trial: Trial) -> None:
+        operation, action, state = trial
+        if not (has_set(action.output) or (operation.pycall and operation.pycall.has_set)):
+            return
+        expected = self._expected(state, action)
+        if (own := class_model(self._model)) is not None:
+            with suppress(ModelError):  # the model need not expect this action in this state
+                expected = [own.compared(state, action)[1]]
+        for one in expected:
+            if differs_only_in_order(one, action.output):
+                self._refuse(
+                    action,
+                    f"expects the list {show(one)}, but {action.f} returned a set with the same "
+                    f"elements ({place_of(operation)}). Use a set on both sides, because only the "
+                    "representation differs",
                 )
 
     def _reject_other_argument(self, trial: Trial) -> None:
         """The keys of a JSON object are strings, even if other operations name them as numbers."""
         _, action, state = trial
-        for kind, convert, _ in _SCALAR_FORMS[:2]:
-            other = _converted(action.value, convert)
+        for kind, convert, _ in SCALAR_FORMS[:2]:
+            other = converted(action.value, convert)
             if token(other) == token(action.value) or not self._allows(state, action, value=other):
                 continue
-            is_mixed = any(_has_type(one.value, kind) for one in self._actions[action.f])
+            is_mixed = any(has_type(one.value, kind) for one in self._actions[action.f])
             # A key that was never written is absent in each form.
             if not is_mixed and self._is_specific(state, action, other):
                 self._refuse(
@@ -307,9 +335,9 @@ class _Examination:
 
     def _is_specific(self, state: State, action: Action, value: Value) -> bool:
         """Whether the action is illegal with other arguments of that form, and from the start."""
-        changed = _converted(value, _changed)
+        other = converted(value, changed)
         return not (
-            self._allows(state, action, value=changed)
+            self._allows(state, action, value=other)
             or self._allows(self._model.initial, action, value=value)
         )
 
@@ -326,7 +354,7 @@ class _Examination:
         if any(output in scalars(value) for value in written) and output not in (None, False):
             return
         states = [state, self._model.initial, *states]
-        if any(self._allows(each, one) for one in same[:_HABIT_MIN] for each in states):
+        if any(self._allows(each, one) for one in same[:HABIT_MIN] for each in states):
             return
         where = f"{action.f} returned {show(output)} ({place_of(trial.operation)})"
         if (output is None or output is False) and (raised := self._raised(state, action)):
@@ -339,7 +367,7 @@ class _Examination:
                 if one.action in same and self._allows(one.state, one.action, output=empty)
             }
             is_meant = not all(self._allows(each, action, output=empty) for each in states)
-            if len(cases) >= _HABIT_MIN and is_meant:
+            if len(cases) >= HABIT_MIN and is_meant:
                 self._refuse(
                     action,
                     f"expects {show(empty)} where {where}, as in {len(cases) - 1} other "
@@ -410,7 +438,7 @@ def _tuples(value: Value) -> Value:
 
 def _integer_keys(value: Value) -> Value:
     if isinstance(value, dict):
-        return {_number(name): _integer_keys(item) for name, item in value.items()}
+        return {number(name): _integer_keys(item) for name, item in value.items()}
     return list(map(_integer_keys, value)) if isinstance(value, list) else value
 
 
@@ -421,41 +449,3 @@ _CONTAINERS: Final[tuple[Callable[[Value], Value], ...]] = (
     _integer_keys,
 )
 """The usual forms that a value has in a state, but cannot have in JSON."""
-
-
-def _number(value: Value) -> Value:
-    is_number = type(value) is str and value.isascii() and value.removeprefix("-").isdigit()
-    return int(value) if is_number and len(value) < _TRIED_MAX else value
-
-
-def _changed(value: Value) -> Value:
-    if type(value) is bool:
-        return not value
-    return value + 1_000_003 if type(value) is int else f"{value}9" if type(value) is str else value
-
-
-_SCALAR_FORMS: Final[tuple[tuple[type, Callable[[Value], Value], int], ...]] = (
-    (int, _number, 1),
-    (str, lambda value: str(value) if type(value) is int else value, 1),
-    (bool, lambda value: bool(value) if value in (0, 1) else value, _HABIT_MIN),
-    (int, lambda value: int(value) if type(value) is bool else value, _HABIT_MIN),
-)
-"""A type, the conversion to it, and the number of results that must need that conversion."""
-
-
-def _converted(value: Value, convert: Callable[[Value], Value]) -> Value:
-    if isinstance(value, dict):
-        return {name: _converted(item, convert) for name, item in value.items()}
-    return [_converted(one, convert) for one in value] if type(value) is list else convert(value)
-
-
-def _leaves(value: Value) -> Iterator[Value]:
-    if isinstance(value, dict | list):
-        for item in value.values() if isinstance(value, dict) else value:
-            yield from _leaves(item)
-    else:
-        yield value
-
-
-def _has_type(value: Value, kind: type) -> bool:
-    return any(type(one) is kind for one in _leaves(value))

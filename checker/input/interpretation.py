@@ -16,7 +16,7 @@ from msgspec.structs import replace
 from gong.checker.input.beginning import place_of
 from gong.checker.limits import is_over, watched
 from gong.checker.model import Model
-from gong.checker.models.built_in import traits_of
+from gong.checker.models.built_in import is_built_in, traits_of
 from gong.checker.models.swaps import SWAPS, Swapped, as_register_operation
 from gong.checker.values import Value, show
 from gong.history import History, Operation, Outcome
@@ -122,7 +122,23 @@ def interpreted(
 ) -> History | Sequence[Operation]:
     """The history with the model's names, and with certain observations as successful operations."""
     renamed = _renamed(history, Interpreter(model))
+    renamed = renamed if is_built_in(model) else _with_exceptions(renamed, model)
     return _without_swaps(renamed) if traits_of(model).has_swaps else renamed
+
+
+def _with_exceptions(
+    history: History | Sequence[Operation], model: Model
+) -> History | Sequence[Operation]:
+    """Turn the exceptions that a class raises itself into results."""
+    operations = history.operations if isinstance(history, History) else history
+    if isinstance(operations, OperationsView) or not any(o.pycall for o in watched(operations)):
+        return history
+    from gong.checker.input.exceptions import with_exceptions  # noqa: PLC0415 - only for a recording
+
+    changed = with_exceptions(operations, model)
+    if changed is operations or not isinstance(history, History):
+        return history if changed is operations else changed
+    return dataclasses.replace(history, operations=changed, columns=None)
 
 
 def _without_swaps(history: History | Sequence[Operation]) -> History | Sequence[Operation]:

@@ -18,7 +18,7 @@ from typing import NamedTuple
 from gong.checker.assumptions import Assumptions
 from gong.checker.limits import check_limits, watched
 from gong.checker.model import Model, State, each_of
-from gong.checker.stamps import Shard, batching_shards
+from gong.checker.stamps import Shard, Visibility, batching_shards, kind_of
 from gong.history import Operation, Outcome
 
 
@@ -106,6 +106,7 @@ class _Rules:
         batching: Collection[Shard],
     ) -> None:
         self._model, self._batching = model, batching
+        self._visibility = Visibility(part, model)
         self.actions = {o.index: model.action(o) for o in watched(part)}
         self.stamps = {o.index: o.stamp for o in part if o.stamp and facts.trust_stamps}
         self.shards = list(dict.fromkeys(shard for shard, _ in self.stamps.values()))
@@ -138,7 +139,9 @@ class _Rules:
                 latest, is_closed = positions[at]
                 if stamp[1] > latest:
                     is_closed = stamp[0] not in self._batching and self.is_observer(operation)
-                elif stamp[1] < latest or (changes and is_closed):
+                elif stamp[1] < latest or (
+                    changes and is_closed and self._visibility.shows(operation, before.state, state)
+                ):
                     continue
                 positions = (*positions[:at], (stamp[1], is_closed), *positions[at + 1 :])
             elif operation.return_ is None and changes and self.needs_gaps:
@@ -152,7 +155,7 @@ class _Sweep:
         self._in_flight: dict[int, Operation] = {}
         self._updates = [o for o in part if o.return_ is None and not rules.is_observer(o)]
         self._updates.sort(key=lambda o: o.call_time)
-        self._kinds = {o.index: repr(rules.actions[o.index]) for o in self._updates}
+        self._kinds = {o.index: kind_of(rules.actions[o.index]) for o in self._updates}
         self._unknown: list[Operation] = []
         """Those of the updates with unknown outcomes that have been called."""
         self._late: dict[int, frozenset[int]] = {}
@@ -219,7 +222,7 @@ class _Sweep:
                     return steps[-1:]
         if rules.needs_gaps and before.positions[0][0] >= next_numbers[rules.shards[0]]:
             return steps
-        kinds: dict[str, Operation] = {}
+        kinds: dict[Hashable, Operation] = {}
         for operation in self._unknown:
             if operation.index not in before.gone:
                 kinds.setdefault(self._kinds[operation.index], operation)

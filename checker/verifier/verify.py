@@ -29,9 +29,13 @@ from msgspec import Struct
 from gong.checker.assumptions import Assumptions
 from gong.checker.budget import Meter, with_memory_limit
 from gong.checker.errors import VariantError
+from gong.checker.input.class_mistakes import reject_class_mistakes
+from gong.checker.input.outside import guarding
 from gong.checker.input.scope import without_annotations
+from gong.checker.input.trials import in_likely_order, sample
 from gong.checker.limits import LimitReached, limited
 from gong.checker.model import Model, Running
+from gong.checker.models.classes.model import class_model
 from gong.checker.models.source.agreement import disagreement
 from gong.checker.models.source.projection import Projection, Traces
 from gong.checker.models.source.tracing import UntraceableError
@@ -76,6 +80,9 @@ def verify(
     """Return None if the certificate proves its verdict on `operations`, and otherwise a `Flaw`.
 
     `model` must be the model that the certificate names, with the initial state that it names.
+
+    Raises:
+        ModelError: the model is a class that depends on more than its object.
     """
     operations = list(operations)
     if certificate.checksum != checksum_of(certificate):
@@ -97,7 +104,16 @@ def verify(
         return Flaw(
             f"certificates for the consistency model {certificate.consistency} are not supported"
         )
+    with guarding(model):
+        return _flaw_of_linearizability(operations, certificate, model, configurations_max)
+
+
+def _flaw_of_linearizability(
+    operations: list[Operation], certificate: Certificate, model: Model, configurations_max: int
+) -> Flaw | None:
     operations = list(without_annotations(with_distinct_ranks(operations), model))
+    if class_model(model) is not None:
+        reject_class_mistakes(sample(in_likely_order(operations, model), 0), model)
     with suppress(VariantError):
         variant = model.reading(operations)
         return _flaw_of_evidence(operations, certificate, variant, configurations_max)

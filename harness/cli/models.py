@@ -14,7 +14,6 @@ from gong.checker.input.guarantee_lists import guarantees
 from gong.checker.model import as_written
 from gong.checker.models.built_in import is_built_in
 from gong.checker.models.by_name import ALIASES, BUILT_IN_NAMES
-from gong.checker.models.classes.model import class_model
 from gong.checker.support.user_code import described, place_in_user_code
 from gong.harness.cli import InputError
 from gong.harness.errors import as_input_error
@@ -174,6 +173,8 @@ def reporting_errors_of(model: Model) -> Iterator[None]:
     except (Exception, SystemExit) as why:
         if is_built_in(model):
             raise
+        from gong.checker.models.classes.model import class_model  # noqa: PLC0415 - only for a user's model
+
         written = own.kind if (own := class_model(model)) else type(as_written(model))
         modules = {kind.__module__ for kind in written.__mro__[:-1]}
         modules = {

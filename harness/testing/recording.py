@@ -9,19 +9,20 @@ import time
 import warnings
 from collections.abc import Callable, Mapping, Sequence
 from functools import wraps
-from inspect import signature
 from typing import Any, Final, TypeVar
 
 from msgspec.structs import replace
 
 from gong.checker import Budget, Model, find_model, model_of
 from gong.checker.assumptions import NO_ASSUMPTIONS, Assumptions
-from gong.checker.models.classes.model import class_model
+from gong.checker.models.classes.model import ClassModel, class_model
 from gong.harness.testing.errors import Misuse, UncheckedCall
 from gong.history import Call, Info, Operation, Recorder, Recording, pair
 from gong.history.event import Value
 from gong.history.formats.merge import in_one_order
-from gong.history.recording.objects import Named
+from gong.history.python_calls import WAIT_PARAMETERS
+from gong.history.recording.calls import Signature, listed
+from gong.history.recording.objects import MethodCall, Named
 
 T = TypeVar("T")
 
@@ -34,9 +35,6 @@ _ARGUMENTS: Final = {
 }
 """The number of values that each operation takes. If a method is called with one more argument, the
 first is the key."""
-
-_HOW_LONG: Final = frozenset({"block", "blocking", "timeout"})
-"""Arguments that only control how a method waits, and are not recorded."""
 
 
 class SharedRecording(Recording[Any]):
@@ -99,12 +97,13 @@ class SharedRecording(Recording[Any]):
         if methods is None:
             methods = self._named_as_in_the_model(client)
         self.is_used = True
-        calls = {
-            name: _call(how, getattr(client, name), refuses, self.model)
-            if isinstance(how, str)
-            else how
-            for name, how in methods.items()
-        }
+        names = {name: how for name, how in methods.items() if isinstance(how, str)}
+        if self.model is not None and (own := class_model(self.model)) is not None:
+            self._watch(own.kind)
+            calls = _method_calls(client, names, refuses, own)
+        else:
+            calls = {name: _call(f, getattr(client, name), refuses) for name, f in names.items()}
+        calls |= {name: how for name, how in methods.items() if not isinstance(how, str)}
         calls = {name: replace(call, node=call.node or node) for name, call in calls.items()}
         recorded: T = self._proxy(client, calls)
         for name in _ARGUMENTS if is_by_name else ():
@@ -214,49 +213,55 @@ class Marks(Recorder):
         return super().annotate(name, f, value, node=node)
 
 
-def _call(
-    f: str,
-    method: Callable[..., Any],
-    refuses: tuple[type[BaseException], ...],
-    model: Model | None,
-) -> Call:
+def _call(f: str, method: Callable[..., Any], refuses: tuple[type[BaseException], ...]) -> Call:
     """Describe how to record the operation `f`. Its key, if it has one, is the first argument."""
-    takes, parameters = _ARGUMENTS.get(f), _parameters(method)
-    own = None if model is None else class_model(model)
-    if takes is None or (own and own.fits(f, len(set(parameters) - _HOW_LONG))):
+    takes, signature = _ARGUMENTS.get(f), Signature(method)
+    if takes is None:
         return Call(f, refuses=refuses)
 
     def key(*args: Any, **named: Any) -> Any:  # noqa: ANN401 - as the method takes them
-        given = _values(parameters, args, named)
+        given = listed(signature.bind(args, named))
         return given[0] if len(given) == takes + 1 else None
 
     def value(*args: Any, **named: Any) -> Any:  # noqa: ANN401
-        given = _values(parameters, args, named)
+        given = listed(signature.bind(args, named))
         given = given[1:] if len(given) == takes + 1 else given
         return given[0] if len(given) == 1 else given or None
 
     return Call(f, key=key, value=value, refuses=refuses)
 
 
+def _method_calls(
+    client: object,
+    names: Mapping[str, str],
+    refuses: tuple[type[BaseException], ...],
+    model: ClassModel,
+) -> dict[str, Call]:
+    """Record as `gong.record` does for a class. There are keys only if every method has one."""
+    keys = {name: _key_parameter(getattr(client, name), f, model) for name, f in names.items()}
+    has_keys = all(keys.values()) and not _ARGUMENTS.keys().isdisjoint(names.values())
+    return {
+        name: MethodCall(f, key=keys[name] if has_keys else None, refuses=refuses)
+        for name, f in names.items()
+    }
+
+
+def _key_parameter(method: Callable[..., Any], f: str, model: ClassModel) -> str | None:
+    """Return the method's first parameter, if it needs one more argument than the model's can take."""
+    required = [
+        name
+        for name, one in Signature(method).parameters.items()
+        if one.default is one.empty and name not in WAIT_PARAMETERS
+    ]
+    count = len(required)
+    return required[0] if count and not model.fits(f, count) and model.fits(f, count - 1) else None
+
+
 def has_key(
     f: str, method: Callable[..., Any], args: Sequence[Any], named: Mapping[str, Any]
 ) -> bool:
     """Return whether the first argument of this call of the operation `f` is a key."""
-    return f in _ARGUMENTS and len(_values(_parameters(method), args, named)) == _ARGUMENTS[f] + 1
-
-
-def _parameters(method: Callable[..., Any]) -> list[str]:
-    try:
-        return list(signature(method).parameters)
-    except (TypeError, ValueError):  # many built-in methods have no signature
-        return []
-
-
-def _values(parameters: Sequence[str], args: Sequence[Any], named: Mapping[str, Any]) -> list[Any]:
-    """Return the arguments of a call that are recorded."""
-    names = [*parameters[: len(args)], *[""] * (len(args) - len(parameters))]
-    given = [*zip(names, args, strict=True), *named.items()]
-    return [value for name, value in given if name not in _HOW_LONG]
+    return f in _ARGUMENTS and len(listed(Signature(method).bind(args, named))) == _ARGUMENTS[f] + 1
 
 
 def warning_first(method: Callable[..., Any], message: str) -> Callable[..., Any]:

@@ -14,12 +14,13 @@ from os import SEEK_END
 from typing import Any, BinaryIO, Final
 
 import cbor2
-from msgspec import UNSET
+from msgspec import UNSET, to_builtins
 
 from gong.history.errors import HistoryError
 from gong.history.event import Event
 from gong.history.files.opening import CBOR_MAGIC, CBOR_SUFFIX
 from gong.history.nesting import DEPTH_MAX
+from gong.history.python_calls import FIELD
 from gong.history.rich_values import BITS_MAX, Instance
 from gong.history.schema.fields import Record
 
@@ -72,7 +73,7 @@ def fields_of(event: Event) -> Record:
     for name in event.__struct_fields__:
         value = getattr(event, name)
         if value is not UNSET and (value is not None or name in _NULLABLE_FIELDS):
-            fields[name] = value
+            fields[name] = to_builtins(value) if name == FIELD else value
     return fields
 
 

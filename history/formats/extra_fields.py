@@ -25,6 +25,7 @@ from gong.history.files.opening import Source, name_of, opened
 from gong.history.history import FieldReader, History, Watch
 from gong.history.operation import Operation
 from gong.history.positions import column_of
+from gong.history.python_calls import FIELD as PYCALL
 from gong.history.schema import fields
 from gong.history.schema.fields import Record, plain
 from gong.history.schema.header import Records
@@ -45,7 +46,8 @@ _KEPT_BYTES_MAX: Final = 1 << 26
 
 _READ: Final = frozenset({
     *fields.PROCESS, *fields.NAME, *fields.KEY, *fields.VALUE, *fields.ARGUMENT, *fields.ANSWER,
-    *fields.ERROR, *fields.STATUS, *fields.OURS, *fields.TIME, *fields.CALL, *fields.RETURN, "type",
+    *fields.ERROR, *fields.STATUS, *fields.OURS, PYCALL, *fields.TIME, *fields.CALL, *fields.RETURN,
+    "type",
 })  # fmt: skip
 """The names of fields that readers understand."""
 

@@ -4,6 +4,7 @@ import os
 import warnings
 from collections.abc import Callable, Iterable, Iterator
 from heapq import merge
+from itertools import islice
 from pathlib import Path
 from typing import Any, BinaryIO, Final
 
@@ -20,6 +21,7 @@ from gong.history.history import History
 from gong.history.marks import Marks, marks_of
 from gong.history.operation import Operation
 from gong.history.rich_values import snapshot_of
+from gong.history.typed_values import for_file, opaque_parts
 from gong.history.unpairing import events_of
 from gong.history.values import check_value
 
@@ -70,12 +72,35 @@ def write(
             if is_lossy
             else [_with_values(operation, _checked) for operation in operations]
         )
+    if history.columns is None:
+        operations = _with_storable_calls(operations)
     writer = Writer(file, encode if name == cbor.NAME else None)
     writer.append(header_line(header))
     events: Iterable[Event] = events_of(operations, own=True, marks=marks)
     if history.has_times:
         events = _interleaved(events, history.annotations)
     writer.append_all(events)
+
+
+def _with_storable_calls(operations: Iterable[Operation]) -> list[Operation]:
+    """Leave out the arguments that no file can hold, and warn of the first."""
+    operations = list(operations)
+    lost = (
+        (operation, part)
+        for operation in operations
+        if operation.pycall is not None
+        for _, role, value in operation.pycall.arguments or ()
+        if role not in ("default", "same")
+        for part in opaque_parts(value)
+    )
+    for operation, part in islice(lost, 1):
+        warnings.warn(
+            f"operation {operation.index} ({operation.f}): the file cannot keep an argument of the "
+            f"type {type(part.original).__qualname__}, so a class that takes it as a parameter "
+            "cannot check this file. Check the recording itself, or pass a dataclass",
+            stacklevel=2,
+        )
+    return [o if o.pycall is None else replace(o, pycall=for_file(o.pycall)) for o in operations]
 
 
 def with_json_values(operations: Iterable[Operation]) -> list[Operation]:

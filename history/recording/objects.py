@@ -17,11 +17,9 @@ explains the effects of clocks and processors.
 import os
 import threading  # noqa: TID251 - observes the user's threads and starts none
 import time
-from collections.abc import AsyncIterator, Awaitable, Callable, Coroutine, Iterator, Mapping
-from concurrent.futures import Future
-from functools import wraps
-from inspect import Parameter, iscoroutinefunction, signature
-from itertools import islice, zip_longest
+from collections.abc import Awaitable, Callable, Coroutine, Mapping
+from functools import partial, wraps
+from inspect import iscoroutinefunction
 from pathlib import Path
 from typing import Any, Final, Generic, Protocol, TypeVar, cast
 from weakref import WeakSet, finalize
@@ -30,32 +28,28 @@ from msgspec import UNSET, Struct, UnsetType
 
 from gong.history.clocks import described
 from gong.history.errors import HistoryError
-from gong.history.event import Event, Info, Invocation, Value
+from gong.history.event import Event, Fail, Info, Invocation, Ok, Value
 from gong.history.formats.merge import in_one_order
 from gong.history.formats.saving import save
 from gong.history.history import History
 from gong.history.operation import MISMATCH, Operation, Outcome, cas_output
 from gong.history.pairing import NEMESIS
+from gong.history.python_calls import OUTSIDE_STATE, PythonCall, is_interruption, joined
 from gong.history.ranks import ranks_of
 from gong.history.recording import multiprocess
+from gong.history.recording.calls import DEFERRED_RESULTS, PlainData, Signature, listed
 from gong.history.recording.recorder import Recorder
 from gong.history.recording.stamps import Stamping, StampSlot
-from gong.history.rich_values import is_mutable_record, snapshot_of
+from gong.history.typed_values import for_file
 from gong.methods import public_methods
+from gong.outside_state import OutsideState
 
 T = TypeVar("T")
 
-_Ending = tuple[int | None, Outcome, Value, Value]
+_Ending = tuple[int | None, Outcome, Value, Value, PythonCall | None]
 
-_OPEN: Final = (None, Outcome.UNKNOWN, None, None)
-"""The end of a call that has not returned: its time, outcome, output and error."""
-
-
-_WAIT_PARAMETERS: Final = frozenset({"block", "blocking", "timeout"})
-"""Parameters that control how a method waits, and are not part of its argument."""
-
-_DEFERRED_RESULTS: Final = (Awaitable, Future, Iterator, AsyncIterator)
-"""Types that represent a result that arrives after the method has returned."""
+_OPEN: Final = (None, Outcome.UNKNOWN, None, None, None)
+"""The end of a call that has not returned: its time, outcome, output, error and further details."""
 
 
 class Call(Struct, frozen=True):
@@ -87,10 +81,25 @@ class Call(Struct, frozen=True):
     """
 
 
+class MethodCall(Call, frozen=True):
+    """A `Call` whose operation is a method of the class that is the model."""
+
+
 class _Entry(StampSlot):
     """One recorded call. Only its own thread writes to it, and `end` is assigned atomically."""
 
-    __slots__ = ("begin", "call", "end", "free", "invocation", "key", "node", "process", "value")
+    __slots__ = (
+        "begin",
+        "call",
+        "end",
+        "free",
+        "invocation",
+        "key",
+        "node",
+        "process",
+        "pycall",
+        "value",
+    )
 
     def __init__(self, call: Call, process: int, value: Value, key: Value, free: list[int]) -> None:
         super().__init__()
@@ -101,6 +110,7 @@ class _Entry(StampSlot):
         self.free = free
         """The list to which the process number is returned after the call."""
         self.node = None if callable(call.node) else call.node
+        self.pycall: PythonCall | None = None
         self.begin = 0
         self.end: _Ending = _OPEN
         self.invocation: Invocation | None = None
@@ -137,8 +147,8 @@ def record(
     `methods` maps each method name to an operation name, or to a `Call` for more control. It may also be
     the class that is the model, whose public methods are then recorded under their own names. If a
     method raises an exception, its outcome is recorded as unknown unless its `Call` says otherwise,
-    because it may have taken effect. The exception always propagates to the caller. A coroutine is
-    recorded until it has been awaited.
+    because it may have taken effect. A class that raises the same exception checks it as a result. The
+    exception always propagates to the caller. A coroutine is recorded until it has been awaited.
     """
     if isinstance(methods, type):
         names = [name for name in public_methods(methods) if hasattr(target, name)]
@@ -146,7 +156,9 @@ def record(
             raise TypeError(
                 f"{type(target).__name__} has none of the methods of {methods.__name__}"
             )
-        methods = {name: name for name in names}
+        recording = Recording(target, {name: MethodCall(name) for name in names}, clock=clock)
+        recording._watch(methods)  # noqa: SLF001 - in this module
+        return recording
     return Recording(target, methods, clock=clock)
 
 
@@ -166,6 +178,7 @@ class Recording(Generic[T]):
         self._marks: list[Info] = []
         self._saved_as: str | None = None
         self._process_count = 0
+        self._outside: OutsideState | None = None
         self._directory = multiprocess.new_directory()
         """The directory in which other processes write their histories."""
         self._is_in_child = False
@@ -175,6 +188,13 @@ class Recording(Generic[T]):
         finalize(self, multiprocess.remove, self._directory, os.getpid())
         self.object: T = self._proxy(target, methods)
         """The proxy that all threads and tasks must use in place of the original object."""
+
+    def _watch(self, kind: type) -> None:
+        """Watch the state outside the model's instances, which the recorded object may share.
+
+        The checker would find it as the recording has left it, and need not see it change again.
+        """
+        self._outside = self._outside or OutsideState(kind)
 
     def wrap(self, another: T) -> T:
         """Return a proxy that records another object, such as a thread's client, in this history."""
@@ -214,8 +234,9 @@ class Recording(Generic[T]):
                 node=entry.node,
                 error=error,
                 stamp=entry.stamp if outcome is Outcome.OK else None,
+                pycall=joined(entry.pycall, ended),
             )
-            for index, (entry, (time_, outcome, output, error)) in enumerate(entries)
+            for index, (entry, (time_, outcome, output, error, ended)) in enumerate(entries)
         ]
 
     @property
@@ -227,7 +248,8 @@ class Recording(Generic[T]):
     @property
     def header(self) -> dict[str, Any]:
         """The header of the history, which describes the clock."""
-        return dict(described(self._clock))
+        changed = self._outside and self._outside.changed()
+        return {**described(self._clock), **({OUTSIDE_STATE: changed} if changed else {})}
 
     @property
     def history(self) -> History:
@@ -244,9 +266,8 @@ class Recording(Generic[T]):
         if self._is_in_child:
             self._own_recorder().mark(f, value, node=node)
             return
-        self._marks.append(
-            Info(time=self._clock(), process=NEMESIS, f=f, value=_plain(value), node=node)
-        )
+        value = PlainData(is_for_class=False).of(value)
+        self._marks.append(Info(time=self._clock(), process=NEMESIS, f=f, value=value, node=node))
 
     def save(self, path: str | os.PathLike[str]) -> None:
         """Write the history so far to a file for `gong check`, replacing any existing file.
@@ -280,26 +301,27 @@ class Recording(Generic[T]):
         return type(f"Recorded{type(target).__name__}", (), members)()
 
     def _recorded(self, method: Callable[..., Any], call: Call) -> Callable[..., Any]:
-        names = _parameters(method)
-        if isinstance(call.key, str) and call.key not in names:
+        signature = Signature(method)
+        if isinstance(call.key, str) and call.key not in signature.parameters:
+            names = ", ".join(signature.parameters) or "not available"
             raise TypeError(
                 f"{getattr(method, '__name__', method)} has no parameter {call.key!r} to use as "
-                f"the key (its parameters are {', '.join(names) or 'not available'}); name one of "
-                "them, or pass a function that computes the key"
+                f"the key (its parameters are {names}); name one of them, or pass a function "
+                "that computes the key"
             )
 
         if iscoroutinefunction(method):
 
             @wraps(method)
             async def around_await(_: object, *args: Any, **kwargs: Any) -> Any:  # noqa: ANN401
-                entry = self._begin(call, names, args, kwargs)
+                entry = self._begin(call, signature, args, kwargs)
                 return await self._awaited(entry, method(*args, **kwargs))
 
             return around_await
 
         @wraps(method)
         def around(_: object, *args: Any, **kwargs: Any) -> Any:  # noqa: ANN401
-            entry = self._begin(call, names, args, kwargs)
+            entry = self._begin(call, signature, args, kwargs)
             try:
                 with Stamping(entry):
                     found = method(*args, **kwargs)
@@ -327,24 +349,34 @@ class Recording(Generic[T]):
         return found
 
     def _begin(
-        self, call: Call, names: dict[str, Any], args: tuple[Any, ...], kwargs: dict[str, Any]
+        self, call: Call, signature: Signature, args: tuple[Any, ...], kwargs: dict[str, Any]
     ) -> _Entry:
         """Record the arguments, and then read the clock."""
         here = self._here
         if here.entries is None:
             here.entries = self._new_list()
-        given = [*zip_longest(islice(names, len(args)), args), *_in_order(kwargs, names, len(args))]
+        given = signature.bind(args, kwargs)
         if isinstance(call.key, str):
-            key = next((value for name, value in given if name == call.key), None)
+            key = next((value for name, _, value in given if name == call.key), None)
+            given = [one for one in given if one[0] != call.key]
         else:
             key = None if call.key is None else call.key(*args, **kwargs)
-        value = _argument(given, call.key) if call.value is None else call.value(*args, **kwargs)
+        is_for_class = isinstance(call, MethodCall)
+        if call.value is None:
+            values = listed(given)
+            value = values[0] if len(values) == 1 else values or None
+            pycall = signature.python_call(given, is_for_class=is_for_class)
+        else:
+            value, pycall = call.value(*args, **kwargs), None
+        value = PlainData(is_for_class=is_for_class).of(value)
         process = here.free.pop() if here.free else self._new_process()
-        entry = _Entry(call, process, _plain(value), key, here.free)
+        entry = _Entry(call, process, value, key, here.free)
+        entry.pycall = pycall
         if self._is_in_child:
             entry.invocation = self._own_recorder().invoke(
-                process, call.f, entry.value, key=UNSET if key is None else key, node=entry.node
-            )
+                process, call.f, value, key=UNSET if key is None else key, node=entry.node,
+                _pycall=for_file(pycall),
+            )  # fmt: skip
             return entry
         entry.begin = self._clock()
         here.entries.append(entry)
@@ -361,7 +393,7 @@ class Recording(Generic[T]):
         ending: _Ending = _OPEN
         try:
             output = found if entry.call.output is None else entry.call.output(found)
-            ending = (end, Outcome.OK, _plain(output), None)
+            ending = _returned_with(output, entry, end)
         finally:
             self._end(entry, ending)
 
@@ -420,24 +452,21 @@ def _received(
 
 def _write_end(recorder: Recorder, entry: _Entry, invocation: Invocation) -> bool:
     """Write the response of a call. Return False if its process must not be used again."""
-    _, outcome, output, error = entry.end
+    _, outcome, output, error, pycall = entry.end
+    respond = partial(recorder._respond, invocation=invocation, node=entry.node, pycall=pycall)  # noqa: SLF001 - in this package
     if outcome is Outcome.OK:
         try:
-            is_mismatch = entry.call.f == "cas" and _output(entry, output) is False
-            if not is_mismatch:
-                recorder.ok(invocation, output, node=entry.node, stamp=entry.stamp)
+            if entry.call.f == "cas" and _output(entry, output) is False:
+                respond(Fail, error=MISMATCH, stamp=entry.stamp)
+            else:
+                respond(Ok, value=output, stamp=entry.stamp)
         except (ValueError, TypeError, HistoryError) as why:
             # The caller still receives its result.
             outcome, error = Outcome.UNKNOWN, f"its result was not recorded: {why}"
         else:
-            if is_mismatch:
-                recorder.fail(invocation, MISMATCH, node=entry.node, stamp=entry.stamp)
             return True
-    if outcome is Outcome.FAILED:
-        recorder.fail(invocation, error, node=entry.node)
-        return True
-    recorder.info(invocation, error, node=entry.node)
-    return False
+    respond(Fail if outcome is Outcome.FAILED else Info, error=error)
+    return outcome is Outcome.FAILED
 
 
 def _after_fork() -> None:
@@ -472,66 +501,31 @@ def tickets() -> Callable[[], int]:
 def _ended_by(error: BaseException, call: Call, end: int) -> _Ending:
     for kind, output in call.answers.items():
         if isinstance(error, kind):
-            return end, Outcome.OK, output, None
+            return end, Outcome.OK, output, None, None
     if isinstance(error, call.refuses):
-        return end, Outcome.FAILED, None, repr(error)
-    return end, Outcome.UNKNOWN, None, repr(error)
+        return end, Outcome.FAILED, None, repr(error), None
+    # Only the checker can tell whether the model raises this exception too.
+    is_lost = is_interruption(error)
+    is_noted = isinstance(error, Exception) and (isinstance(call, MethodCall) or not is_lost)
+    raised = PythonCall(raised=type(error).__name__, stays_unknown=is_lost) if is_noted else None
+    return end, Outcome.UNKNOWN, None, repr(error), raised
+
+
+def _returned_with(found: Value, entry: _Entry, end: int) -> _Ending:
+    is_for_class = isinstance(entry.call, MethodCall)
+    data = PlainData(is_for_class=is_for_class)
+    output = data.of(found)
+    is_cas = is_for_class and entry.call.f.lower() == "cas"
+    if is_cas and output is not True and cas_output(output, entry.value) is True:
+        cas = PythonCall(cas="null" if output is None else "argument")
+        return end, Outcome.OK, True, None, cas
+    return end, Outcome.OK, output, None, PythonCall(has_set=True) if data.has_set else None
 
 
 def _output(entry: _Entry, output: Value) -> Value:
-    if isinstance(output, _DEFERRED_RESULTS):
+    if isinstance(output, DEFERRED_RESULTS):
         raise HistoryError(
             f"{entry.call.f} returned {type(output).__name__}, which is not a result yet; record "
             "a method that waits for the result, or an `async def`"
         )
     return cas_output(output, entry.value) if entry.call.f == "cas" else output
-
-
-def _parameters(method: Callable[..., Any]) -> dict[str, Any]:
-    """Return the default of each parameter, by its name."""
-    try:
-        return {name: one.default for name, one in signature(method).parameters.items()}
-    except (TypeError, ValueError):  # many built-in methods have no signature
-        return {}
-
-
-def _in_order(named: dict[str, Any], defaults: dict[str, Any], given: int) -> list[tuple[str, Any]]:
-    """Put named arguments into the order of the parameters after the first `given`.
-
-    A list has no names, so a parameter that was skipped gets its default.
-    """
-    if not named:
-        return []
-    rest = [name for name in list(defaults)[given:] if name not in _WAIT_PARAMETERS]
-    while rest and rest[-1] not in named:
-        rest.pop()
-    known = {name: defaults[name] for name in rest if defaults[name] is not Parameter.empty}
-    order = [name for name in rest if name in named or name in known]
-    return list((dict.fromkeys(order) | known | named).items())
-
-
-def _argument(given: list[tuple[str, Any]], key: object) -> Any:  # noqa: ANN401
-    """Build the default argument from (name, value) pairs, omitting the key and wait options."""
-    apart = _WAIT_PARAMETERS | {key} if isinstance(key, str) else _WAIT_PARAMETERS
-    values = [value for name, value in given if name not in apart]
-    return values[0] if len(values) == 1 else values or None
-
-
-def _plain(value: Any) -> Any:  # noqa: ANN401 - any value
-    """Return a snapshot of `value`, copying the parts that its owner could mutate later."""
-    match value:
-        case list() | tuple():
-            return [_plain(item) for item in value]
-        case set() | frozenset():
-            return sorted((_plain(item) for item in value), key=repr)
-        case dict():
-            return {name: _plain(item) for name, item in value.items()}
-        case bytearray():
-            return bytes(value)
-        case _ if is_mutable_record(value):
-            try:
-                return snapshot_of(value)
-            except (ValueError, TypeError):  # the checker reports what is wrong with it
-                return value
-        case _:
-            return value

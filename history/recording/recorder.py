@@ -26,6 +26,7 @@ from gong.history.clocks import described
 from gong.history.event import Event, Fail, Info, Invocation, Ok, Response, Stamp, Value
 from gong.history.formats.jsonl import Writer, header_line
 from gong.history.pairing import NEMESIS, describe_process
+from gong.history.python_calls import PythonCall
 from gong.history.rich_values import snapshot_of
 from gong.history.values import PLAIN, check_value
 
@@ -104,6 +105,7 @@ class Recorder:
         session: int | str | None = None,
         seq: int | None = None,
         node: str | None = None,
+        _pycall: PythonCall | None = None,
     ) -> Invocation:
         """Record an invocation. Send the request only after this method has returned.
 
@@ -125,6 +127,7 @@ class Recorder:
                 session=session,
                 seq=seq,
                 node=node,
+                pycall=_pycall,
             )
             self._append(invocation)
             self._clients.add(process)
@@ -232,6 +235,7 @@ class Recorder:
         error: Value = None,
         node: str | None,
         stamp: Stamp | None = None,
+        pycall: PythonCall | None = None,
     ) -> ResponseT:
         value = self._snapshot(value)
         self._reject_fork()
@@ -252,6 +256,7 @@ class Recorder:
                 node=invocation.node if node is None else node,
                 error=error,
                 stamp=stamp,
+                pycall=pycall,
             )
             self._append(response)
             del self._open[invocation.index]

@@ -15,6 +15,7 @@ from msgspec import UNSET
 from gong.history.errors import HistoryError
 from gong.history.event import KINDS
 from gong.history.operation import MISMATCH, is_transaction
+from gong.history.python_calls import FIELD as PYCALL
 from gong.history.schema.fields import (
     ANSWER,
     ARGUMENT,
@@ -55,7 +56,9 @@ _WHOLE_TABLE: Final = (
     'pandas, use to_json(orient="records")'
 )
 
-_EVENT_NAMES: Final = frozenset({"type", "time", "process", "f", "key", "value", "error", *OURS})
+_EVENT_NAMES: Final = frozenset(
+    {"type", "time", "process", "f", "key", "value", "error", PYCALL, *OURS}
+)
 _PLAIN_TIMES: Final = frozenset({int, type(None)})
 
 
@@ -91,7 +94,7 @@ class Dialect:
         self._answers = fields.all(ANSWER)
         self._error = fields.first(ERROR)
         self._status = fields.all(STATUS)
-        self._ours = [(word, name) for word in OURS if (name := fields.first((word,)))]
+        self._ours = [(word, name) for word in (*OURS, PYCALL) if (name := fields.first((word,)))]
         self.unread: Final = fields.unread(
             [
                 *(clock.name for clock in clocks), *self._processes, *fields.all(ERROR),

@@ -62,6 +62,8 @@ def split(history: History, keyed: bool | None) -> History:
         return history
     if keyed:
         return _split(history)
+    if history.columns is None and any(operation.pycall for operation in history.operations):
+        return history  # `gong.record` has written these, and a pair is an argument
     found = _are_pairs(history)
     if found is False:
         return history

@@ -101,6 +101,14 @@ def test_stamps_and_declared_facts_are_read_from_every_format(sample, capsys):
         assert found["assumptions"] == {"trust_stamps": True, "effect_within_s": 2}, name
 
 
+@with_samples("heap.cbor")
+def test_a_recorded_call_keeps_its_types_and_its_exception(sample, capsys):
+    for name in ("heap.jsonl", "heap.cbor"):
+        checked = caller(capsys)("check", name, "--model", "recorded_calls.py:Heap")
+        assert "3 ok, 0 failed, 0 unknown" in checked.out, name
+        assert checked.code == 0, name
+
+
 @with_samples("phantom.cbor")
 def test_a_cbor_file_has_the_operations_of_its_source(sample):
     converted, source = (

@@ -173,6 +173,10 @@ def replicated_object(release):
     release.run("python", str(PROJECT / "replicated_object.py"), f"127.0.0.1:{port}")
 
 
+def recorded_calls(release):
+    release.run("python", shutil.copy(PROJECT / "recorded_calls.py", release.folder))
+
+
 def remembered_model(release):
     shutil.copy(PROJECT / "own_model.py", release.folder)
     release.variables["XDG_STATE_HOME"] = str(release.folder)
@@ -184,6 +188,7 @@ SAMPLES = {
         f"cluster_{name}": partial(cluster, protocol=name)
         for name in ("multipaxos", "mdl", "epaxos", "spaxos")
     },
+    "recorded_calls": recorded_calls,
     "cluster_backup": partial(cluster, protocol="multipaxos", has_snapshots=False, has_backup=True),
     **{each.__name__: each for each in (run, transactions, suite, search, shrunk, containers)},
     **{

@@ -1,5 +1,10 @@
 """Words for the findings of the general search, which serves every model."""
 
+from contextlib import suppress
+from itertools import islice
+from typing import Final
+
+from gong.checker.errors import ModelError, VariantError
 from gong.checker.explain import findings
 from gong.checker.explain.explanation import Anomaly
 from gong.checker.explain.findings import Mention
@@ -7,9 +12,13 @@ from gong.checker.explain.wording.collections import unexplained_removal
 from gong.checker.explain.wording.phrases import Words, sentences, states, words_for
 from gong.checker.explain.wording.sets_and_locks import unexplained_lock
 from gong.checker.explain.wording.timeline import Timeline
+from gong.checker.limits import LimitReached
 from gong.checker.models.built_in import traits_of
+from gong.checker.models.classes.model import class_model
 from gong.checker.values import show
 from gong.history.operation import READS
+
+_EXPECTED_MAX: Final = 3
 
 
 @words_for.register
@@ -20,7 +29,7 @@ def _(found: findings.NoLinearizationPoint, timeline: Timeline) -> Words:
         f"the result of {step} is impossible in every order of the operations",
     )
     anomaly, summary = _named(found) or fallback
-    reason = sentences(_possible(found, timeline), _origin(found, timeline))
+    reason = sentences(_possible(found, timeline), _expected(found), _origin(found, timeline))
     return Words(
         anomaly,
         summary,
@@ -59,6 +68,19 @@ def _possible(found: findings.NoLinearizationPoint, timeline: Timeline) -> str:
         return f"{when} be {possible}, for example."
     unless = ", unless an operation with unknown outcome changed it"
     return f"{when} only be {possible}{unless if found.unless_unanswered else ''}."
+
+
+def _expected(found: findings.NoLinearizationPoint) -> str:
+    """Say what the method of a class returns in the possible states."""
+    own, action = class_model(found.culprit.model), found.culprit.action
+    if own is None or not found.possible:
+        return ""
+    with suppress(LimitReached, ModelError, VariantError):  # the states alone are also right
+        results = dict.fromkeys(show(own.compared(state, action)[1]) for state in found.possible)
+        shown = " or ".join(islice(results, _EXPECTED_MAX))
+        others = ", for example" if len(results) > _EXPECTED_MAX else ""
+        return f"There, the model expects {shown}{others}."
+    return ""
 
 
 def _origin(found: findings.NoLinearizationPoint, timeline: Timeline) -> str:

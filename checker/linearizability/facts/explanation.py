@@ -8,14 +8,17 @@ from typing import Final
 from msgspec import structs
 
 from gong.checker.errors import StepError
+from gong.checker.explain.diagnosis.own_models import closest_difference
 from gong.checker.explain.explanation import Anomaly, Explanation
 from gong.checker.explain.findings import WHOLE, mention
+from gong.checker.explain.wording.own_models import differs
 from gong.checker.explain.wording.timeline import Timeline
 from gong.checker.limits import LimitReached
 from gong.checker.linearizability.facts.regression import Regression
 from gong.checker.linearizability.facts.search import Stuck
 from gong.checker.linearizability.facts.suspects import find_suspect
-from gong.checker.model import ILLEGAL, Model
+from gong.checker.model import ILLEGAL, Model, State, each_of
+from gong.checker.models.built_in import is_built_in
 from gong.checker.stamps import effects, stamp_of
 from gong.checker.values import show
 from gong.checker.verdict import Counterexample
@@ -79,12 +82,16 @@ def explain_stuck(
 
     `late` is an operation with an unknown outcome to list too. `notes` call it `{late}`.
     """
+    stale = None
+    with suppress(LimitReached, StepError):  # the other explanation is also right
+        stale = _at_stale_read(stuck, model)
+    stuck = stale or stuck
     order, states, culprit, is_legal = stuck
     updates = [o for i, o in enumerate(order) if states[i] != states[i + 1]]
     suspect, is_stale = None, False
     with suppress(LimitReached, StepError):  # the shorter explanation is also right
         suspect = None if is_legal or late else find_suspect(stuck, part, model)
-        is_stale = _is_seen_later(culprit, states[-1], part, model)
+        is_stale = stale is not None or _is_seen_later(culprit, states[-1], part, model)
     shown = updates[-_UPDATES_SHOWN:] if suspect is None else [suspect.update]
     if is_legal:  # only the stamp is in the way, because this number was seen without the update
         shown = [o for o in order if o.stamp == culprit.stamp][:1] or updates[-1:]
@@ -101,6 +108,7 @@ def explain_stuck(
         f"No order explains the result of {result}. In the longest valid order, the "
         f"{model.state_noun} before it is {_shortened(model.describe_states(states[-1]))}."
     )
+    reason += _expectation(culprit, states[-1], model)
     if suspect is None:
         anomaly, summary = Anomaly.NO_VALID_ORDER, "a result is impossible at its place"
     elif suspect.is_repeated:
@@ -115,6 +123,34 @@ def explain_stuck(
     if suspect is not None and len({o.index for o in shown}) > 1:
         reason += " Its position was used twice."
     return steps.counterexample(culprit, anomaly, summary, _lines(reason, notes))
+
+
+def _at_stale_read(stuck: Stuck, model: Model) -> Stuck | None:
+    """Blame a read that has the stamp of an update but lacks its effect, instead of that update.
+
+    The search places such a read first, and then finds the update's position taken.
+    """
+    order, states, update, is_legal = stuck
+    if not is_legal:
+        return None
+    start = len(order)
+    while start and order[start - 1].stamp == update.stamp and states[start - 1] == states[-1]:
+        start -= 1
+    after = model.after(states[-1], model.action(update))
+    for read in order[start:]:
+        if update.call < (read.return_ or 0) and model.after(after, model.action(read)) is ILLEGAL:
+            return Stuck([*order[:start], update], [*states[: start + 1], after], read, False)
+    return None
+
+
+def _expectation(culprit: Operation, state: State, model: Model) -> str:
+    """Say what a user's model expects in place of the result."""
+    if is_built_in(model):
+        return ""
+    with suppress(LimitReached):
+        if found := closest_difference(mention(culprit, model), each_of(state)):
+            return f" The result {differs(found)}."
+    return ""
 
 
 def _is_seen_later(

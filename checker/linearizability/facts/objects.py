@@ -15,7 +15,8 @@ from gong.checker.linearizability.facts.transitions import Transitions
 from gong.checker.linearizability.search.partition import partition
 from gong.checker.linearizability.witness import merge
 from gong.checker.model import Model
-from gong.checker.stamps import batching_shards
+from gong.checker.models.built_in import is_built_in
+from gong.checker.stamps import Visibility, batching_shards
 from gong.checker.verdict import Counterexample, Statistics
 from gong.history import Operation
 from gong.history.schema.times import SECOND_NS
@@ -57,7 +58,18 @@ class FactCheck:
         for name in watched(list(self._open)):
             part = self._parts[name]
             search = self._open[name] = self._open[name] or self._search(part)
-            has_order = search.advance(work_per_operation * max(len(part), _SHORT))
+            work = work_per_operation * max(len(part), _SHORT)
+            has_order = search.advance(work)
+            if (
+                has_order is False
+                and search.has_assumed_visibility
+                and not is_built_in(self._model)
+            ):
+                # Observing which changes show takes many steps, so only a violation pays for it.
+                visibility = Visibility(part, self._model)
+                search = FactSearch(search.table, self.facts, self._batching, visibility)
+                self._open[name] = search
+                has_order = search.advance(work)
             if has_order is False:
                 self._refuted, self.work = (part, search), search.work
                 return False
@@ -67,7 +79,7 @@ class FactCheck:
         return None if self._open else True
 
     def _search(self, part: list[Operation]) -> FactSearch:
-        return FactSearch(Transitions(part, self._model), self.facts, self._batching)
+        return FactSearch(Transitions(part, self._model), self.facts, self._batching, None)
 
     @property
     def statistics(self) -> Statistics:
@@ -115,9 +127,11 @@ class FactCheck:
     ) -> list[Operation] | bool | None:
         """Return an order under other facts, False if there is none, or None if that is unknown."""
         assert self._refuted is not None
-        table = self._refuted[1].table
+        table, visibility = self._refuted[1].table, self._refuted[1].visibility
         try:
-            search = FactSearch(table, structs.replace(self.facts, **changes), self._batching)
+            search = FactSearch(
+                table, structs.replace(self.facts, **changes), self._batching, visibility
+            )
             has_order = search.advance(work + _WHAT_IF * max(len(part), _SHORT))
         except LimitReached:
             return None

@@ -18,7 +18,7 @@ from gong.checker.assumptions import Assumptions
 from gong.checker.limits import spend, watched
 from gong.checker.linearizability.facts.transitions import Transitions
 from gong.checker.model import State
-from gong.checker.stamps import Shard
+from gong.checker.stamps import Shard, Visibility, kind_of
 from gong.history import Operation
 from gong.history.schema.times import SECOND_NS
 
@@ -88,8 +88,17 @@ class Stuck(NamedTuple):
 class FactSearch:
     """The search for one object. It continues where it has stopped."""
 
-    def __init__(self, table: Transitions, facts: Assumptions, batching: Collection[Shard]) -> None:
-        """`batching` is as `gong.checker.stamps` defines it."""
+    def __init__(
+        self,
+        table: Transitions,
+        facts: Assumptions,
+        batching: Collection[Shard],
+        visibility: Visibility | None,
+    ) -> None:
+        """`gong.checker.stamps` defines the last two. Without `visibility`, each change counts as shown."""
+        self.visibility: Final = visibility
+        self.has_assumed_visibility = False
+        """Whether a move was left out that `visibility` might have allowed."""
         self.table: Final = table
         self._operations, self._count = operations, count = table.operations, table.completed
         self._read_stamps(operations[:count] if facts.trust_stamps else (), batching)
@@ -133,7 +142,7 @@ class FactSearch:
         deadlines = [operation.call_time + within_ns for operation in unknown]
         self._expired = [bisect_left(deadlines, o.call_time) for o in watched(self._operations)]
         """For each operation, how many deadlines had passed at its call."""
-        self._kinds = [repr(action) for action in self.table.actions[self._count :]]
+        self._kinds = [kind_of(action) for action in self.table.actions[self._count :]]
 
     def advance(self, work: float) -> bool | None:
         """Search on for about so much work. Return whether there is an order, or None if that is open.
@@ -255,10 +264,17 @@ class FactSearch:
             at, ahead = at + 1, ahead >> 1
         spent = node.spent | (1 << self._expired[i]) - 1
         for state in states:
-            if may_change or state == node.state:
+            if may_change or state == node.state or not self._shows(i, node.state, state):
                 yield _Node(
                     at, ahead, state, cursors, spent, node.penalty, (i, node.state, node.path)
                 )
+
+    def _shows(self, i: int, before: int, after: int) -> bool:
+        if self.visibility is None:
+            self.has_assumed_visibility = True
+            return True
+        states = self.table.states
+        return self.visibility.shows(self._operations[i], states[before], states[after])
 
     def _with_unknown(self, node: _Node) -> Iterator[_Node]:
         cursors = node.cursors

@@ -14,6 +14,7 @@ from gong.history import MISMATCH, HistoryError, Operation, Outcome
 from gong.history.event import Event, Fail, Info, Invocation, Ok, Response
 from gong.history.operation import WITH_ARGUMENT
 from gong.history.pairing import NamedProcesses, describe_process, is_argument, output_of
+from gong.history.python_calls import joined
 
 
 class PendingCall(Struct):
@@ -52,7 +53,10 @@ class PendingCall(Struct):
                 outcome, output = Outcome.OK, False
         self.outcome = outcome
         error = None if response is None else response.error
-        self.operation = done = replace(asked, outcome=outcome, output=output, error=error)
+        pycall = joined(asked.pycall, None if response is None else response.pycall)
+        self.operation = done = replace(
+            asked, outcome=outcome, output=output, error=error, pycall=pycall
+        )
         if outcome is not Outcome.FAILED:
             self.action = model.action(done)
             self.tells_sum = returns_sum(done, model)
@@ -99,6 +103,7 @@ class StreamingPairing:
                 session=event.session,
                 seq=event.seq,
                 node=event.node,
+                pycall=event.pycall,
             ),
             is_resolved=event.value is not UNSET or event.f.lower() not in WITH_ARGUMENT,
         )

@@ -9,9 +9,11 @@ from itertools import pairwise
 from types import FunctionType
 from typing import Any, Final
 
-from gong.checker.values import Value, show, token
+from gong.checker.models.classes.results import readable
+from gong.checker.values import Value, Wrapped, show, token
 from gong.history.formats.structs import UNNAMED, is_zero, name_field, named, snake_case
 from gong.history.schema.fields import plain
+from gong.history.typed_values import Decoder
 
 _IMMUTABLE: Final = frozenset({type(None), bool, int, float, str, bytes})
 
@@ -25,6 +27,47 @@ Arguments = tuple[list[Value], dict[str, Value]]
 
 class Named(dict[str, Value]):
     """Arguments by the names of their parameters."""
+
+
+class Bound(Wrapped):
+    """The arguments of a recorded call, which its `value` does not determine. They are encoded."""
+
+    def __init__(self, arguments: Arguments, decoder: Decoder, value: Value) -> None:
+        super().__init__(value)
+        self._arguments, self._decoder = arguments, decoder
+        self._text = repr(arguments)
+        self.problem: str | None = None
+        """Why the arguments do not fit the model's method."""
+
+    def decoded(self) -> Arguments:
+        """Return new copies of the arguments.
+
+        Raises:
+            ValueError: an argument was not saved, or is damaged.
+        """
+        by_position, by_name = self._arguments
+        decoded = self._decoder.decoded
+        return decoded(by_position), {name: decoded(item) for name, item in by_name.items()}
+
+    def __eq__(self, other: object) -> bool:
+        return type(other) is Bound and self._text == other._text
+
+    def __hash__(self) -> int:
+        return hash(self._text)
+
+    def __repr__(self) -> str:
+        try:
+            by_position, by_name = self.decoded()
+        except ValueError:
+            return show(self.data)
+        if len(by_position) == 1 and not by_name:
+            return _shown(by_position[0])
+        pairs = (f"{name}={_shown(item)}" for name, item in by_name.items())
+        return f"[{', '.join([*map(_shown, by_position), *pairs])}]"
+
+
+def _shown(value: Value) -> str:
+    return show(readable(value) if type(value).__repr__ is object.__repr__ else value)
 
 
 class Parameters:
@@ -47,6 +90,7 @@ class Parameters:
         self._by_name = [one.name for one in all_of if one.kind is Parameter.KEYWORD_ONLY]
         self._has_named_rest = len(self._listed) < len(all_of)
         self.are_none: Final = not all_of
+        self.signature: Final = None if signature is _ANY_ARGUMENTS else signature
 
     def unpacked(self, value: Value, key: Value) -> Value:
         """Return the usual form of a value that is the whole request of a Go or Rust test.
@@ -80,6 +124,8 @@ class Parameters:
 
     def arguments(self, value: Value) -> Arguments:
         """Return the arguments. They are copies, because the method may keep or change them."""
+        if type(value) is Bound:
+            return value.decoded()
         if type(value) is Named:
             return [], {name: _copied(item) for name, item in value.items()}
         if value is None and not self._needs_one:
@@ -109,6 +155,8 @@ class Parameters:
 
     def problem(self, value: Value) -> str | None:
         """Return why the value does not fit the parameters, or None if it does."""
+        if type(value) is Bound:
+            return value.problem and f"the call of {self._name} {value.problem}"
         by_position, by_name = self.arguments(value)
         try:
             self._signature.bind(*by_position, **by_name)

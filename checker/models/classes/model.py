@@ -2,22 +2,23 @@
 
 import builtins
 import inspect
-from collections.abc import Hashable, Iterable, Iterator
+from collections.abc import Hashable, ItemsView, Iterable, Iterator, KeysView, ValuesView
 from contextlib import suppress
 from dataclasses import dataclass
 from typing import Any, Final, NoReturn
 
-from gong.checker.errors import ModelError, StepError, VariantError
+from gong.checker.errors import CheckerError, ModelError, StepError, VariantError
 from gong.checker.limits import LimitReached, spend, watched
 from gong.checker.model import ILLEGAL, UNKNOWN, Action, Model, State, as_written, copy_with
-from gong.checker.models.classes.calls import Parameters, returns_nothing
+from gong.checker.models.classes.binding import Binder
+from gong.checker.models.classes.calls import Bound, Parameters, returns_nothing
 from gong.checker.models.classes.orders import observed, without_order
 from gong.checker.models.classes.results import (
+    Elements,
     Raised,
     Response,
     UnrecordableError,
     as_recorded,
-    fields_in,
     readable,
 )
 from gong.checker.models.classes.snapshots import Snapshot, UncopyableError, restored, snapshot
@@ -25,6 +26,8 @@ from gong.checker.support.user_code import described, place_in_user_code, place_
 from gong.checker.values import Value, show, token
 from gong.history import Operation, Outcome
 from gong.history.formats.structs import is_zero
+from gong.history.python_calls import PythonCall
+from gong.history.rich_values import fields_in
 from gong.methods import is_read_only, public_methods
 
 _BUGS: Final = (
@@ -86,6 +89,7 @@ class ClassModel(Model):
         """The latest calls. A search asks for one call with each of the results that it has in the history."""
         sample = restored(self.initial)
         self._parameters = {f: Parameters(f, getattr(sample, f)) for f in names}
+        self.binder: Final = Binder(kind.__module__)
         self._observers = frozenset(f for f in names if is_read_only(kind, f))
         self._silent = frozenset(f for f in names if returns_nothing(getattr(kind, f)))
 
@@ -177,9 +181,14 @@ class ClassModel(Model):
         f, value, output = action.f, action.value, action.output
         if (parameters := self._parameters.get(f)) is None:
             return action
+        call = operation.pycall
+        if call is not None and operation.outcome is Outcome.OK:
+            output = _exact_result(call, value, output)
         if f in self._silent and output is not UNKNOWN and acknowledges(output, value):
             output = None
-        if parameters.is_request(value):
+        if call is not None and call.arguments is not None:
+            value = self.binder.value(parameters, call.arguments, value)
+        elif parameters.is_request(value):
             value = parameters.unpacked(value, action.key)
             if f in self._silent and output is not UNKNOWN and is_zero(output):
                 output = None
@@ -193,6 +202,8 @@ class ClassModel(Model):
         """Check the arguments, and that the method can have a result if one was recorded."""
         f, output = action.f, action.output
         problem = self._parameters[f].problem(action.value)
+        if output == Raised("TypeError"):  # the arguments may not have fitted the object either
+            problem = None
         if inspect.iscoroutinefunction(getattr(self.kind, f)):
             problem = f"{self.name}.{f} is async, but a model's methods must be ordinary methods"
         elif f in self._silent and output not in (None, UNKNOWN) and not self._is_error(f, output):
@@ -204,6 +215,8 @@ class ClassModel(Model):
 
     def _is_error(self, f: str, output: Value) -> bool:
         """Whether a result is the name of an exception that the method's module can refer to."""
+        if type(output) is Raised:
+            return True
         names = vars(builtins) | inspect.unwrap(getattr(self.kind, f)).__globals__
         found = names.get(output) if isinstance(output, str) else None
         return isinstance(found, type) and issubclass(found, Exception)
@@ -212,9 +225,31 @@ class ClassModel(Model):
         """Whether the method can be called with this many arguments."""
         return f in self._parameters and self._parameters[f].accept(count)
 
+    def parameters_of(self, f: str) -> list[str]:
+        """Return the names of the method's parameters."""
+        signature = self._parameters[f].signature
+        return [] if signature is None else list(signature.parameters)
+
     def returns(self, f: str) -> bool:
         """Whether the method can return another value than None."""
         return f not in self._silent
+
+    def describe(self, action: Action) -> str:
+        """Say that an exception was raised, and not returned."""
+        if type(action.output) is not Raised:
+            return super().describe(action)
+        request = action.f if action.value is None else f"{action.f} {show(action.value)}"
+        return f"{request} raised {action.output.name}"
+
+    def exception_of(self, value: object, action: Action) -> Exception | None:
+        """Call the method on this very object, and return the exception that it raises, of any class."""
+        try:
+            self._performed(value, action)
+        except LimitReached:
+            raise
+        except Exception as why:
+            return why
+        return None
 
     def is_observer(self, action: Action) -> bool:
         """Whether the method is marked with `read_only`."""
@@ -272,16 +307,33 @@ class ClassModel(Model):
                 f"the result of {self.name}.{action.f} has {what}, which a history cannot hold. "
                 f"Return the data that the client receives ({self.place(action.f)})"
             ) from None
+        except (CheckerError, LimitReached):
+            raise
+        except Exception as why:  # a container's own methods have run
+            raise StepError(
+                f"the result of {self.name}.{action.f} cannot be read: {described(why)} "
+                f"({place_in_user_code(why) or self.place(action.f)})"
+            ) from why
+
+    def _performed(self, value: object, action: Action) -> Value:
+        arguments, named = self._parameters[action.f].arguments(action.value)
+        result = getattr(value, action.f)(*arguments, **named)
+        if type(result) in _SCALARS:
+            return result
+        # Reading a view can change the object, as it does an LRU cache. A recording reads it once too.
+        if isinstance(result, KeysView | ItemsView):
+            return Elements(result)
+        return list(result) if isinstance(result, Iterator | ValuesView) else result
 
     def _call(self, value: object, action: Action, seen: list[str]) -> Value:
-        arguments, named = self._parameters[action.f].arguments(action.value)
         outer = observed.set(seen)
         try:
-            result = getattr(value, action.f)(*arguments, **named)
-            return list(result) if isinstance(result, Iterator) else result
+            return self._performed(value, action)
         except LimitReached:
             raise
         except _BUGS as why:
+            if action.output == Raised(type(why).__name__):  # the object has raised it too
+                return action.output
             call = action.f if action.value is None else f"{action.f} {show(action.value)}"
             raise StepError(
                 f"the model {self.name} failed on {call}: {described(why)} "
@@ -362,7 +414,7 @@ def is_match(result: Value, output: Value) -> bool:
     if type(result) in _SCALARS and type(output) is type(result):
         return bool(result == output)
     if type(result) is Raised:
-        return bool(result.name == output)
+        return bool(output in (result, result.name))
     if type(result) is list and type(output) is list and len(result) != len(output):
         return False
     return token(result) == token(output)
@@ -374,7 +426,15 @@ def _identity_of(value: Value) -> Hashable:
         return type(value).__name__, value
     if type(value) is list and _SCALARS.issuperset(map(type, value)):
         return "list", repr(value)
-    return object()
+    return value if type(value) is Bound else object()
+
+
+def _exact_result(call: PythonCall, value: Value, output: Value) -> Value:
+    if call.raised is not None:
+        return Raised(call.raised)
+    if call.cas is not None and output is True:
+        return None if call.cas == "null" else value
+    return output
 
 
 def acknowledges(output: Value, value: Value) -> bool:

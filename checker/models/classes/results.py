@@ -6,21 +6,26 @@ and a recording in memory keep some of them. The recorded result shows which for
 
 import dataclasses
 from collections import Counter
-from collections.abc import Iterable, Iterator, Mapping, Sequence, Set as AbstractSet
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence, Set as AbstractSet
 from contextlib import suppress
 from datetime import date
 from decimal import Decimal
 from enum import Enum
-from itertools import chain, repeat
+from itertools import chain, islice, repeat
 from numbers import Number
 from typing import Final
 from uuid import UUID
 
-from msgspec import Struct, structs
+from msgspec import Struct
 
 from gong.checker.values import Value, token
 from gong.history.formats.structs import is_zero
-from gong.history.rich_values import Instance, canonical_text
+from gong.history.rich_values import (
+    Instance,
+    canonical_text,
+    fields_in,
+    is_value_object,
+)
 from gong.history.schema.fields import plain
 
 _PLAIN: Final = frozenset({type(None), bool, int, float, str, bytes})
@@ -45,6 +50,10 @@ class Response(dict[str, Value]):
     """The whole response of a Go or Rust test. A method need not return the fields that are unset."""
 
 
+class Elements(list[Value]):
+    """The elements of a view such as `keys()`, which match in any order as those of a set do."""
+
+
 class UnrecordableError(Exception):
     """No history can hold this result. The message is the name of its type."""
 
@@ -65,17 +74,25 @@ def _converted(result: Value, like: Value) -> Value:
         return _member(result, like)
     if isinstance(result, str | bytes | bytearray | Number | date | UUID):
         return _scalar(result, like)
+    if type(like) is type(result) and _is_same_object(result, like):
+        return like
     if isinstance(result, Mapping):
         return _mapping(result, like)
-    if isinstance(result, AbstractSet):
+    if isinstance(result, AbstractSet | Elements):
         return _set(result, like)
     if isinstance(result, tuple) and isinstance(like, dict) and hasattr(result, "_asdict"):
         return _mapping(result._asdict(), like)
     if isinstance(result, Iterator):  # a second comparison would find it empty
         raise UnrecordableError(type(result).__name__)
-    if isinstance(result, Iterable) and not dataclasses.is_dataclass(result):
+    is_record = isinstance(like, Instance) and not isinstance(result, Collection)
+    if isinstance(result, Iterable) and not (is_record or dataclasses.is_dataclass(result)):
         return _list(list(result), like)
     return _record(result, like)
+
+
+def _is_same_object(result: Value, like: Value) -> bool:
+    """Containers are compared by their parts, because `==` does not tell 1 from true."""
+    return not isinstance(result, _COLLECTIONS) and is_value_object(result) and result == like
 
 
 def _response(result: Value, like: dict[str, Value]) -> Value:
@@ -138,14 +155,33 @@ def json_key(name: Value) -> Value:
     return canonical_text(name) if isinstance(name, int | float | None) else name
 
 
-def _set(result: AbstractSet[Value], like: Value) -> Value:
+def _set(result: Iterable[Value], like: Value) -> Value:
     """A set matches its elements in any order."""
     likes = list(like) if isinstance(like, _COLLECTIONS) else []
     items = [as_recorded(item, likes[0] if likes else None) for item in result]
-    is_same = len(items) == len(likes) and Counter(map(token, items)) == Counter(map(token, likes))
-    if is_same and isinstance(like, _COLLECTIONS):
-        return like
+    if isinstance(like, _COLLECTIONS) and len(items) == len(likes):
+        is_same = Counter(map(token, items)) == Counter(map(token, likes))
+        if is_same or _match_one_by_one(result, likes):
+            return like
     return sorted(items) if {*map(type, items)} in ({int}, {str}) else sorted(items, key=repr)
+
+
+def _match_one_by_one(items: Iterable[Value], likes: list[Value]) -> bool:
+    """The elements of a set may have different forms, so each needs its own record as an example."""
+    left = Counter(map(token, likes))
+    others = []
+    for item in items:
+        if left[name := token(as_recorded(item, None))]:
+            left[name] -= 1
+        else:
+            others.append(item)
+    for item in others:
+        records = (like for like in likes if left[token(like)])
+        names = (token(like) for like in records if token(as_recorded(item, like)) == token(like))
+        if not (found := list(islice(names, 1))):
+            return False
+        left[found[0]] -= 1
+    return True
 
 
 def _record(result: Value, like: Value) -> Value:
@@ -165,25 +201,21 @@ def _record(result: Value, like: Value) -> Value:
     return like if is_same else found
 
 
-def fields_in(value: Value) -> dict[str, Value] | None:
-    """Return the attributes of an object, or None if it is not one that has any."""
-    if isinstance(value, Instance):
-        return value.parts_
-    if isinstance(value, Struct):
-        return structs.asdict(value)
-    if callable(value):
-        return None
-    if dataclasses.is_dataclass(value):
-        return {field.name: getattr(value, field.name) for field in dataclasses.fields(value)}
-    state = object.__getstate__(value) if type(value).__module__ != "builtins" else None
-    parts = state if isinstance(state, tuple) else (state,)
-    return {name: item for part in parts if part for name, item in part.items()} or None
-
-
 def readable(value: Value, depth: int = 0) -> Value:
     """Return an object's data as lists, dictionaries and scalars, for a message."""
     if type(value) in _PLAIN:
         return value
+    try:
+        return _readable(value, depth)
+    except (
+        LookupError,
+        TypeError,
+        ValueError,
+    ):  # a user's container need not be valid in each state
+        return f"<{type(value).__name__}>"
+
+
+def _readable(value: Value, depth: int) -> Value:
     if isinstance(value, Enum):
         return value.name
     if depth > _SHOWN_DEPTH_MAX:

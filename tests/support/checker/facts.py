@@ -145,12 +145,22 @@ def _is_timely(order, within_s):
 def _replayed(order, kind):
     target, changing = kind(), set()
     for o in order:
-        before = deepcopy(vars(target))
+        before = deepcopy(target)
         if call(target, o.f, o.value) != o.output and o.return_ is not None:
             return None
-        if vars(target) != before:
+        is_unknown = o.return_ is None
+        if vars(target) != vars(before) and (is_unknown or _is_shown(before, target, order)):
             changing.add(o.index)
     return changing
+
+
+def _is_shown(before, after, order):
+    """Whether some recorded result is possible in only one of the two states."""
+    return any(
+        len({call(deepcopy(state), o.f, o.value) == o.output for state in (before, after)}) == 2
+        for o in order
+        if o.return_ is not None
+    )
 
 
 def _has_numbers(order, changing, batching):

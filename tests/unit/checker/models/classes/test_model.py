@@ -4,6 +4,7 @@ import enum
 import itertools
 import pickle  # noqa: TID251 - process pools use it
 import threading  # noqa: TID251 - for a lock
+import uuid
 from collections import Counter, defaultdict, deque, namedtuple
 from concurrent.futures import ProcessPoolExecutor
 from dataclasses import dataclass
@@ -103,6 +104,7 @@ class Row:
         ((1, (2,)), [[1, [2]]], [[2, [1]]]),
         (deque([1, 2]), [[1, 2]], [[2, 1], [1]]),
         ({2, 10}, [[2, 10], [10, 2], {2, 10}], [[2], [2, 10, 10]]),
+        ({"a", Decimal(1)}, [["a", Decimal(1)], [Decimal(1), "a"], ["1", "a"]], [["a", "2"]]),
         ({1: {"a"}}, [{"1": ["a"]}, {1: ["a"]}], [{"2": ["a"]}, {}]),
         (Pair(1, 2), [[1, 2], {"a": 1, "b": 2}], [{"a": 2, "b": 1}]),
         (Colour.RED, ["red", "RED", Colour.RED, Instance("Colour.RED", {})], ["blue"]),
@@ -276,10 +278,12 @@ def test_data_outside_the_object_is_refused():
         def next(self):
             return next(numbers)
 
-    with pytest.raises(ModelError, match="share the class attribute items"):
+    with pytest.raises(ModelError, match=r"Shared.put changes the class attribute \S*Shared.items"):
         check(Shared, ("get", None, None), ("put", 1, None), ("get", None, 1))
-    with pytest.raises(ModelError, match="must not use the time, random numbers"):
+    with pytest.raises(ModelError, match="changes the variable numbers"):
         check(Global, ("next", None, 0))
+    with pytest.raises(ModelError, match="must not use the time, random numbers"):
+        check(type("Dice", (), {"roll": lambda _: uuid.uuid4().hex}), ("roll", None, 0))
 
 
 @pytest.mark.parametrize(

@@ -1,0 +1,119 @@
+"""Find the recorded exceptions that are results, because the class that is the model raises them too.
+
+Any other exception leaves the outcome unknown, because the call may have taken effect. gong learns what
+a method raises by calling it, and never counts a timeout or a broken connection.
+"""
+
+from collections import Counter
+from collections.abc import Hashable, Sequence
+from typing import Final
+
+from msgspec.structs import replace
+
+from gong.checker.input.outside import guarding
+from gong.checker.limits import watched
+from gong.checker.model import Model
+from gong.checker.models.classes.model import ClassModel, class_model
+from gong.history import Operation, Outcome
+from gong.history.python_calls import is_interruption
+from gong.history.ranks import ranks_of
+
+_Kind = tuple[str, str]
+"""The name of a method, and that of an exception."""
+
+_TRIED_MAX: Final = 5
+"""The number of calls with one exception that are tried on a new object."""
+
+_REPEATS: Final = 16
+"""How often each of them is repeated, which finds duplicates and small capacities. More could exhaust the
+memory, if a method doubles its data."""
+
+
+def with_exceptions(operations: Sequence[Operation], model: Model) -> Sequence[Operation]:
+    """Return the operations with each exception settled, or the argument itself if none is open.
+
+    A result is the name of the exception. Another exception is marked, so that a part of the history
+    keeps the meaning that it has in the whole.
+    """
+    own = class_model(model)
+    kinds = {o.index: kind for o in watched(operations) if (kind := _open_kind(o))}
+    if own is None or not kinds:
+        return operations
+    with guarding(own):
+        raised = _raised_by(own, operations, kinds)
+    settled = [
+        _settled(o, is_result=kinds[o.index] in raised) if o.index in kinds else o
+        for o in watched(operations)
+    ]
+    if raised.isdisjoint(kinds.values()):
+        return settled
+    # A recording has its ranks from its times.
+    calls, returns = ranks_of(
+        [(o.call_time, None if o.outcome is Outcome.UNKNOWN else o.return_time) for o in settled]
+    )
+    ranked = zip(watched(settled), calls, returns, strict=True)
+    return [replace(o, call=call, return_=return_) for o, call, return_ in ranked]
+
+
+def _open_kind(operation: Operation) -> _Kind | None:
+    call = operation.pycall
+    if call is None or call.raised is None or call.stays_unknown:
+        return None
+    is_open = operation.outcome is Outcome.UNKNOWN and operation.return_time is not None
+    return (operation.f, call.raised) if is_open else None
+
+
+def _settled(operation: Operation, *, is_result: bool) -> Operation:
+    assert operation.pycall is not None
+    if is_result:
+        return replace(operation, outcome=Outcome.OK, output=operation.pycall.raised, error=None)
+    return replace(operation, pycall=replace(operation.pycall, stays_unknown=True))
+
+
+def _raised_by(
+    model: ClassModel, operations: Sequence[Operation], kinds: dict[int, _Kind]
+) -> set[_Kind]:
+    """Return what the methods raise on a new object, and in one run of the history."""
+    wanted, raised, tried = set(kinds.values()), set[_Kind](), Counter[_Kind]()
+
+    def call(value: object, operation: Operation) -> None:
+        error = model.exception_of(value, model.action(operation))
+        if error is not None and not is_interruption(error):
+            raised.add((operation.f, type(error).__name__))
+
+    happened = [
+        o
+        for o in watched(operations)
+        if o.outcome is not Outcome.FAILED and o.f in model.operations
+    ]
+    objects: dict[Hashable, object] = {}
+    for one in watched(sorted(happened, key=lambda o: o.return_time or o.call_time)):
+        if wanted <= raised:
+            break
+        if (part := model.partition(one)) not in objects:
+            objects[part] = model.new_object()
+        call(objects[part], one)
+        if (kind := kinds.get(one.index)) and kind not in raised and tried[kind] < _TRIED_MAX:
+            tried[kind] += 1
+            value = model.new_object()
+            for _ in range(_REPEATS):
+                call(value, one)
+    return raised
+
+
+def unchecked_exceptions(operations: Sequence[Operation]) -> str | None:
+    """Return the caveat of a pass, if exceptions have left outcomes unknown."""
+    counts = Counter(
+        f"{o.pycall.raised} from {o.f}"
+        for o in operations
+        if o.outcome is Outcome.UNKNOWN and o.pycall is not None and o.pycall.raised
+    )
+    if not counts:
+        return None
+    total = counts.total()
+    listed = ", ".join(f"{count} {name}" for name, count in counts.most_common(3))
+    return (
+        f"{total} {'exception was' if total == 1 else 'exceptions were'} not checked ({listed}"
+        f"{', …' if len(counts) > 3 else ''}). An exception leaves the outcome unknown, unless the "
+        "model's method raises it too and it is neither a timeout nor a broken connection"
+    )

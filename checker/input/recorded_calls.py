@@ -1,0 +1,96 @@
+"""Question the verdict of a class where it rests on how calls and results were recorded."""
+
+from collections import Counter
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import replace
+from typing import Any
+
+from gong.checker.errors import OperationError
+from gong.checker.input.exceptions import unchecked_exceptions
+from gong.checker.input.outside import outside_error
+from gong.checker.model import Model
+from gong.checker.models.classes.model import ClassModel, class_model
+from gong.checker.verdict import Linearizable, NotLinearizable, Verdict
+from gong.history import History, Operation, Outcome
+from gong.history.python_calls import OUTSIDE_STATE, WAIT_PARAMETERS
+from gong.history.typed_values import opaque_parts
+
+
+def questioned(
+    verdict: Verdict, history: History | list[Operation], header: Mapping[str, Any], model: Model
+) -> Verdict:
+    """Return the verdict with the caveats of a recording.
+
+    Raises:
+        CheckerError: the violation may be due to something that the model could not repeat.
+    """
+    own = class_model(model)
+    if own is None or not isinstance(verdict, Linearizable | NotLinearizable):
+        return verdict
+    operations = history.operations if isinstance(history, History) else history
+    recorded = [o for o in operations if o.pycall is not None and o.f in own.operations]
+    if isinstance(verdict, Linearizable):
+        notes = [unchecked_exceptions(recorded), *_unchecked_results(recorded, own)]
+    else:
+        if changed := header.get(OUTSIDE_STATE):
+            raise outside_error(
+                f"the model {own.name} uses {changed}, which changed during the recording"
+            )
+        _reject_identities(recorded)
+        notes = [next(_dropped_arguments(recorded, own), None)]
+    if missing := ", ".join(own.binder.decoder.missing):
+        notes.append(
+            f"The model got only the fields of the arguments of the type {missing}, because its "
+            "file does not import that class"
+        )
+    sentences = [note.removesuffix(".") for note in (verdict.caveat, *notes) if note]
+    if not any(notes):
+        return verdict
+    end = "." if isinstance(verdict, NotLinearizable) else ""  # a warning has no full stop
+    return replace(verdict, caveat=". ".join(sentences) + end)
+
+
+def _unchecked_results(operations: Sequence[Operation], model: ClassModel) -> Iterator[str]:
+    """Any acknowledgement matches a method without a result. One that comes and goes says more."""
+    returned: dict[str, Counter[bool]] = {}
+    for o in operations:
+        if o.outcome is Outcome.OK and not model.returns(o.f) and model.action(o).output is None:
+            returned.setdefault(o.f, Counter())[o.output is not None] += 1
+    for f, counts in returned.items():
+        if counts[True] and counts[False]:
+            yield (
+                f"{f} returned a value in {counts[True]} of {counts.total()} calls, which was not "
+                f"checked, because {model.name}.{f} returns nothing"
+            )
+
+
+def _reject_identities(operations: Sequence[Operation]) -> None:
+    """The model gets a new copy of an argument in each call, and so cannot recognise it by its identity."""
+    first: dict[int, int] = {}
+    for o in operations:
+        given = [v for _, role, v in (o.pycall and o.pycall.arguments) or () if role != "default"]
+        for part in opaque_parts(given):
+            value = part.original
+            is_again = first.setdefault(id(value), o.index) != o.index
+            if is_again and type(value).__eq__ is object.__eq__ and part.copy() is not part.copy():
+                name = type(value).__qualname__
+                raise OperationError(
+                    f"operations {first[id(value)]} and {o.index} got the same {name}, but the "
+                    f"model gets copies, which are not equal. Give {name} an __eq__ and a "
+                    "__hash__, or pass a value that identifies it"
+                )
+
+
+def _dropped_arguments(operations: Sequence[Operation], model: ClassModel) -> Iterator[str]:
+    """A `timeout` that the model lacks may be what another of its parameters means."""
+    for o in operations:
+        arguments = (o.pycall and o.pycall.arguments) or ()
+        waits = [n for n, role, _ in arguments if n in WAIT_PARAMETERS and role != "default"]
+        own = model.parameters_of(o.f) if waits else []
+        others = [name for name, _, _ in arguments if name in own or name not in WAIT_PARAMETERS]
+        if len(own) > len(others):
+            for name in (name for name in waits if name not in own):
+                yield (
+                    f"{model.name}.{o.f} did not get the argument {name}. If it affects the "
+                    "result, give the model a parameter of that name"
+                )

@@ -1,0 +1,175 @@
+"""Pass the arguments of a recorded call to the model's method, as the object got them.
+
+An argument goes to the parameter of the same name, or else to the next parameter that has none. The model
+may lack a parameter that the call left at its default, and one that only says how long to wait.
+"""
+
+from collections.abc import Sequence
+from inspect import BoundArguments, Parameter, Signature
+from typing import Final
+
+from gong.checker.models.classes.calls import Arguments, Bound, Parameters
+from gong.checker.values import Value
+from gong.history.python_calls import WAIT_PARAMETERS, Argument
+from gong.history.typed_values import Decoder, encoded, opaque_parts
+
+_EXACT: Final = frozenset({type(None), bool, int, str})
+"""Equal tokens of these types mean equal arguments. That is not so for 1 and 1.0, or for dictionaries."""
+
+_REMEMBERED_MAX: Final = 20_000
+
+
+class _MisfitError(Exception):
+    """The message completes a sentence about the call."""
+
+
+class Binder:
+    """Binds the calls for one class."""
+
+    def __init__(self, module: str) -> None:
+        self.decoder: Final = Decoder(module)
+        self._known: dict[tuple[int, int], tuple[object, Value]] = {}
+        """Each stage of a check asks for the same calls. An entry keeps its call, and so its `id`, alive."""
+
+    def value(self, parameters: Parameters, recorded: Sequence[Argument], value: Value) -> Value:
+        """Return the value of the action: the operation's own `value` if that means the same, or a `Bound`."""
+        name = id(parameters), id(recorded)
+        if (known := self._known.get(name)) is None:
+            if len(self._known) >= _REMEMBERED_MAX:
+                self._known.clear()
+            known = self._known[name] = recorded, self._value(parameters, recorded, value)
+        return known[1]
+
+    def _value(self, parameters: Parameters, recorded: Sequence[Argument], value: Value) -> Value:
+        problem = None
+        try:
+            arguments = _bound(parameters.signature, recorded)
+        except _MisfitError as why:
+            if _is_regrouped(parameters, recorded, value):
+                return value
+            arguments, problem = _as_given(recorded), str(why)
+        if problem is None and _is_plain(arguments, parameters.arguments(value)):
+            return value
+        bound = Bound(arguments, self.decoder, value)
+        try:
+            bound.decoded()
+        except ValueError as why:
+            problem = f"cannot be repeated: {why}"
+        bound.problem = problem
+        return bound
+
+
+def _is_plain(arguments: Arguments, guessed: Arguments) -> bool:
+    is_exact = not arguments[1] and _EXACT.issuperset(map(type, arguments[0]))
+    return is_exact and repr(arguments) == repr(guessed)
+
+
+def _is_regrouped(parameters: Parameters, recorded: Sequence[Argument], value: Value) -> bool:
+    """Whether one side takes as one value what the other takes in parameters of other names."""
+    if parameters.signature is None or parameters.problem(value) is not None:
+        return False
+    own = parameters.signature.parameters
+    given = [name for name, role, _ in recorded if role != "default"]
+    given = [name for name in given if name not in WAIT_PARAMETERS]
+    is_packed = len(own) == 1 and len(given) > 1
+    is_spread = len(own) > 1 and len(given) == 1
+    return (is_packed or is_spread) and own.keys().isdisjoint(given)
+
+
+def _as_given(recorded: Sequence[Argument]) -> Arguments:
+    """Repeat the call without regard to the model's parameters."""
+    by_position, by_name, has_gap = list[Value](), dict[str, Value](), False
+    for name, role, value in recorded:
+        if role == "default":
+            has_gap = True
+        elif name is not None and (has_gap or role == "extra"):
+            by_name[name] = value
+        else:
+            by_position.append(value)
+    return by_position, by_name
+
+
+def _bound(signature: Signature | None, recorded: Sequence[Argument]) -> Arguments:
+    if signature is None:  # many methods of built-in types have none
+        return _as_given(recorded)
+    filling = _Filling(signature, recorded)
+    for argument in recorded:
+        filling.add(*argument)
+    return filling.arguments()
+
+
+class _Filling:
+    """The parameters of the model's method, while they receive the arguments of one call."""
+
+    def __init__(self, signature: Signature, recorded: Sequence[Argument]) -> None:
+        self._signature = signature
+        by_kind = {one.kind: name for name, one in signature.parameters.items()}
+        self._rest = by_kind.get(Parameter.VAR_POSITIONAL)
+        self._named_rest = by_kind.get(Parameter.VAR_KEYWORD)
+        self._own = {
+            name: one
+            for name, one in signature.parameters.items()
+            if name not in (self._rest, self._named_rest)
+        }
+        named = {name for name, role, _ in recorded if self._takes(name, role)}
+        self._free = [one for name, one in self._own.items() if name not in named]
+        self._filled: dict[str, Value] = {}
+
+    def _takes(self, name: str | None, role: str) -> bool:
+        """`update(self, other, /, **named)` may get the name of its own parameter among the others."""
+        own = self._own.get(name or "")
+        if own is None:
+            return False
+        return not (role == "extra" and own.kind is own.POSITIONAL_ONLY and self._named_rest)
+
+    def add(self, name: str | None, role: str, value: Value) -> None:
+        is_optional = role == "default" or (name in WAIT_PARAMETERS and role != "extra")
+        free = self._free[0] if self._free else None
+        if name is not None and self._takes(name, role):
+            if role not in ("default", "same") or not _has_own_default(self._own[name], value):
+                self._filled[name] = value
+        elif role == "extra" and self._named_rest:
+            self._filled.setdefault(self._named_rest, {})[name] = value
+        elif role == "extra":
+            if name not in WAIT_PARAMETERS:
+                raise self._misfit(f"has the argument {name}")
+        elif is_optional:
+            if free is not None and free.default is free.empty:
+                self._filled[self._free.pop(0).name] = value
+        elif self._rest and role != "name" and (free is None or free.kind is free.KEYWORD_ONLY):
+            self._filled.setdefault(self._rest, []).append(value)
+        elif free is not None:
+            self._filled[self._free.pop(0).name] = value
+        elif self._named_rest and name is not None:
+            self._filled.setdefault(self._named_rest, {})[name] = value
+        elif self._rest:
+            self._filled.setdefault(self._rest, []).append(value)
+        elif role != "same":
+            raise self._misfit(f"has the argument {name}" if name else "has another argument")
+
+    def arguments(self) -> Arguments:
+        later = list(self._signature.parameters)
+        for name, one in self._own.items():
+            if name in self._filled:
+                continue
+            if one.default is one.empty:
+                raise self._misfit(f"lacks the argument {name}")
+            following = (self._signature.parameters[n] for n in later[later.index(name) :])
+            by_position = (Parameter.POSITIONAL_ONLY, Parameter.VAR_POSITIONAL)
+            if any(p.name in self._filled and p.kind in by_position for p in following):
+                self._filled[name] = encoded(one.default, is_copied=False)
+        ordered = {name: self._filled[name] for name in later if name in self._filled}
+        bound = BoundArguments(self._signature, ordered)  # type: ignore[arg-type]  # any dict will do
+        return list(bound.args), bound.kwargs
+
+    def _misfit(self, what: str) -> _MisfitError:
+        names = ", ".join(self._signature.parameters)
+        return _MisfitError(f"{what}, and so does not fit the model's parameters ({names})")
+
+
+def _has_own_default(parameter: Parameter, value: Value) -> bool:
+    """Whether the model's default replaces the object's: it is the same, or the object's is a sentinel."""
+    if parameter.default is parameter.empty:
+        return False
+    is_sentinel = any(opaque_parts(value)) or (type(value) is dict and "unknown" in value)
+    return is_sentinel or repr(value) == repr(encoded(parameter.default, is_copied=False))

@@ -1,0 +1,70 @@
+"""`PythonCall`: what an operation does not say about the call of a Python method.
+
+An operation's `value` and `output` are plain data, which any model can read. They do not show the names
+and types of the arguments, or the class of an exception. Only a model that is an ordinary class reads
+this record, so it does not change the meaning of a history for any other model.
+"""
+
+from typing import Any, Final, Literal
+
+from msgspec import Struct, structs
+
+FIELD: Final = "pycall"
+"""The field of an event that holds the record."""
+
+OUTSIDE_STATE: Final = "outside_state"
+"""The header field that names state outside the object which changed during a recording."""
+
+WAIT_PARAMETERS: Final = frozenset({"block", "blocking", "timeout"})
+"""These usually say only how a method waits. They are not in `value`, and a model need not have them."""
+
+Role = Literal["position", "name", "extra", "same", "default"]
+"""How an argument was given: by position, by name, by a name that only `**others` takes, with the value
+that is its default anyway, or not at all."""
+
+Argument = tuple[str | None, Role, Any]
+"""The name of a parameter if it has one, a role, and a value as `gong.history.typed_values` encodes it."""
+
+
+class PythonCall(Struct, frozen=True, kw_only=True, omit_defaults=True):
+    """In a file, the invocation has the arguments, and the response has the other fields."""
+
+    arguments: tuple[Argument, ...] | None = None
+    """In the order of the method's parameters. If this is None, `value` says all there is to know."""
+    raised: str | None = None
+    """The name of the class of the exception that ended the call."""
+    stays_unknown: bool = False
+    """Whether the exception is known not to be a result, as a timeout is."""
+    has_set: bool = False
+    """Whether the result was or contained a set, which `output` shows as a list."""
+    cas: Literal["null", "argument"] | None = None
+    """What a method named `cas` returned, if `output` has true in its place."""
+
+
+def joined(invoked: PythonCall | None, ended: PythonCall | None) -> PythonCall | None:
+    """Combine the records of an invocation and its response."""
+    if invoked is None or ended is None:
+        return invoked or ended
+    return structs.replace(ended, arguments=invoked.arguments)
+
+
+def of_response(call: PythonCall | None) -> PythonCall | None:
+    """Return the part of a record that belongs to the response."""
+    ended = call and structs.replace(call, arguments=None)
+    return None if ended == PythonCall() else ended
+
+
+def of_invocation(call: PythonCall | None) -> PythonCall | None:
+    """Return the part of a record that belongs to the invocation."""
+    return None if call is None or call.arguments is None else PythonCall(arguments=call.arguments)
+
+
+def is_interruption(error: BaseException) -> bool:
+    """Whether an exception is a timeout, a broken connection or a cancellation, or was caused by one."""
+    chain: list[BaseException] = []
+    cause: BaseException | None = error
+    while cause is not None and not any(cause is one for one in chain):
+        chain.append(cause)
+        cause = cause.__cause__ or cause.__context__
+    is_lost = any(isinstance(one, TimeoutError | ConnectionError) for one in chain)
+    return is_lost or not isinstance(error, Exception)

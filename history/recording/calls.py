@@ -1,0 +1,161 @@
+"""Take down the arguments and the result of one call of a method."""
+
+from collections.abc import (
+    AsyncIterator,
+    Awaitable,
+    Callable,
+    Collection,
+    ItemsView,
+    Iterator,
+    KeysView,
+    Mapping,
+    Sequence,
+)
+from concurrent.futures import Future
+from contextlib import suppress
+from enum import Enum
+from inspect import Parameter, signature
+from typing import Any, Final
+
+from gong.history.python_calls import WAIT_PARAMETERS, PythonCall, Role
+from gong.history.rich_values import (
+    Instance,
+    fields_in,
+    is_mutable_record,
+    is_value_object,
+    snapshot_of,
+)
+from gong.history.typed_values import encoded
+
+Given = tuple[str | None, Role, Any]
+"""An `Argument` whose value is not encoded."""
+
+_SCALARS: Final = frozenset({bool, int, float, str})
+
+DEFERRED_RESULTS: Final = (Awaitable, Future, Iterator, AsyncIterator)
+"""Types that represent a result that arrives after the method has returned."""
+
+
+class Signature:
+    """The parameters of the method that is recorded."""
+
+    def __init__(self, method: Callable[..., Any]) -> None:
+        try:
+            self._signature = signature(method)
+        except (TypeError, ValueError):  # many built-in methods have no signature
+            self._signature = signature(lambda *_arguments, **_named: None)
+        self.parameters: Final = {
+            name: one
+            for name, one in self._signature.parameters.items()
+            if one.kind not in (Parameter.VAR_POSITIONAL, Parameter.VAR_KEYWORD)
+        }
+
+    def bind(self, args: Sequence[Any], kwargs: Mapping[str, Any]) -> list[Given]:
+        """Return the arguments and the defaults, in the order of the parameters."""
+        try:
+            bound = self._signature.bind(*args, **kwargs).arguments
+        except TypeError:  # the method raises this itself
+            return [*_unnamed(args), *_extra(kwargs)]
+        given: list[Given] = []
+        for name, parameter in self._signature.parameters.items():
+            if parameter.kind is Parameter.VAR_POSITIONAL:
+                given += _unnamed(bound.get(name, ()))
+            elif parameter.kind is Parameter.VAR_KEYWORD:
+                given += _extra(bound.get(name, {}))
+            elif name not in bound:
+                given.append((name, "default", parameter.default))
+            elif is_same(bound[name], parameter.default):
+                given.append((name, "same", bound[name]))
+            else:
+                given.append((name, "name" if name in kwargs else "position", bound[name]))
+        return given
+
+    def python_call(self, given: Sequence[Given], *, is_for_class: bool) -> PythonCall | None:
+        """Return the record of the arguments. Unless the model is a class, plain ones need none."""
+        if not is_for_class and all(map(self._is_plain, given)):
+            return None
+        return PythonCall(
+            arguments=tuple(
+                (name, role, encoded(value, is_copied=is_for_class and role != "default"))
+                for name, role, value in given
+            )
+        )
+
+    def _is_plain(self, given: Given) -> bool:
+        """Whether this is a required scalar, or a way to wait that was left at its default."""
+        name, role, value = given
+        if name in WAIT_PARAMETERS:
+            return role == "default"
+        is_optional = (
+            name in self.parameters and self.parameters[name].default is not Parameter.empty
+        )
+        return role != "extra" and not is_optional and type(value) in _SCALARS
+
+
+def _unnamed(args: Sequence[Any]) -> list[Given]:
+    return [(None, "position", value) for value in args]
+
+
+def _extra(kwargs: Mapping[str, Any]) -> list[Given]:
+    return [(name, "extra", value) for name, value in kwargs.items()]
+
+
+def is_same(one: object, other: object) -> bool:
+    """Whether two values are one object or equal scalars. This calls no `__eq__` of the user's."""
+    return one is other or (type(one) is type(other) and type(one) in _SCALARS and one == other)
+
+
+def listed(given: Sequence[Given]) -> list[Any]:
+    """Return the arguments that make up an operation's `value`.
+
+    A list has no names, so a parameter that was skipped has its default.
+    """
+    kept = [one for one in given if one[0] not in WAIT_PARAMETERS]
+    while kept and kept[-1][1] == "default":
+        kept.pop()
+    return [value for _, _, value in kept]
+
+
+class PlainData:
+    """Copies the parts of a value that its owner could change later, as lists and dictionaries.
+
+    For a class, any other collection or object is copied too. Another model may compare those by identity.
+    """
+
+    def __init__(self, *, is_for_class: bool) -> None:
+        self._is_for_class = is_for_class
+        self.has_set = False
+
+    def of(self, value: Any) -> Any:  # noqa: ANN401 - any value
+        """Return the copy."""
+        if value is None or type(value) in _SCALARS:
+            return value
+        match value:
+            case list() | tuple():
+                return [self.of(item) for item in value]
+            case set() | frozenset():
+                self.has_set = True
+                return sorted(map(self.of, value), key=repr)
+            case dict():
+                return {name: self.of(item) for name, item in value.items()}
+            case bytearray():
+                return bytes(value)
+        # The checker reports what is wrong with a value that cannot be copied.
+        with suppress(Exception):
+            if self._is_for_class:
+                return self._object(value)
+            if is_mutable_record(value):
+                return snapshot_of(value)
+        return value
+
+    def _object(self, value: Any) -> Any:  # noqa: ANN401 - any value
+        if isinstance(value, (Enum, *DEFERRED_RESULTS)) or is_value_object(value):
+            return value
+        if isinstance(value, Mapping):
+            return self.of(dict(value.items()))
+        if isinstance(value, Collection):
+            self.has_set |= isinstance(value, KeysView | ItemsView)
+            return self.of(list(value))
+        if (fields := fields_in(value)) is None:
+            return value
+        return Instance(type(value).__name__, self.of(fields))

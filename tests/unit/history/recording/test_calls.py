@@ -1,0 +1,328 @@
+"""A class gets each recorded call as the object got it, in memory and after saving."""
+
+import collections
+import contextlib
+import dataclasses
+import enum
+import heapq
+import json
+import os
+import queue
+import warnings
+from datetime import UTC, datetime, timedelta
+from decimal import Decimal
+from fractions import Fraction
+from pathlib import PurePath
+
+import pytest
+
+import gong
+from gong.checker import ModelError, OperationError
+from gong.checker.errors import ModelWarning
+from gong.harness.testing.recording import SharedRecording
+from gong.history.typed_values import Decoder, encoded
+
+Point = collections.namedtuple("Point", "x y")  # noqa: PYI024 - as users write it
+
+
+@dataclasses.dataclass(order=True)
+class Job:
+    name: str
+
+    def shout(self):
+        return self.name.upper()
+
+
+class Colour(enum.Enum):
+    RED = 1
+
+
+@pytest.fixture(params=["memory", "jsonl", "cbor"])
+def check(request, tmp_path):
+    def check(recording, kind):
+        history = recording
+        if request.param != "memory":
+            recording.save(path := tmp_path / f"history.{request.param}")
+            history = gong.load(path)
+            assert not history.warnings
+        return gong.check(history, gong.model_of(kind))
+
+    return check
+
+
+def by_class(target, kind):
+    recording = gong.record(target, kind)
+    return recording, recording.object
+
+
+def by_names(target, kind):
+    recording = gong.record(target, {name: name for name in gong.model_of(kind).operations})
+    return recording, recording.object
+
+
+def by_fixture(target, kind):
+    recording = SharedRecording()
+    return recording, recording(target, model=kind)
+
+
+each_way = pytest.mark.parametrize("record", [by_class, by_names, by_fixture])
+
+
+class Heap:
+    def __init__(self):
+        self.items = []
+
+    def put(self, item, block=True, timeout=None):
+        heapq.heappush(self.items, item)
+
+    def get(self, block=True, timeout=None):
+        if not self.items:
+            raise queue.Empty
+        return heapq.heappop(self.items)
+
+
+@each_way
+@pytest.mark.parametrize("kind", [queue.PriorityQueue, queue.Queue])
+def test_a_pair_is_one_argument(record, check, kind):
+    recording, jobs = record(kind(), Heap)
+    jobs.put((2, "b"))
+    jobs.put((1, "a"), timeout=1)
+    jobs.get()
+    assert bool(check(recording, Heap)) == (kind is queue.PriorityQueue)
+
+
+class Cache:
+    def __init__(self):
+        self.entries = {}
+
+    def put(self, key, value, timeout=0):
+        self.entries[key] = value if timeout else None
+
+    def get(self, key):
+        return self.entries.get(key)
+
+
+class Client(Cache):
+    def put(self, value, key, *, timeout=300):
+        super().put(key, value, timeout)
+
+    def get(self, key, default=None, block=True):
+        return self.entries.get(key, default)
+
+
+@pytest.mark.parametrize("record", [by_class, by_fixture])
+def test_arguments_go_to_the_parameters_of_their_names_with_the_defaults_of_the_object(
+    record, check
+):
+    recording, cache = record(Client(), Cache)
+    cache.put("blue", (1, 2))
+    cache.put(key="b", value="red", timeout=0)
+    assert [cache.get((1, 2), None), cache.get("b", block=False)] == ["blue", None]
+    assert check(recording, Cache)
+
+
+@each_way
+def test_an_argument_that_the_model_lacks_is_refused_by_name(record, check):
+    recording, cache = record(Client(), Cache)
+    cache.get("a", default=5)
+    with pytest.raises(OperationError, match=r"has the argument default.*parameters \(key\)"):
+        check(recording, Cache)
+
+
+def test_a_violation_names_a_timeout_that_may_be_another_parameter():
+    class Lasting(Cache):
+        def put(self, key, value, ttl=300):
+            super().put(key, value, ttl)
+
+    recording, cache = by_class(Cache(), Lasting)
+    cache.put("a", 1, 0)
+    cache.get("a")
+    assert (
+        "did not get the argument timeout" in gong.check(recording, gong.model_of(Lasting)).caveat
+    )
+
+
+def test_the_fixture_finds_keys_only_if_every_method_has_one():
+    class Register:
+        value = None
+
+        def put(self, value):
+            self.value = value
+
+        def get(self):
+            return self.value
+
+    recording, cache = by_fixture(Cache(), Register)
+    cache.put(value=1, key="a", timeout=5)
+    cache.get("b")
+    assert [(o.key, o.value) for o in recording.operations] == [("a", 1), ("b", None)]
+    assert gong.check(recording, recording.model)
+
+
+class Types:
+    def name(self, value=5):
+        return repr(value)
+
+    def shout(self, job):
+        return job.shout()
+
+    def write(self, value):
+        return None if value else "empty"
+
+    def cas(self, value):
+        return value or None
+
+
+@pytest.mark.parametrize(
+    "value", [None, 1.0, (1,), [1], {"a": (1,)}, {"value": 1}, {1}, Point(1, 2), "name", 2**60]
+)
+def test_an_argument_keeps_its_type(check, value):
+    recording, types = by_class(Types(), Types)
+    types.name(1)
+    types.name(value)
+    assert check(recording, Types)
+
+
+def test_the_names_of_built_in_operations_do_not_change_a_result(check):
+    recording, types = by_class(Types(), Types)
+    assert [types.write(1), types.cas(0), types.cas(7)] == [None, None, 7]
+    assert check(recording, Types)
+
+
+@pytest.mark.parametrize(
+    "value",
+    [
+        b"\0", bytearray(b"a"), float("inf"), -0.0, 1j, -(2**5000), Decimal("1.50"), Fraction(1, 3),
+        datetime(2020, 1, 2, tzinfo=UTC), timedelta(1, 2), {(1, 2): frozenset({3})}, range(3),
+        collections.deque([1], 2), collections.Counter("aa"), Colour.RED, [Job("a")],
+    ],
+    ids=lambda value: f"{value!r:.12}",
+)  # fmt: skip
+def test_a_value_is_rebuilt_from_json(value):
+    text = json.dumps(encoded(value, is_copied=True))
+    rebuilt = Decoder(__name__).decoded(json.loads(text))
+    assert (type(rebuilt), rebuilt) == (type(value), value)
+
+
+def test_a_file_can_name_only_a_class_of_data():
+    decoder = Decoder(__name__)
+    assert decoder.decoded({"record": ["queue:Queue", [["maxsize", 1]]]}).maxsize == 1
+    assert list(decoder.missing) == ["Queue"]
+    with pytest.raises(ValueError, match="is not the encoding of an argument"):
+        decoder.decoded({"tuple": 5, "set": 6})
+
+
+def test_a_dataclass_keeps_its_methods_and_the_contents_that_it_had(tmp_path):
+    recording, types = by_class(Types(), Types)
+    types.shout(job := Job("a"))
+    job.name = "b"
+    recording.save(tmp_path / "history.cbor")
+    for history in (recording, gong.load(tmp_path / "history.cbor")):
+        assert gong.check(history, gong.model_of(Types))
+
+
+def test_saving_says_which_argument_it_cannot_keep(tmp_path):
+    recording, cache = by_class(Cache(), Cache)
+    cache.put("a", 1, timeout=PurePath("x"))
+    assert gong.check(recording, gong.model_of(Cache))
+    with pytest.warns(UserWarning, match=r"operation 0 \(put\).* of the type Pure"):
+        recording.save(tmp_path / "history.jsonl")
+    with pytest.raises(OperationError, match="could not keep an argument of the type Pure"):
+        gong.check(gong.load(tmp_path / "history.jsonl"), gong.model_of(Cache))
+
+
+def test_an_argument_that_is_recognised_by_its_identity_convicts_nobody():
+    recording, cache = by_class(Cache(), Cache)
+    cache.put(key := Types(), 1, 5)
+    cache.get(key)
+    with pytest.raises(OperationError, match="Give Types an __eq__"):
+        gong.check(recording, gong.model_of(Cache))
+
+
+@pytest.mark.slow
+@pytest.mark.filterwarnings("ignore::DeprecationWarning")  # pytest may have threads
+def test_a_child_process_keeps_arguments_and_exceptions_too():
+    recording, jobs = by_class(queue.LifoQueue(), Heap)
+    if (child := os.fork()) == 0:
+        with contextlib.suppress(BaseException):
+            jobs.put((1, "a"))
+            jobs.get()
+            jobs.get(block=False)
+        os._exit(0)
+    os.waitpid(child, 0)
+    statistics = gong.check(recording, gong.model_of(Heap)).statistics
+    assert (statistics.operations, statistics.crashed) == (3, 0)
+
+
+def failing(error):
+    class Failing(queue.PriorityQueue):
+        def get(self, block=True, timeout=None):
+            raise error
+
+    return Failing()
+
+
+def put_and_get(record, error):
+    recording, jobs = record(failing(error), Heap)
+    jobs.put(1)
+    with pytest.raises(type(error)):
+        jobs.get()
+    return recording
+
+
+@each_way
+def test_an_exception_that_the_model_raises_is_a_result(record, check):
+    found = check(put_and_get(record, queue.Empty()), Heap).counterexample
+    assert "put 1" in found.explanation
+    assert "get raised Empty" in found.explanation
+    assert "the model expects 1" in found.explanation
+
+
+def after_timeout():
+    error = queue.Empty()
+    error.__cause__ = TimeoutError()
+    return error
+
+
+@pytest.mark.parametrize("error", [KeyError(), ConnectionResetError(), after_timeout()], ids=repr)
+def test_a_pass_counts_the_other_exceptions(check, error):
+    words = rf"1 exception was not checked \(1 {type(error).__name__} from get\)"
+    with pytest.warns(ModelWarning, match=words):
+        assert check(put_and_get(by_class, error), Heap).statistics.crashed == 1
+
+
+def test_an_exception_ends_its_operation(check):
+    recording, jobs = by_class(queue.PriorityQueue(), Heap)
+    with pytest.raises(queue.Empty):
+        jobs.get(block=False)
+    jobs.put(1)
+    with warnings.catch_warnings(action="error"):
+        assert check(recording, Heap).witness.order == (0, 1)
+
+
+def test_an_acknowledgement_that_comes_and_goes_is_not_passed_in_silence():
+    class Moody(Cache):
+        def put(self, key, value, timeout=0):
+            return value or None
+
+    recording, cache = by_class(Moody(), Cache)
+    cache.put("a", False)
+    cache.put("a", True)
+    with pytest.warns(ModelWarning, match="put returned a value in 1 of 2 calls"):
+        gong.check(recording, gong.model_of(Cache))
+
+
+@pytest.mark.parametrize("record", [by_class, by_fixture])
+def test_a_class_attribute_that_the_recording_has_filled_is_named(record, check):
+    class Vouchers:
+        used = set()  # noqa: RUF012 - the mistake
+
+        def redeem(self, code):
+            is_new = code not in self.used
+            self.used.add(code)
+            return is_new
+
+    recording, vouchers = record(Vouchers(), Vouchers)
+    vouchers.redeem("A1")
+    with pytest.raises(ModelError, match=r"Vouchers\.used, which changed during the recording"):
+        check(recording, Vouchers)
