@@ -16,7 +16,6 @@ from collections.abc import Callable, Iterator
 from datetime import date, datetime, timedelta, timezone
 from decimal import Decimal
 from enum import Enum
-from fractions import Fraction
 from typing import Any, Final
 from uuid import UUID
 
@@ -55,7 +54,6 @@ _PARTS: Final[dict[type, tuple[Callable[[Any], Any], Callable[[list[Any]], objec
     deque: (lambda value: [list(value), value.maxlen], lambda parts: deque(*parts)),
     range: (lambda value: [value.start, value.stop, value.step], lambda parts: range(*parts)),
     slice: (lambda value: [value.start, value.stop, value.step], lambda parts: slice(*parts)),
-    Fraction: (Fraction.as_integer_ratio, lambda parts: Fraction(*map(int, parts))),
     timedelta: (
         lambda value: [value.days, value.seconds, value.microseconds],
         lambda parts: timedelta(*parts),
@@ -110,6 +108,8 @@ def encoded(value: Any, *, is_copied: bool, depth: int = 0) -> Encoded:  # noqa:
     if depth < _DEPTH_MAX:
         if kind is list:
             return list(map(part, value))
+        if (kind.__module__, kind.__name__) == ("fractions", "Fraction"):  # it is slow to import
+            return {"Fraction": [part(value.numerator), part(value.denominator)]}
         if kind in _PARTS:
             return {kind.__name__: list(map(part, _PARTS[kind][0](value)))}
         if (form := _form_of(kind)) is not None:
@@ -188,6 +188,10 @@ class Decoder:
             name, content = next(iter(value.items()))
             if name == "unknown":
                 raise ValueError(f"the file could not keep an argument of the type {content}")
+            if name == "Fraction":
+                from fractions import Fraction  # noqa: PLC0415 - see `encoded`
+
+                return Fraction(*map(int, self.decoded(content)))
             if name not in _BY_NAME:
                 fields = {field: self.decoded(item) for field, item in content[1]}
                 return self._object(name, content[0], fields)

@@ -220,11 +220,11 @@ def _call(f: str, method: Callable[..., Any], refuses: tuple[type[BaseException]
         return Call(f, refuses=refuses)
 
     def key(*args: Any, **named: Any) -> Any:  # noqa: ANN401 - as the method takes them
-        given = listed(signature.bind(args, named))
+        given = _values(signature, args, named)
         return given[0] if len(given) == takes + 1 else None
 
     def value(*args: Any, **named: Any) -> Any:  # noqa: ANN401
-        given = listed(signature.bind(args, named))
+        given = _values(signature, args, named)
         given = given[1:] if len(given) == takes + 1 else given
         return given[0] if len(given) == 1 else given or None
 
@@ -261,7 +261,12 @@ def has_key(
     f: str, method: Callable[..., Any], args: Sequence[Any], named: Mapping[str, Any]
 ) -> bool:
     """Return whether the first argument of this call of the operation `f` is a key."""
-    return f in _ARGUMENTS and len(listed(Signature(method).bind(args, named))) == _ARGUMENTS[f] + 1
+    return f in _ARGUMENTS and len(_values(Signature(method), args, named)) == _ARGUMENTS[f] + 1
+
+
+def _values(signature: Signature, args: Sequence[Any], named: Mapping[str, Any]) -> list[Any]:
+    """Return the arguments that a call gives, in the order of the parameters."""
+    return listed([one for one in signature.bind(args, named) if one[1] != "default"])
 
 
 def warning_first(method: Callable[..., Any], message: str) -> Callable[..., Any]:

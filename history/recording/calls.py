@@ -111,9 +111,12 @@ def listed(given: Sequence[Given]) -> list[Any]:
     A list has no names, so a parameter that was skipped has its default.
     """
     kept = [one for one in given if one[0] not in WAIT_PARAMETERS]
-    while kept and kept[-1][1] == "default":
-        kept.pop()
-    return [value for _, _, value in kept]
+    declared = [one for one in kept if one[1] != "extra"]
+    while declared and declared[-1][1] == "default":
+        declared.pop()
+    return [value for _, _, value in declared] + [
+        value for _, role, value in kept if role == "extra"
+    ]
 
 
 class PlainData:
