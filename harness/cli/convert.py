@@ -251,7 +251,13 @@ def _non_json_value(operations: Sequence[Operation]) -> str | None:
 
 
 def _losses(history: History, name: str, marks: Marks) -> Iterator[str]:
-    """Describe the losses that cannot change the verdict."""
+    """Describe the losses that cannot change the verdict of a built-in model."""
+    is_foreign = name not in _WITH_ANNOTATIONS
+    if is_foreign and (calls := [o for o in history.operations if o.pycall is not None]):
+        yield (
+            f"the types of arguments and exceptions ({_places(calls)}), without which a class may "
+            "give another verdict"
+        )
     kept = {plain(flag) for flag in marks.values()}
     if ignored := [field for field in _ignored_fields(history) if plain(field) not in kept]:
         yield f"{listed(ignored)}; pass --key-fields if one of them is part of the key"

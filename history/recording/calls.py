@@ -143,6 +143,10 @@ class PlainData:
                 return {name: self.of(item) for name, item in value.items()}
             case bytearray():
                 return bytes(value)
+            case _:
+                return self._other(value)
+
+    def _other(self, value: Any) -> Any:  # noqa: ANN401 - any value
         # The checker reports what is wrong with a value that cannot be copied.
         with suppress(Exception):
             if self._is_for_class:

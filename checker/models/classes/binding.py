@@ -159,7 +159,7 @@ class _Filling:
             if any(p.name in self._filled and p.kind in by_position for p in following):
                 self._filled[name] = encoded(one.default, is_copied=False)
         ordered = {name: self._filled[name] for name in later if name in self._filled}
-        bound = BoundArguments(self._signature, ordered)  # type: ignore[arg-type]  # any dict will do
+        bound = BoundArguments(self._signature, ordered)
         return list(bound.args), bound.kwargs
 
     def _misfit(self, what: str) -> _MisfitError:

@@ -67,7 +67,8 @@ class Bound(Wrapped):
 
 
 def _shown(value: Value) -> str:
-    return show(readable(value) if type(value).__repr__ is object.__repr__ else value)
+    method: object = type(value).__repr__
+    return show(readable(value) if method is object.__repr__ else value)
 
 
 class Parameters:
