@@ -64,6 +64,7 @@ class Event(Struct, frozen=True, kw_only=True, tag_field="type", omit_defaults=T
     stamp: Value = None
     """The position that the system reported with its response, if any; see `stamp_of`."""
     pycall: PythonCall | None = None
+    """What `gong.record` knows about the call beyond these fields."""
 
 
 class Invocation(Event, frozen=True, kw_only=True, tag="invoke"):

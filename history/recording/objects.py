@@ -375,7 +375,7 @@ class Recording(Generic[T]):
         if self._is_in_child:
             entry.invocation = self._own_recorder().invoke(
                 process, call.f, value, key=UNSET if key is None else key, node=entry.node,
-                _pycall=for_file(pycall),
+                pycall=for_file(pycall),
             )  # fmt: skip
             return entry
         entry.begin = self._clock()

@@ -105,9 +105,11 @@ class Recorder:
         session: int | str | None = None,
         seq: int | None = None,
         node: str | None = None,
-        _pycall: PythonCall | None = None,
+        pycall: PythonCall | None = None,
     ) -> Invocation:
         """Record an invocation. Send the request only after this method has returned.
+
+        `pycall` is for `gong.record`.
 
         Raises:
             ValueError, TypeError: the history cannot hold `value` or `key`, such as NaN or bytes,
@@ -127,7 +129,7 @@ class Recorder:
                 session=session,
                 seq=seq,
                 node=node,
-                pycall=_pycall,
+                pycall=pycall,
             )
             self._append(invocation)
             self._clients.add(process)
