@@ -274,10 +274,19 @@ class System(ABC):
         """
         return listens(node.host, node.port())
 
-    def leads(self, node: Node) -> bool | Awaitable[bool]:
-        """Return whether the node believes that it is the leader.
+    def leads(
+        self, node: Node
+    ) -> bool | Collection[str | int] | Awaitable[bool | Collection[str | int]]:
+        """Return whether the node believes that it is the leader, or the shards that it leads.
 
         Faults that target leaders are available only if the adapter implements this method.
+        """
+        raise NotImplementedError
+
+    def shard_of(self, key: Any) -> str | int | Awaitable[str | int]:  # noqa: ANN401 - the workload's
+        """Return the shard of a key, by the name that `leads` uses. Each shard then has its own figures.
+
+        gong calls this for each key after the final reads, so a key must stay in its shard.
         """
         raise NotImplementedError
 

@@ -23,6 +23,8 @@ class Leadership:
 
     ballot: str = ""
     """The ballot under which they lead, if the system has ballots."""
+    shards: Sequence[str] = ()
+    """The shards that they lead, if the system has several."""
     details: Mapping[str, object] = field(default_factory=dict)
     """The fields that describe this leadership in annotations."""
     wait_successors: Callable[[], Awaitable[None]]

@@ -17,7 +17,7 @@ from functools import partial
 from math import inf
 from pathlib import Path
 from random import Random
-from typing import Any, Final
+from typing import Any, Final, TypeVar
 
 import trio
 
@@ -29,6 +29,7 @@ from gong.harness.cluster.hosts.network import HostNetwork
 from gong.harness.cluster.hosts.server import RemoteServer
 from gong.harness.cluster.in_image import NodeContainers, open_containers
 from gong.harness.cluster.interface import DEFECTS, MAIN, Node, System, listens
+from gong.harness.cluster.leaders import Leaders, Led, led_shards
 from gong.harness.cluster.leadership import Leadership, wait_leaders
 from gong.harness.cluster.listening import wrong_address
 from gong.harness.cluster.network.direct import Direct
@@ -53,6 +54,8 @@ from gong.harness.errors import NeverHealthy, StartError
 from gong.harness.user_code import raised_by
 from gong.harness.virtual.supervisor import is_supervised
 from gong.node.runtime.nursery import bare_errors
+
+_T = TypeVar("_T")
 
 _ANSWER_TIMEOUT_S: Final = 3.0
 """The time limit for one call of `is_healthy` or `leads`."""
@@ -121,10 +124,10 @@ class SystemCluster(Supervisor):
         )
         """The nodes as clients reach them, over links that faults can cut. Their `others` use these
         links too."""
-        self._leaders: list[int] = []
-        """The nodes that were leaders at the last poll, the most recent one first."""
-        self.leader: int | None = None
-        """The most recent leader among the running nodes, when gong last asked."""
+        self.known_leaders = Leaders()
+        """What the nodes have said about their lead, when gong last asked."""
+        if traffic_of(network):  # the guess from the messages of Maelstrom nodes is for one leader
+            self.known_leaders.stop_counting()
         self.asked_at = -inf
         """When gong last asked for the leaders and received the answer."""
         self.defects: list[str] = []
@@ -158,6 +161,11 @@ class SystemCluster(Supervisor):
         """Whether gong can tell which node leads. Maelstrom nodes must have shown a leader first."""
         traffic = traffic_of(self.network)
         return self.system.implements("leads") and (traffic is None or traffic.has_leaders)
+
+    @property
+    def leader(self) -> int | None:
+        """A running node that led when gong last asked. Of rivals, it is the most recent one."""
+        return next(iter(self.known_leaders.claimants), None)
 
     def log_of(self, node: int) -> Path:
         """Return the node's log file."""
@@ -400,6 +408,7 @@ class SystemCluster(Supervisor):
 
         For local processes and gong's own networks they already have, and this returns at once.
         """
+        self.known_leaders.stop_counting()
         if isinstance(self.network, HookedNetwork):
             self.network.apply()
         elif isinstance(self.network, HostNetwork):
@@ -411,7 +420,8 @@ class SystemCluster(Supervisor):
     async def healthy(self) -> list[int]:
         """Return the nodes that are up and that the adapter reports as healthy."""
         up = [node for node in self.nodes if self.is_up(node)]
-        return await self._those(up, self.is_healthy)
+        answers = await _ask_each(up, self.is_healthy)
+        return [node for node in up if answers[node]]
 
     async def leaders(self) -> list[int]:
         """Return the running, unpaused nodes that the adapter reports as leaders."""
@@ -419,47 +429,37 @@ class SystemCluster(Supervisor):
 
     async def update_leaders(self, asked: Collection[int]) -> list[int]:
         """Like `leaders`, but rely on the last answers of the nodes that are not `asked`."""
-
-        async def leads(node: int) -> bool:
-            return await self.claims_to_lead(node) if node in asked else self.leads(node)
-
-        running = [n for n, m in self._members.items() if m.is_up and not m.is_paused]
+        members = self._members.items()
+        down = [n for n, m in members if not (m.is_up and self.has_leaders)]
+        paused = [n for n, m in members if m.is_paused]
+        running = [n for n in self.nodes if n not in down and n not in paused]
         asked_at = trio.current_time()
-        found = await self._those(running if self.has_leaders else (), leads)
+        answers = await _ask_each([n for n in running if n in asked], self._led_by)
         if asked_at >= self.asked_at:  # otherwise a later question has overtaken this one
-            # A paused leader keeps its place, because it is not a new leader when it resumes.
-            earlier = [n for n in self._leaders if n in found or self._members[n].is_paused]
-            self._leaders = [n for n in found if n not in earlier] + earlier
-            self.leader, self.asked_at = min(found, key=self._leaders.index, default=None), asked_at
+            down += [n for n in running if not self.is_up(n)]  # it was killed while gong asked
+            # A paused leader keeps its claim, because it is not a new leader when it resumes.
+            self.known_leaders.update(answers | dict.fromkeys(paused), down=down)
+            self.asked_at = asked_at
             notify()
-        return found
-
-    @staticmethod
-    async def _those(nodes: Sequence[int], test: Callable[[int], Awaitable[bool]]) -> list[int]:
-        found: dict[int, bool] = {}
-
-        async def look(number: int) -> None:
-            found[number] = await test(number)
-
-        async with trio.open_nursery() as asking:
-            for number in nodes:
-                asking.start_soon(look, number)
-        return [number for number in nodes if found[number]]
+        return [n for n in running if (answers[n] if n in answers else self.leads(n))]
 
     async def is_healthy(self, node: int) -> bool:
         """Ask the adapter whether the node is healthy, whatever gong has done to it."""
         if self._hooks and not self.system.implements("is_healthy"):
-            return await self._probe(self._can_connect, node)
+            return bool(await self._probe(self._can_connect, node))
         if self.has_finished(node):
             return True
         may_exit = self._members[node].is_restarted or not self.layout.has_port(node)
         if may_exit and self._members[node].server.exit_status() is not None:
             return False  # it is about to be restarted
-        return await self._probe(self.system.is_healthy, node)
+        return bool(await self._probe(self.system.is_healthy, node))
 
     async def claims_to_lead(self, node: int) -> bool:
         """Ask the adapter whether the node leads, whatever gong has done to it."""
-        return await self._probe(self.system.leads, node)
+        return bool(await self._led_by(node))
+
+    async def _led_by(self, node: int) -> Led | None:
+        return await self._probe(self.system.leads, node, led_shards)
 
     async def _can_connect(self, node: Node) -> bool:
         session = Session(self.system, node)
@@ -477,11 +477,16 @@ class SystemCluster(Supervisor):
         there, here = (node.host, node.port()), (seen.host, seen.port())
         return there == here or not listens(*there) or listens(*here)
 
-    async def _probe(self, question: Callable[[Node], Any], node: int) -> bool:
-        """Call `is_healthy` or `leads`. A timeout or an error means False."""
+    async def _probe(
+        self,
+        question: Callable[[Node], Any],
+        node: int,
+        interpret: Callable[[object], _T] = bool,  # type: ignore[assignment]
+    ) -> _T | None:
+        """Call `is_healthy` or `leads`. Return None after a timeout or an error."""
         with trio.move_on_after(_ANSWER_TIMEOUT_S):
             try:
-                answer = bool(await ask(question, self.places[node - 1]))
+                answer = interpret(await ask(question, self.places[node - 1]))
             except Exception as error:  # for example, the node exited during the request
                 name = "client" if question == self._can_connect else question.__name__
                 owner = terms_of(self.system).system
@@ -492,23 +497,26 @@ class SystemCluster(Supervisor):
             else:
                 self._last_errors[node] = ""
                 return answer
-        return False
+        return None
 
     async def wait_leader(self) -> int:
-        """Wait for a node that appears to lead. If several do, return the most recent leader."""
+        """Wait for a node that appears to lead. Of rivals, return the most recent one."""
         await wait_leaders(self, lambda _: self.leader, pause_s=_PAUSE_S)
         assert self.leader is not None
         return self.leader
 
     def leads(self, node: int) -> bool:
         """Return whether the node appeared to lead at the last poll."""
-        return node in self._leaders
+        known = self.known_leaders
+        return node in known.claimants or (self._members[node].is_paused and known.has_claim(node))
 
     def leadership(self, *nodes: int) -> Leadership:
-        """Return a `Leadership` that waits for another node to lead.
+        """Return a `Leadership` that waits for a new leader of each shard that the nodes lead.
 
         Without leaders, or if `nodes` are all nodes, it waits until every running node is healthy.
         """
+        known = self.known_leaders
+        has_successors = known.succession(nodes)
 
         async def wait_successors() -> None:
             with polling(self.logs, _PAUSE_S) as pauses:
@@ -516,9 +524,10 @@ class SystemCluster(Supervisor):
                     if len(await self.healthy()) == sum(map(self.is_up, self.nodes)):
                         return
                     await pauses.pause()
-            await wait_leaders(self, lambda leaders: {*leaders} - {*nodes}, pause_s=_PAUSE_S)
+            await wait_leaders(self, lambda _: has_successors(), pause_s=_PAUSE_S)
 
-        return Leadership(wait_successors=wait_successors)
+        shards = known.shards_of(nodes) if len(known.shards) > 1 else ()
+        return Leadership(shards=shards, wait_successors=wait_successors)
 
     async def _wait_ready(self, node: int, grace_s: float = 0.0) -> None:
         try:
@@ -636,6 +645,21 @@ async def open_system(
                 with trio.CancelScope(shield=True):  # each server's close is bounded
                     await cluster.stop()
                 initial_data.remove_archives(directory)
+
+
+async def _ask_each(
+    nodes: Sequence[int], question: Callable[[int], Awaitable[_T]]
+) -> dict[int, _T]:
+    """Ask the nodes concurrently, and return their answers in the order of the nodes."""
+    found: dict[int, _T] = {}
+
+    async def look(number: int) -> None:
+        found[number] = await question(number)
+
+    async with trio.open_nursery() as asking:
+        for number in nodes:
+            asking.start_soon(look, number)
+    return {number: found[number] for number in nodes}
 
 
 def _preparation_of(system: System, node: Node | None) -> str:

@@ -30,6 +30,7 @@ from gong.harness.conformance.processes import (
     written_by,
 )
 from gong.harness.errors import StartError
+from gong.harness.timeline.bands import NUMBERED_SHARD
 from gong.harness.user_code import with_place
 from gong.node.runtime.nursery import bare_errors
 
@@ -252,7 +253,7 @@ class Examination:
             )
 
     async def leaders(self) -> None:
-        """Check that at most one node is reported as the leader, and that it is up."""
+        """Check that at most one node is reported as the leader of a shard, and that it is up."""
         cluster = self._cluster
         if not cluster.has_leaders:
             raise NotTried(
@@ -263,11 +264,14 @@ class Examination:
         if waiting.cancelled_caught:
             raise Wrong(f"leads returned false for every node for {LEADER_TIMEOUT_S:.0f} s")
         for _ in range(_QUIET_LOOKS):
-            if len(found := await cluster.leaders()) > 1:
+            found, known = await cluster.leaders(), cluster.known_leaders
+            # Without names, several leaders may be those of different shards, which have replicas.
+            is_numbered = any(shard.startswith(NUMBERED_SHARD) for shard in known.shards)
+            if known.is_contested or (is_numbered and len(found) == len(cluster.nodes)):
                 names = " and ".join(f"n{node}" for node in found)
                 raise Wrong(
                     f"leads returned true for {names} at the same time, without any fault: query "
-                    "each node about its own role"
+                    "each node about its own role, and if there are shards, return those that it leads"
                 )
             leader = found[0] if found else leader
             await trio.sleep(_QUIET_PAUSE_S)

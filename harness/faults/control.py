@@ -6,6 +6,7 @@ from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
 from functools import partial
+from random import Random
 from signal import SIGKILL
 from sys import maxsize
 from typing import Any, Final
@@ -31,6 +32,7 @@ from gong.harness.faults.moments.leaders import has_leaders
 from gong.harness.faults.moments.watch import Choice, Event, Watch
 from gong.harness.faults.plan import Step
 from gong.harness.faults.record import FaultRecord
+from gong.harness.faults.rotation import next_leader
 from gong.harness.faults.traits import Traits
 from gong.harness.timeline.faults import EXITS_ALLOWED_UNTIL
 from gong.harness.user_code import user_code
@@ -40,6 +42,8 @@ ELECTION_TIMEOUT_S: Final = 10.0
 """How long a fault waits for a leader to appear."""
 IN_FLIGHT_MIN: Final = 10
 """The number of operations that must be in flight when a leader is killed. Fewer prove little."""
+_TWO_LEADERS_SHARE: Final = 0.5
+"""The chance that a repeated fault of a search hits two leaders. It has not been tuned."""
 _GATHER_S: Final = 1.0
 """How long clients are held back. If too few arrive, the rate is low, and later attempts add writes."""
 _IN_FLIGHT_POLLS: Final = 50
@@ -147,6 +151,18 @@ class ClusterControl(FaultRecord):
     def leadership(self, *nodes: int) -> Leadership:
         """Return what the nodes lead now, with which a fault can wait for their successors."""
         return self._cluster.leadership(*nodes)
+
+    async def second_leader(self, random: Random) -> list[int]:
+        """In a search, sometimes return the leader of another shard, to be hit with the targets.
+
+        Without the two, no election may be possible. A fault therefore first hits a single leader.
+        """
+        run, name = self._run, self._name
+        is_repeated = name in self.stats.turns and name in self.stats.faults
+        if not (run.is_varied and is_repeated and random.random() < _TWO_LEADERS_SHARE):
+            return []
+        leader = await next_leader(run, name, random, sparing=self.targets)
+        return [] if leader is None else [leader]
 
     def colocated(self, *nodes: int) -> list[int]:
         """Return these nodes, and the replicas of other shards that share a process with them."""

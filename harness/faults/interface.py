@@ -37,11 +37,13 @@ class Kill:
     in_flight: int
     """The number of operations in flight at the moment of the kill."""
     new_leader_s: float | None = None
-    """Seconds until a new leader was seen; None if no other node took over."""
+    """Seconds until a new leader was seen; None if no other node took over, or not every shard."""
     fault: str = ""
     """The name of the fault. If that was asked for, a run needs one kill that proves something."""
     time: int | None = None
     """When it happened, in nanoseconds on the history's clock."""
+    shards: dict[str, float | None] = field(default_factory=dict)
+    """If the system has several shards, `new_leader_s` for each one that the node led."""
 
 
 @with_old_members
@@ -52,6 +54,8 @@ class FaultStats:
     faults: dict[str, int] = field(default_factory=dict)
     """The number of injections of each fault."""
     kills: list[Kill] = field(default_factory=list)
+    turns: dict[str, dict[str, int]] = field(default_factory=dict)
+    """How often each fault was aimed at the leader of each shard, if there are several."""
     effects: dict[str, int] = field(default_factory=dict)
     """The number of packets, disk operations or elections that each fault affected, if known."""
     errors: dict[str, list[str]] = field(default_factory=dict)
@@ -194,7 +198,7 @@ class Cluster(Protocol):
         """Return the running nodes that currently claim to lead."""
 
     async def wait_leader(self) -> int:
-        """Wait for a node that appears to lead. If several do, take them in turn."""
+        """Wait for a node that appears to lead some shard."""
 
     def leads(self, node: int) -> bool:
         """Return whether the node still appears to lead."""
@@ -258,6 +262,8 @@ class Target:
     """The methods from the adapter's `varied_maintenance` that the run has drawn."""
     left_out: Sequence[str] = ()
     """The kinds that `--faults` leaves out. No other fault may inject them either."""
+    is_varied: bool = False
+    """Whether the run is one of a search."""
     at_full_minutes: bool = False
     """Whether planned faults start only around full minutes of the wall clock."""
     active: list[ActiveFault] = field(default_factory=list)

@@ -29,6 +29,7 @@ from gong.harness.report.latency import Series, latency_series
 from gong.harness.report.linearization import Linearization, Source, dead_end, encoded
 from gong.harness.report.remarks import remarks_of
 from gong.harness.report.selection import ANCHORS_MAX, Selection, evenly, select, totals
+from gong.harness.report.shard_table import shard_rows
 from gong.harness.report.tables import (
     coverage_rows,
     event_rows,
@@ -42,6 +43,7 @@ from gong.harness.stats.tables import ERRORS, Table, tables_of_history
 from gong.harness.timeline.bands import Faults
 from gong.harness.timeline.declared import FAMILIES
 from gong.harness.timeline.figures import Figures
+from gong.harness.timeline.shard_summaries import shard_summaries
 from gong.harness.timeline.timeline import Timeline
 from gong.harness.timeline.warnings import doubts_about
 from gong.history import Operation, Outcome
@@ -189,7 +191,7 @@ def render(history: History, judged: Mapping[str, Any], subject: Subject) -> str
         steps=shown.steps,
         count=len(operations),
         **_timeline(shown, figures, subject),
-        **_fault_tables(shown, timeline),
+        **_fault_tables(shown, figures),
         series=[each.name for each in shown.series],
         tables=_stats_tables(figures, judged),
         lost_writes=lost_rows(evidence_of(judged), history, shown.origin),
@@ -280,9 +282,9 @@ def _log_data(shown: Shown, subject: Subject, moments: Sequence[float]) -> list[
     return log_data(subject.logs, [begin, (begin + end) / 2, end, *times], shown.origin)
 
 
-def _fault_tables(shown: Shown, timeline: Timeline) -> dict[str, Any]:
+def _fault_tables(shown: Shown, figures: Figures) -> dict[str, Any]:
     """Return the template's variables about faults and outages."""
-    covered = timeline.coverage if shown.history.has_times else []
+    covered = figures.timeline.coverage if shown.history.has_times else []
     events = event_rows(shown.faults, shown.origin, has_times=shown.history.has_times)
     families = {band.family for band in shown.faults.bands}
     return {
@@ -291,6 +293,7 @@ def _fault_tables(shown: Shown, timeline: Timeline) -> dict[str, Any]:
         "coverage": coverage_rows(
             covered[:EVENTS_LISTED_MAX], shown.first_call, shown.outages.windows
         ),
+        "shards": shard_rows(shard_summaries(figures)) if covered else [],
         "fault_count": len(covered),
         "outages": shown.outages,
         "outage_in_faults_s": outage_during(covered, shown.outages.windows),

@@ -24,6 +24,7 @@ from gong.harness.formatting.terminal import echo, first_that_fits, without_esca
 from gong.harness.formatting.text import visible, visible_lines
 from gong.harness.report.coverage_table import COVERAGE_COLUMNS, columns_for, coverage_row
 from gong.harness.report.remarks import remarks_of
+from gong.harness.report.shard_table import shard_rows
 from gong.harness.run.observations import Progress
 from gong.harness.run.result import VIOLATED, FindingKind, Latency, RunResult, Searched
 from gong.harness.run.untested import ruled_out_line, untested_line
@@ -39,6 +40,7 @@ ERRORS_LISTED_MAX: Final = 8
 MESSAGE_MAX: Final = 120
 """The summary shortens longer lists and messages. The JSON and the report have more."""
 _KINDS_MAX: Final = 5
+_SHARDS_SHOWN: Final = 6
 _COLUMNS_MIN, _ROWS_MIN = 80, 24
 _REQUEST_MIN, _REPLY_MIN = 24, 15
 _STEP: Final = re.compile(r"  \d+\. ")
@@ -416,11 +418,22 @@ def _figures(result: RunResult, *, is_verbose: bool) -> Iterator[tuple[str, str]
         if changes:
             faults += f"; the leader changed {times(changes)}"
         yield "faults", faults
+        yield from _shards(result, is_verbose=is_verbose)
     if is_verbose:
         yield from _measurements(result)
     yield from _about_repeating(result)
     if is_verbose or not result.counterexample:
         yield from result.system_figures.items()
+
+
+def _shards(result: RunResult, *, is_verbose: bool) -> Iterator[tuple[str, str]]:
+    rows = shard_rows(result.shards)
+    shown = rows if is_verbose else rows[:_SHARDS_SHOWN]
+    for row in shown:
+        parts = (row["leaders"] and f"led by {row['leaders']}", row["recovery"])
+        yield f"shard {row['shard']}", "; ".join(filter(None, parts)) or "no fault began an outage"
+    if len(rows) > len(shown):
+        yield "", f"the report has {count_of(len(rows) - len(shown), 'more shard')}"
 
 
 def _about_repeating(result: RunResult) -> Iterator[tuple[str, str]]:

@@ -15,6 +15,7 @@ from gong.harness.faults.plan import FaultTimes
 from gong.harness.formatting.plurals import count_of
 from gong.harness.timeline.client_errors import ErrorGroup
 from gong.harness.timeline.coverage import Coverage
+from gong.harness.timeline.shard_summaries import ShardSummary
 
 Outcome: TypeAlias = Literal["failed", "undecided", "passed"]
 CODES: Final[Mapping[Outcome, ExitCode]] = {
@@ -356,6 +357,9 @@ class RunResult(Struct, frozen=True, kw_only=True):
     kills: list[Kill] = []
     slowest_election_s: float | None = None
     """The kills of leaders, and the longest time until a successor was seen."""
+    shards: dict[str, ShardSummary] = {}
+    """If there are several shards, the `leaders` of each, its `longest_unavailable_s`, and its `recoveries`
+    from the faults that hit it, each with the `fault`, its `start_s` and the `recovery_s`."""
     served_share: float = 0.0
     unavailable_s: float = 0.0
     longest_unavailable_s: float = 0.0

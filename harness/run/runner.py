@@ -213,6 +213,7 @@ class _Run:
             clocks=testbed.clocks,
             maintenance=context.options.maintenance,
             left_out=[name.removeprefix("-") for name in context.options.exclusions],
+            is_varied=context.options.vary,
             at_full_minutes=context.options.fault_order == "full minutes",
             secrets=run.secrets,
         )

@@ -46,6 +46,7 @@ from gong.harness.timeline.bands import read_faults
 from gong.harness.timeline.client_errors import error_groups, write_tracebacks
 from gong.harness.timeline.fault_context import with_faults
 from gong.harness.timeline.figures import Figures
+from gong.harness.timeline.shard_summaries import shard_summaries
 from gong.harness.timeline.timeline import Timeline
 from gong.history import History, load
 
@@ -252,6 +253,7 @@ def _with_figures(result: RunResult, run: EndedRun) -> RunResult:
         ),
         kills=stats.kills,
         slowest_election_s=round(max(elections), 3) if elections else None,
+        shards=shard_summaries(figures),
         served_share=round(figures.served_share, 3),
         unavailable_s=round(outages.total_s, 3),
         longest_unavailable_s=round(outages.longest_s, 3),

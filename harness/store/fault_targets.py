@@ -1,11 +1,9 @@
 """gong's own replicas as targets for a nemesis. Leaders are identified from replicas' statuses.
 
-With several shards, killing a replica also kills the other replicas in its process, and each
-shard's leader is targeted in turn.
+With several shards, killing a replica also kills the other replicas in its process.
 """
 
 from collections.abc import Mapping
-from itertools import cycle
 
 import trio
 
@@ -27,7 +25,6 @@ class Replicas:
     ) -> None:
         self._cluster = cluster
         self._observer = observer
-        self._shards = cycle(range(len(observer.shards)))
         membership = Membership(cluster, observer)
         self.remove_node, self.add_node = membership.remove, membership.add
         self.nodes = cluster.replicas
@@ -65,8 +62,10 @@ class Replicas:
         return [seen.leader for seen in self._observer.shards if seen.leader is not None]
 
     async def wait_leader(self) -> int:
-        """Wait for the leader of the next shard."""
-        return await self._observer.wait_leader(shard=next(self._shards))
+        """Wait for the leader of any shard."""
+        shards = self._observer.shards
+        await self._observer.wait(lambda: any(seen.leader is not None for seen in shards))
+        return next(seen.leader for seen in shards if seen.leader is not None)
 
     def leads(self, node: int) -> bool:
         """Whether it is the latest leader of its shard."""
@@ -97,4 +96,10 @@ class Replicas:
             if len(dying) == len(self.nodes):
                 await self._observer.wait(self._observer.all_led)
 
-        return Leadership(ballot=ballot, details=details, wait_successors=wait_successors)
+        has_several = len(self._observer.shards) > 1
+        return Leadership(
+            ballot=ballot,
+            shards=[str(number) for number, _ in bereft] if has_several else (),
+            details=details,
+            wait_successors=wait_successors,
+        )

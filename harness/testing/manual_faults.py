@@ -106,7 +106,8 @@ class ManualFaults:
     async def leader(self, *, timeout_s: float = 30.0) -> int:
         """Wait until exactly one running, unpaused node claims to lead, and return its number.
 
-        A leader that has just been isolated may still be that node.
+        A leader that has just been isolated may still be that node. If there are several shards, this
+        waits until each has exactly one leader, and returns one of those.
 
         Raises:
             NoAnswer: no node, or more than one, has claimed to lead for `timeout_s`.
@@ -114,8 +115,9 @@ class ManualFaults:
         if not self.cluster.system.implements("leads"):
             raise Misuse("cannot tell which node leads: the adapter must implement `leads`")
         with trio.move_on_after(timeout_s):
-            (node,) = await wait_leaders(self.cluster, lambda leaders: len(leaders) == 1)
-            return node
+            known = self.cluster.known_leaders
+            await wait_leaders(self.cluster, lambda _: known.is_complete and not known.is_contested)
+            return known.claimants[0]
         raise NoAnswer(f"no single node has claimed to lead within {timeout_s:g} s")
 
     @asynccontextmanager

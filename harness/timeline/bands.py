@@ -48,7 +48,12 @@ Pairs = Mapping[str, str | None]
 
 LEADERS: Final = frozenset({"leader", "leader-change", "new-leader", "elected"})
 NO_LEADERS: Final = "no-leaders"
-"""The annotation that retracts all earlier leaders, because the system turned out to have none."""
+"""The annotation that retracts all earlier leaders, because the system turned out to have none, or
+another number of them."""
+NUMBERED_SHARD: Final = "#"
+"""The prefix of a shard that gong has numbered, because the adapter does not name it."""
+KEY_SHARDS: Final = "key-shards"
+"""The annotation whose value lists the keys of each shard."""
 _ALL: Final = ":all"
 """Jepsen's name for all nodes."""
 TARGETS: Final = ("replica", "node", "target", "id", "replicas", "nodes", "targets")
@@ -157,7 +162,7 @@ def _actions(annotations: Iterable[Event]) -> Iterator[tuple[Event, Event | None
     completions: dict[int, Event] = {}
     invoked: dict[tuple[object, str], int] = {}
     for event in annotations:
-        if event.time is None or event.f is None:
+        if event.time is None or event.f is None or event.f == KEY_SHARDS:
             continue
         if isinstance(event, Invocation):
             invoked[event.process, event.f] = len(events)

@@ -77,7 +77,7 @@ def coverage_of(
                 start_s=_seconds(fault.start - origin),
                 seconds=None if fault.end == inf else _seconds(fault.end - fault.start),
                 hit_leader=_hit_leader(fault, before, is_leaderless=is_leaderless),
-                leader_changed=_has_changed(before, after),
+                leader_changed=_has_changed(fault, before, after),
                 reads=reads.between(fault.in_place, fault.end),
                 writes=writes.between(fault.in_place, fault.end),
                 moment=fault.moment,
@@ -142,7 +142,15 @@ def _hit_leader(fault: Fault, leaders: Mapping[str, Leader], *, is_leaderless: b
     return False if len(alive) == len(leaders) else None
 
 
-def _has_changed(before: Mapping[str, Leader], after: Sequence[Leader]) -> bool | None:
+def _has_changed(
+    fault: Fault, before: Mapping[str, Leader], after: Sequence[Leader]
+) -> bool | None:
+    """If the fault has hit leaders, an election in another shard does not count."""
     if not before:
         return None
-    return any(leader.name != before.get(leader.shard, leader).name for leader in after)
+    hit = [shard for shard, each in before.items() if node_number(each.name) in fault.node_numbers]
+    return any(
+        leader.name != before.get(leader.shard, leader).name
+        for leader in after
+        if leader.shard in hit or not hit
+    )

@@ -1,8 +1,9 @@
 """Say to which shard each operation of a history belongs, and which replicas share a process."""
 
+from collections.abc import Iterable, Mapping
 from functools import cache
 
-from gong.harness.timeline.bands import node_number
+from gong.harness.timeline.bands import KEY_SHARDS, node_number
 from gong.harness.timeline.faults import Fault
 from gong.harness.timeline.successes import column_of
 from gong.history import History
@@ -11,8 +12,9 @@ from gong.history import History
 def shards_of(history: History) -> list[str | None] | None:
     """Return the shard of each operation, or None if the history does not have several.
 
-    gong's store assigns keys to shards by a hash. For another system, a key belongs to the shard
-    that the stamps of its responses name, and the shard is None if the key has no stamp.
+    gong's store assigns keys to shards by a hash, and a run records the results of an adapter's
+    `shard_of`. Otherwise, a key belongs to the shard that the stamps of its responses name. The shard
+    of an operation is None if that of its key is unknown.
     """
     operations, count = history.operations, history.header.get("shards")
     if history.header.get("system") == "gong" and isinstance(count, int) and count > 1:
@@ -20,12 +22,29 @@ def shards_of(history: History) -> list[str | None] | None:
 
         hashed = cache(lambda key: str(shard_of(key, count)))
         return [hashed(key) if isinstance(key, str) else None for key in column_of(history, "key")]
-    if history.columns is not None and history.columns.native.stamp is None:
+    known = _recorded_shards(history)
+    if not known and (history.columns is None or history.columns.native.stamp is not None):
+        known = {repr(each.key): str(each.stamp[0]) for each in operations if each.stamp}
+    if len({*known.values()}) < 2:
         return None
-    stamped = {repr(each.key): str(each.stamp[0]) for each in operations if each.stamp}
-    if len({*stamped.values()}) < 2:
-        return None
-    return [stamped.get(repr(key)) for key in column_of(history, "key")]
+    return [known.get(repr(key)) for key in column_of(history, "key")]
+
+
+def _recorded_shards(history: History) -> dict[str, str]:
+    """Return the shard of the `repr` of each key that an annotation lists."""
+    return {
+        repr(key): str(shard)
+        for event in history.annotations
+        if event.f == KEY_SHARDS and isinstance(event.value, Mapping)
+        for shard, keys in event.value.items()
+        if isinstance(keys, list | tuple)
+        for key in keys
+    }
+
+
+def in_order(shards: Iterable[str]) -> list[str]:
+    """Sort the names of shards so that 2 precedes 10."""
+    return sorted(shards, key=lambda name: (len(name), name))
 
 
 def victims_of(fault: Fault, history: History) -> tuple[str, ...]:

@@ -91,13 +91,16 @@ class KillLeader(NodeFault):
 
     async def inject(self, cluster: ClusterControl, random: Random) -> None:
         """Kill a leader, and wait for a new leader."""
+        if second := await cluster.second_leader(random):
+            await cluster.kill(*cluster.targets, *second)
+            return  # a missing failover would prove nothing
         leaders = cluster.running(*cluster.targets)
         if not leaders:
             return
         # Nothing is awaited between here and the signal, so this snapshot stays accurate.
         leadership = cluster.leadership(*leaders)
         kill = Kill(leaders[0], leadership.ballot, cluster.in_flight, fault=self.name)
-        kill.time = time.monotonic_ns()
+        kill.time, kill.shards = time.monotonic_ns(), dict.fromkeys(leadership.shards)
         is_alone = cluster.is_alone  # another fault may well prevent an election
         await cluster.kill(*leaders, details=leadership.details)
         killed_at = trio.current_time()
@@ -146,3 +149,7 @@ class PauseLeader(PauseOne):
 
     role, nodes_min = Role.LEADER, 2
     needs = (Need.LEADER, Need.PAUSE)
+
+    async def inject(self, cluster: ClusterControl, random: Random) -> None:
+        """Pause the targets."""
+        await cluster.pause(*cluster.targets, *await cluster.second_leader(random))

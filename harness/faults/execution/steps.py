@@ -27,6 +27,7 @@ from gong.harness.faults.kinds import KINDS, action_of
 from gong.harness.faults.moments.sources import SOURCES, watching
 from gong.harness.faults.moments.watch import Choice, Event, Watch, at_once
 from gong.harness.faults.plan import REPLAY_WAIT_S, Aim, Moment, Step
+from gong.harness.faults.rotation import next_leader, note_turn
 from gong.harness.streams import stream
 from gong.harness.virtual.supervisor import is_supervised
 from gong.node.runtime.nursery import bare_errors
@@ -266,9 +267,13 @@ class Executor:
             run.fault_stats.not_injected[self._name] = "gong found no leader in time"
             with trio.move_on_at(min(run.end, trio.current_time() + ELECTION_TIMEOUT_S)):
                 while True:
-                    cluster.targets = [await run.cluster.wait_leader()]
+                    leader = await run.cluster.wait_leader()
+                    if run.cluster.leadership(leader).shards:
+                        leader = await next_leader(run, self._name, random) or leader
+                    cluster.targets = [leader]
                     await wait()
-                    if run.cluster.leads(*cluster.targets):
+                    if run.cluster.leads(leader):
+                        note_turn(run, self._name, leader)
                         return True
                     await trio.lowlevel.checkpoint()
             return False

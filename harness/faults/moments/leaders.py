@@ -37,14 +37,14 @@ def has_leaders(cluster: Cluster) -> bool:
 async def watch_leaders(watch: Watch, *, task_status: trio.TaskStatus[None]) -> None:
     """Offer each node that begins to claim the lead."""
     task_status.started()
-    run, cluster = watch.run, watch.run.cluster
+    cluster = watch.run.cluster
     if watch.moment.nodes != "others":
         known = [*filter(cluster.leads, cluster.nodes), *await cluster.leaders()]
         await wait_leaders(cluster, partial(_offer_new, watch, known))
         return
     # A successor of the previous targets counts even if it was quicker than gong, but the leaders of
     # other shards do not.
-    has_shards = len(run.on_hosts_of(run.hosts)) > len(run.hosts)
+    has_shards = cluster.leadership(*cluster.nodes).shards
     known = await cluster.leaders() if has_shards else []
     await _ask_promptly(cluster, partial(_offer_new, watch, known))
 
@@ -120,7 +120,8 @@ async def _ask_senders(
             with trio.move_on_at(all_due):
                 await until(lambda: bool(senders))
             await trio.sleep(beat_s / 10)  # a message may precede the change of the node's status
-            asked = senders | ({*known} - {cluster.leader})
+            current = {claim.node for claim in cluster.known_leaders.current.values()}
+            asked = senders | ({*known} - current)
             senders.clear()
             if trio.current_time() >= all_due:
                 asked, all_due = {*cluster.nodes}, trio.current_time() + _ASK_ALL_BEATS * beat_s

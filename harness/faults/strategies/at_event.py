@@ -152,7 +152,8 @@ class Hold(Strategy):
             await cluster.undo()
             await cluster.sleep(2 * _MOMENT_S)
             with trio.move_on_after(_FAILOVER_S / 2):
-                await cluster.events.wait_leaders(lambda leaders: len(leaders) == 1)
+                shards = max(1, len(cluster.leadership(*cluster.nodes).shards))
+                await cluster.events.wait_leaders(lambda leaders: 0 < len(leaders) <= shards)
             cluster.event = None  # an explanation should name the late message instead
             await isolate(cluster, random)
             self._isolated = cluster.targets

@@ -1,8 +1,8 @@
 """The phases of a run with an adapter: start its nodes, run the workload and the final reads."""
 
 import time
-from collections.abc import Awaitable, Callable, Sequence
-from contextlib import AbstractAsyncContextManager
+from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
+from contextlib import asynccontextmanager
 from dataclasses import replace
 from functools import partial
 from typing import Final
@@ -20,7 +20,7 @@ from gong.harness.planning.options import RunOptions
 from gong.harness.run.checks.final_reads import Extent, losses_in, may_have_losses
 from gong.harness.run.observations import DRAINING, Quiet
 from gong.harness.run.phases import half_open
-from gong.harness.run.phases.leaders import recording_leaders
+from gong.harness.run.phases.leaders import record_shards, recording_leaders
 from gong.harness.run.phases.loading import Loading
 from gong.harness.run.phases.maintenance import maintaining
 from gong.harness.run.phases.quiet import patience_for, results_of, wait_quiet
@@ -113,9 +113,12 @@ class AdapterRun(Loading):
     def _program(self) -> str:
         return self.cluster.program
 
-    def watched(self) -> AbstractAsyncContextManager[None]:
-        """Record the changes of leader during the block."""
-        return recording_leaders(self.cluster, self._context)
+    @asynccontextmanager
+    async def watched(self) -> AsyncIterator[None]:
+        """Record the changes of leader during the block, and then the shards of its keys."""
+        async with recording_leaders(self.cluster, self._context):
+            yield
+        await record_shards(self.cluster, self._context)
 
     async def wait_ready(self) -> str | None:
         """Prepare the workload of the run. Return the reason if that fails."""

@@ -1,16 +1,24 @@
-"""Record in the history which node of an adapter's cluster leads."""
+"""Record in the history which nodes of an adapter's cluster lead, and which shard has each key."""
 
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
+from inspect import iscoroutinefunction
 from typing import Final
 
 import trio
 
+from gong.harness.cluster.calling import ask
+from gong.harness.cluster.interface import System
+from gong.harness.cluster.leaders import Claim, is_shard_name
 from gong.harness.cluster.nodes import SystemCluster
 from gong.harness.cluster.polling import polling
+from gong.harness.cluster.run_keys import keys_of
 from gong.harness.concurrency.waiting import move_on_when, until
 from gong.harness.run.system_under_test import RunContext
-from gong.harness.timeline.bands import NO_LEADERS
+from gong.harness.timeline.bands import KEY_SHARDS, NO_LEADERS
+from gong.harness.timeline.shards import in_order
+from gong.harness.timeline.successes import column_of
+from gong.harness.user_code import with_place
 
 _PAUSE_S: Final = 0.1
 _VARIED_PAUSE_S: Final = 0.3
@@ -27,6 +35,7 @@ async def recording_leaders(cluster: SystemCluster, context: RunContext) -> Asyn
     async with trio.open_nursery() as watching:
         if cluster.system.implements("leads"):
             watching.start_soon(_record, cluster, context)
+            watching.start_soon(_note_first_fault, cluster, context)
             watching.start_soon(
                 _ask, cluster, _VARIED_PAUSE_S if context.options.vary else _PAUSE_S
             )
@@ -37,33 +46,90 @@ async def recording_leaders(cluster: SystemCluster, context: RunContext) -> Asyn
         context.recorder.annotate("nemesis", NO_LEADERS)
 
 
+async def record_shards(cluster: SystemCluster, context: RunContext) -> None:
+    """Record the shard of each key, if the adapter implements `shard_of`.
+
+    No verdict needs the shards, so a failure is only a warning.
+    """
+    system = cluster.system
+    if not system.implements("shard_of"):
+        return
+    history = await trio.to_thread.run_sync(context.history)
+    known = [*dict.fromkeys(k for k in column_of(history, "key") if isinstance(k, str | int))]
+    unique = keys_of(system, cluster.places[0])
+    try:
+        with trio.fail_after(system.start_timeout_s):
+            shards = await _shards_of(system, [unique.key(k) if unique else k for k in known])
+    except trio.TooSlowError:
+        problem = f"took more than {system.start_timeout_s:.0f} s for {len(known):,} keys"
+    except Exception as error:
+        problem = f"raised {with_place(error, system.shard_of)}"
+    else:
+        wrong = [shard for shard in shards if not is_shard_name(shard)]
+        problem = f"returned {wrong[0]!r:.100} instead of a string or an integer" if wrong else ""
+    if problem:
+        warning = (
+            f"the figures are for the whole system, because the adapter's shard_of() {problem}"
+        )
+        context.observed.warnings.append(warning)
+        return
+    keys_by_shard: dict[str, list[object]] = {name: [] for name in in_order({*map(str, shards)})}
+    for key, shard in zip(known, shards, strict=True):
+        keys_by_shard[str(shard)].append(key)
+    context.recorder.annotate("nemesis", KEY_SHARDS, keys_by_shard)
+
+
+async def _shards_of(system: System, keys: list[object]) -> list[object]:
+    if iscoroutinefunction(system.shard_of):
+        return [await ask(system.shard_of, key) for key in keys]
+    # There may be thousands of keys, so they share one call in a thread.
+    shards: list[object] = await ask(lambda: [system.shard_of(key) for key in keys])
+    return shards
+
+
+async def _note_first_fault(cluster: SystemCluster, context: RunContext) -> None:
+    """Any fault may leave a stale leader, including those that do not act through the cluster."""
+    await until(lambda: bool(context.observed.fault_stats.faults))
+    cluster.known_leaders.stop_counting()
+
+
 async def _record(cluster: SystemCluster, context: RunContext) -> None:
     """Record each new leader, whichever task has asked for it."""
-    known = None
+    known = cluster.known_leaders
+    # A node that leads again after a crash has a new claim, because the crash ended its lead.
+    recorded: dict[str, Claim] = {}
+    current: dict[str, Claim] = {}
 
     def has_changed() -> bool:
-        return cluster.leader != known
+        return known.current != current
 
     while True:
         await until(has_changed)
-        # A node that leads again after a crash is recorded again, because the crash ended its lead.
-        if (known := cluster.leader) is None:
-            continue
-        named = cluster.named(known)
-        context.progress.leader = str(named["node"])
-        context.recorder.annotate("nemesis", "leader", dict(named))
+        if not recorded.keys() <= {*known.shards}:  # gong has numbered the shards anew
+            context.recorder.annotate("nemesis", NO_LEADERS)
+            recorded.clear()
+        current = known.current
+        for shard in in_order(current):
+            if recorded.get(shard) != current[shard]:
+                recorded[shard] = current[shard]
+                details = {"shard": shard} if shard else {}
+                named = cluster.named(current[shard].node)
+                context.recorder.annotate("nemesis", "leader", {**named, **details})
+        nodes = sorted({claim.node for claim in current.values()})
+        context.progress.leader = ", ".join(str(cluster.named(node)["node"]) for node in nodes)
 
 
 async def _ask(cluster: SystemCluster, pause_s: float) -> None:
-    """Ask for the leader while there is none, and after each sign of a change."""
+    """Ask for the leader while a shard has none, and after each sign of a change."""
+    known = cluster.known_leaders
     with polling(cluster.logs, pause_s / 2, share=0, quiet_s=_QUIET_PAUSES * pause_s) as pauses:
         await cluster.leaders()
         while True:
             await until(lambda: cluster.has_leaders or cluster.leader is not None)
-            with move_on_when(lambda: cluster.leader is None):
+            with move_on_when(lambda: not known.is_complete):
                 await pauses.pause()
             # The servers need a moment to react, and a fault that waits for them asks by itself.
             sign_at = trio.current_time()
-            await trio.sleep(pause_s if cluster.leader is None else pause_s / 2)
+            await trio.sleep(pause_s / 2 if known.is_complete else pause_s)
             if cluster.asked_at <= sign_at:
                 await cluster.leaders()

@@ -1,0 +1,45 @@
+"""Format the summary of each shard as a row, for the report and for the terminal."""
+
+from collections.abc import Mapping
+from math import inf
+from typing import Final
+
+from gong.harness.formatting.plurals import count_of
+from gong.harness.formatting.text import name_text
+from gong.harness.timeline.shard_summaries import ShardSummary
+
+_LEADERS_SHOWN: Final = 8
+
+
+def shard_rows(shards: Mapping[str, ShardSummary]) -> list[dict[str, str]]:
+    """Return the cells of each shard by their headings. A cell is empty if nothing is known."""
+    return [
+        {
+            "shard": name_text(name),
+            "leaders": _leaders(each),
+            "recovery": _recovery(each),
+            "longest outage": ", ".join(
+                f"{kind} {seconds:.1f} s" for kind, seconds in each.longest_unavailable_s.items()
+            ),
+        }
+        for name, each in shards.items()
+    ]
+
+
+def _leaders(shard: ShardSummary) -> str:
+    names = ", then ".join(map(name_text, shard.leaders[:_LEADERS_SHOWN]))
+    more = len(shard.leaders) - _LEADERS_SHOWN
+    return f"{names} and {more:,} more" if more > 0 else names
+
+
+def _recovery(shard: ShardSummary) -> str:
+    if (slowest_s := shard.slowest_recovery_s) is None:
+        return ""
+    faults = count_of(len(shard.recoveries), "fault")
+    if slowest_s == inf:
+        last = next(each for each in shard.recoveries if None in each.recovery_s.values())
+        fault = f"{name_text(last.fault)} at {last.start_s:.1f} s"
+        return f"had not recovered from {fault} when the load ended"
+    if slowest_s == 0:
+        return f"had no outage in {faults}"
+    return f"recovered from {faults} within {slowest_s:.1f} s"

@@ -1,0 +1,88 @@
+"""Summarize the leaders and the recoveries of each shard, for the result of a run and its report."""
+
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass
+from math import inf
+
+from gong.harness.timeline.bands import Leader, node_number
+from gong.harness.timeline.faults import Fault
+from gong.harness.timeline.figures import Figures
+from gong.harness.timeline.shards import in_order, victims_of
+from gong.history import History
+from gong.history.analysis import NS_PER_S
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class ShardRecovery:
+    """How a shard recovered from a fault that hit its leader, or that began an outage there."""
+
+    fault: str
+    start_s: float
+    """When the fault started, in seconds since the first request."""
+    recovery_s: Mapping[str, float | None]
+    """For "reads" and "writes", the time until the end of the outage. It is None if the load ended
+    first. A kind is missing if none of its requests met the fault."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class ShardSummary:
+    """What is known about one shard. Without the shards of the keys, that is only its leaders."""
+
+    leaders: Sequence[str]
+    """The nodes that led it, in order."""
+    recoveries: Sequence[ShardRecovery]
+    longest_unavailable_s: Mapping[str, float]
+    """The longest outage of its "reads" and of its "writes"."""
+
+    @property
+    def slowest_recovery_s(self) -> float | None:
+        """The longest of the `recoveries`. It is infinite if one had no end."""
+        times = [s for each in self.recoveries for s in each.recovery_s.values()]
+        return max((inf if s is None else s for s in times), default=None)
+
+
+def shard_summaries(figures: Figures) -> dict[str, ShardSummary]:
+    """Return a summary of each shard, or nothing if the history does not have several."""
+    leaders: dict[str, list[Leader]] = {}
+    for leader in figures.timeline.leaders:
+        leaders.setdefault(leader.shard, []).append(leader)
+    if len(leaders) < 2:
+        leaders.clear()
+    return {
+        shard: ShardSummary(
+            leaders=_without_repeats([each.name for each in leaders.get(shard, ())]),
+            recoveries=[*_recoveries(figures, shard, leaders.get(shard, ()))],
+            longest_unavailable_s={
+                kind: round(each.outages.longest_s, 3)
+                for kind, each in figures.by_shard.get(shard, {}).items()
+            },
+        )
+        for shard in in_order({*leaders, *figures.by_shard})
+    }
+
+
+def _without_repeats(names: Sequence[str]) -> list[str]:
+    return [name for place, name in enumerate(names) if not place or name != names[place - 1]]
+
+
+def _recoveries(figures: Figures, shard: str, leaders: Sequence[Leader]) -> Iterator[ShardRecovery]:
+    kinds, history = figures.by_shard.get(shard, {}), figures.timeline.history
+    for number, fault in enumerate(figures.timeline.faults):
+        times = {
+            kind: each.recoveries_s[number]
+            for kind, each in kinds.items()
+            if each.met_requests[number]
+        }
+        has_outage = any(s != 0 for s in times.values())
+        if has_outage or (times and _hits_leader(fault, leaders, history)):
+            yield ShardRecovery(
+                fault=fault.name,
+                start_s=round((fault.start - figures.load.start) / NS_PER_S, 3),
+                recovery_s={kind: s and round(s, 3) for kind, s in times.items()},
+            )
+
+
+def _hits_leader(fault: Fault, leaders: Sequence[Leader], history: History) -> bool:
+    leader = next((each for each in reversed(leaders) if each.time <= fault.start), None)
+    victims = map(node_number, victims_of(fault, history))
+    return leader is not None and node_number(leader.name) in victims

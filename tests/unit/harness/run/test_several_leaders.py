@@ -1,0 +1,146 @@
+"""Whole runs against sharded clusters in memory, compared with what has really happened there."""
+
+import time
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+import trio
+
+from gong.harness.planning.options import RunOptions
+from gong.harness.report.run import write_run_report
+from gong.harness.run.display import summary
+from gong.harness.run.observations import Progress
+from gong.harness.run.result import RunResult
+from gong.harness.run.runner import run_cluster
+from gong.harness.run.stored.directory import RunDirectory
+from gong.harness.run.verdicts import judge
+from gong.harness.timeline.shards import shards_of
+from gong.history import load
+from tests.support.harness.prepared import prepared
+from tests.support.harness.sharded_cluster import Sharded, Truth, WithShardOf
+
+pytestmark = pytest.mark.slow
+PAIRS = ((1, 3), (2, 4))
+
+
+@pytest.fixture
+def run(tmp_path, monkeypatch, autojump_clock):
+    """Everything uses the fake clock, which would jump to the next timeout while a thread works."""
+
+    async def run_sync(function, *arguments, **_):
+        await trio.lowlevel.checkpoint()
+        return function(*arguments)
+
+    monkeypatch.setattr(trio.to_thread, "run_sync", run_sync)
+    monkeypatch.setattr(time, "monotonic_ns", lambda: round(autojump_clock.current_time() * 1e9))
+
+    async def run(system, **given):
+        shards = len(system.truth.replicas)
+        defaults = {
+            "nemesis": ("kill-leader",),
+            "nemesis_interval_s": 7,
+            "time_limit_s": 7 * shards + 10 * len(system.truth.without_failover) + 4,
+            "rate": 10 * shards,
+        }
+        options = RunOptions(
+            **defaults | given,
+            replicas=system.truth.nodes,
+            clients=3,
+            keys=shards,
+            seed=1,
+            out=tmp_path,
+        )
+        directory, planned = RunDirectory.create(options, model="kv"), prepared(options, system)
+        return judge(planned, directory, await run_cluster(planned, directory, Progress()))
+
+    return run
+
+
+@pytest.mark.parametrize("seed", range(12))
+async def test_the_verdict_and_the_figures_of_each_shard_are_true(run, seed):
+    truth = Truth.draw(seed)
+    system, shards = truth.system(), range(len(truth.replicas))
+    result = await run(system)
+
+    assert {shard for lost in system.lost for shard in lost} == {*shards}, "kills rotate"
+    assert result.outcome == ("undecided" if truth.without_failover else "passed"), result.reason
+    assert ("no new leader" in (result.reason or "")) == bool(truth.without_failover)
+    failed_over = [truth.without_failover.isdisjoint(lost) for lost in system.lost]
+    assert [kill.new_leader_s is not None for kill in result.kills] == failed_over
+    assert result.leader_changes == sum(len(leaders) - 1 for leaders in system.terms)
+    assert any("whole system" in note for note in result.notes) != truth.has_shard_of
+
+    terms = [[f"n{node}" for node in leaders] for leaders in system.terms]
+    if truth.names_shards:
+        assert [result.shards[str(shard)].leaders for shard in shards] == terms
+    else:
+        assert sorted(filter(None, (s.leaders for s in result.shards.values()))) == sorted(terms)
+
+    for shard in shards if truth.has_shard_of else ():
+        recoveries = result.shards[str(shard)].recoveries
+        assert len(recoveries) <= sum(shard in lost for lost in system.lost)
+        seconds = recoveries[0].recovery_s["writes"]
+        if shard in truth.without_failover:
+            assert seconds is None or seconds > 9
+        else:
+            assert truth.election_s <= seconds < truth.election_s + 2
+
+
+async def test_a_node_that_leads_already_is_a_successor_only_if_it_names_its_shards(run):
+    truth = Truth(replicas=((1, 2), (2, 3), (3, 1)), names_shards=False)
+    result = await run(truth.system(), time_limit_s=9)
+    assert result.outcome == "undecided"
+    assert "`leads` must return the shards" in result.reason
+    result = await run(replace(truth, names_shards=True).system(), time_limit_s=9)
+    assert result.outcome == "passed"
+
+
+async def test_a_pass_names_the_shards_that_no_kill_has_hit(run):
+    system = Truth(replicas=PAIRS, names_shards=True).system()
+    result = await run(system, time_limit_s=9)
+    [[hit]] = system.lost
+    assert result.outcome == "passed"
+    assert f"kill-leader on shard {1 - hit}" in [each.untested for each in result.findings]
+
+
+@pytest.mark.parametrize("is_search", [False, True])
+async def test_only_a_search_kills_two_leaders_at_once(run, is_search):
+    system = Truth(replicas=PAIRS, names_shards=True).system()
+    result = await run(system, vary=is_search, time_limit_s=50, rate=4)
+    assert result.outcome == "passed", result.reason
+    assert system.most_leaders_down == (2 if is_search else 1)
+
+
+async def test_the_node_that_leads_most_shards_is_killed_first(run):
+    system = Truth(replicas=((1, 2), (3, 1), (3, 2), (2, 1)), names_shards=True).system()
+    await run(system, time_limit_s=9, rate=4)
+    assert system.lost == [[1, 2]]
+
+
+async def test_the_summary_the_json_and_the_page_have_a_row_for_each_shard(run):
+    system = WithShardOf(Truth(replicas=PAIRS, names_shards=True))
+    result = await run(system)
+    assert RunResult.of(result.as_json()).shards.keys() == {"0", "1"}
+    text = " ".join(summary(result, is_verbose=False).split())
+    assert "shard 0 led by n1, then n3; recovered from 1 fault within 2." in text
+    assert "shard 1 led by n2, then n4; recovered from 1 fault within 2." in text
+
+    directory = RunDirectory(Path(result.run))
+    history = load(directory.history)
+    assert shards_of(history) == [str(system.place(each.key)) for each in history.operations]
+    directory.write_result(result)
+    page = write_run_report(directory.path).read_text()
+    assert "<td>1<td>n2, then n4<td>recovered from 1 fault within 2." in page
+    assert "key-shards" not in page
+
+
+@pytest.mark.parametrize(
+    ("shard_of", "problem"),
+    [(lambda _, key: key.number, "raised AttributeError"), (lambda *_: None, "returned None")],
+)
+async def test_a_broken_shard_of_is_a_warning(run, shard_of, problem):
+    broken = type("Broken", (Sharded,), {"shard_of": shard_of})
+    result = await run(broken(Truth(replicas=PAIRS, names_shards=True)), time_limit_s=9, rate=4)
+    assert result.outcome == "passed"
+    assert any(f"shard_of() {problem}" in warning for warning in result.warnings)
