@@ -73,7 +73,8 @@ def _recoveries(figures: Figures, shard: str, leaders: Sequence[Leader]) -> Iter
             for kind, each in kinds.items()
             if each.met_requests[number]
         }
-        has_outage = any(s != 0 for s in times.values())
+        # A shorter time is the rest of an outage that an earlier fault began.
+        has_outage = any(s is None or s > figures.threshold_s for s in times.values())
         if has_outage or (times and _hits_leader(fault, leaders, history)):
             yield ShardRecovery(
                 fault=fault.name,

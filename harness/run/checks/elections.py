@@ -38,7 +38,9 @@ def _election_s(
     later = (each for each in timeline.leaders if each.time > killed and each.shard == shard)
     crashes = (each for each in timeline.faults if each.is_crash and each.start >= killed)
     successor, crash = next(later, None), next(crashes, None)
-    if successor is None or crash is None or node_number(successor.name) == before.get(shard):
+    if successor is None or crash is None or shard not in before:
+        return None
+    if node_number(successor.name) == before[shard]:
         return None
     # A write ends the fault at once, so gong may ask for the leader only afterwards. With several
     # leaders, the write may be that of another shard.

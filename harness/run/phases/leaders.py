@@ -18,7 +18,7 @@ from gong.harness.run.system_under_test import RunContext
 from gong.harness.timeline.bands import KEY_SHARDS, NO_LEADERS
 from gong.harness.timeline.shards import in_order
 from gong.harness.timeline.successes import column_of
-from gong.harness.user_code import with_place
+from gong.harness.user_code import raised_by
 
 _PAUSE_S: Final = 0.1
 _VARIED_PAUSE_S: Final = 0.3
@@ -63,7 +63,7 @@ async def record_shards(cluster: SystemCluster, context: RunContext) -> None:
     except trio.TooSlowError:
         problem = f"took more than {system.start_timeout_s:.0f} s for {len(known):,} keys"
     except Exception as error:
-        problem = f"raised {with_place(error, system.shard_of)}"
+        problem = f"raised {raised_by(system.shard_of, error)}"
     else:
         wrong = [shard for shard in shards if not is_shard_name(shard)]
         problem = f"returned {wrong[0]!r:.100} instead of a string or an integer" if wrong else ""

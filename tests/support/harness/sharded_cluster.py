@@ -53,7 +53,7 @@ class Truth:
 
 class Client:
     def __init__(self, system):
-        self.system = system
+        self.system, self.served_by = system, None
 
     async def get(self, key):
         await self._respond(key)
@@ -68,7 +68,9 @@ class Client:
 
     async def _respond(self, key):
         await trio.sleep(0.01)
-        if self.system.leader_of(self.system.place(key)) is None:
+        leader = self.system.leader_of(self.system.place(key))
+        self.served_by = leader and f"n{leader}"
+        if leader is None:
             raise NoLeader
 
 

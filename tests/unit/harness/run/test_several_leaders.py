@@ -6,6 +6,7 @@ from pathlib import Path
 
 import pytest
 import trio
+from trio.testing import MockClock
 
 from gong.harness.planning.options import RunOptions
 from gong.harness.report.run import write_run_report
@@ -25,7 +26,7 @@ PAIRS = ((1, 3), (2, 4))
 
 
 @pytest.fixture
-def run(tmp_path, monkeypatch, autojump_clock):
+def run(tmp_path, monkeypatch):
     """Everything uses the fake clock, which would jump to the next timeout while a thread works."""
 
     async def run_sync(function, *arguments, **_):
@@ -33,9 +34,8 @@ def run(tmp_path, monkeypatch, autojump_clock):
         return function(*arguments)
 
     monkeypatch.setattr(trio.to_thread, "run_sync", run_sync)
-    monkeypatch.setattr(time, "monotonic_ns", lambda: round(autojump_clock.current_time() * 1e9))
 
-    async def run(system, **given):
+    def run(system, **given):
         shards = len(system.truth.replicas)
         defaults = {
             "nemesis": ("kill-leader",),
@@ -52,16 +52,19 @@ def run(tmp_path, monkeypatch, autojump_clock):
             out=tmp_path,
         )
         directory, planned = RunDirectory.create(options, model="kv"), prepared(options, system)
-        return judge(planned, directory, await run_cluster(planned, directory, Progress()))
+        clock = MockClock(autojump_threshold=0)
+        monkeypatch.setattr(time, "monotonic_ns", lambda: round(clock.current_time() * 1e9))
+        observed = trio.run(run_cluster, planned, directory, Progress(), clock=clock)
+        return judge(planned, directory, observed)
 
     return run
 
 
 @pytest.mark.parametrize("seed", range(12))
-async def test_the_verdict_and_the_figures_of_each_shard_are_true(run, seed):
+def test_the_verdict_and_the_figures_of_each_shard_are_true(run, seed):
     truth = Truth.draw(seed)
     system, shards = truth.system(), range(len(truth.replicas))
-    result = await run(system)
+    result = run(system)
 
     assert {shard for lost in system.lost for shard in lost} == {*shards}, "kills rotate"
     assert result.outcome == ("undecided" if truth.without_failover else "passed"), result.reason
@@ -87,40 +90,40 @@ async def test_the_verdict_and_the_figures_of_each_shard_are_true(run, seed):
             assert truth.election_s <= seconds < truth.election_s + 2
 
 
-async def test_a_node_that_leads_already_is_a_successor_only_if_it_names_its_shards(run):
+def test_a_node_that_leads_already_is_a_successor_only_if_it_names_its_shards(run):
     truth = Truth(replicas=((1, 2), (2, 3), (3, 1)), names_shards=False)
-    result = await run(truth.system(), time_limit_s=9)
+    result = run(truth.system(), time_limit_s=9)
     assert result.outcome == "undecided"
     assert "`leads` must return the shards" in result.reason
-    result = await run(replace(truth, names_shards=True).system(), time_limit_s=9)
+    result = run(replace(truth, names_shards=True).system(), time_limit_s=9)
     assert result.outcome == "passed"
 
 
-async def test_a_pass_names_the_shards_that_no_kill_has_hit(run):
+def test_a_pass_names_the_shards_that_no_kill_has_hit(run):
     system = Truth(replicas=PAIRS, names_shards=True).system()
-    result = await run(system, time_limit_s=9)
+    result = run(system, time_limit_s=9)
     [[hit]] = system.lost
     assert result.outcome == "passed"
     assert f"kill-leader on shard {1 - hit}" in [each.untested for each in result.findings]
 
 
 @pytest.mark.parametrize("is_search", [False, True])
-async def test_only_a_search_kills_two_leaders_at_once(run, is_search):
+def test_only_a_search_kills_two_leaders_at_once(run, is_search):
     system = Truth(replicas=PAIRS, names_shards=True).system()
-    result = await run(system, vary=is_search, time_limit_s=50, rate=4)
+    result = run(system, vary=is_search, time_limit_s=50, rate=4)
     assert result.outcome == "passed", result.reason
     assert system.most_leaders_down == (2 if is_search else 1)
 
 
-async def test_the_node_that_leads_most_shards_is_killed_first(run):
+def test_the_node_that_leads_most_shards_is_killed_first(run):
     system = Truth(replicas=((1, 2), (3, 1), (3, 2), (2, 1)), names_shards=True).system()
-    await run(system, time_limit_s=9, rate=4)
+    run(system, time_limit_s=9, rate=4)
     assert system.lost == [[1, 2]]
 
 
-async def test_the_summary_the_json_and_the_page_have_a_row_for_each_shard(run):
+def test_the_summary_the_json_and_the_page_have_a_row_for_each_shard(run):
     system = WithShardOf(Truth(replicas=PAIRS, names_shards=True))
-    result = await run(system)
+    result = run(system, time_limit_s=14)
     assert RunResult.of(result.as_json()).shards.keys() == {"0", "1"}
     text = " ".join(summary(result, is_verbose=False).split())
     assert "shard 0 led by n1, then n3; recovered from 1 fault within 2." in text
@@ -139,8 +142,8 @@ async def test_the_summary_the_json_and_the_page_have_a_row_for_each_shard(run):
     ("shard_of", "problem"),
     [(lambda _, key: key.number, "raised AttributeError"), (lambda *_: None, "returned None")],
 )
-async def test_a_broken_shard_of_is_a_warning(run, shard_of, problem):
+def test_a_broken_shard_of_is_a_warning(run, shard_of, problem):
     broken = type("Broken", (Sharded,), {"shard_of": shard_of})
-    result = await run(broken(Truth(replicas=PAIRS, names_shards=True)), time_limit_s=9, rate=4)
+    result = run(broken(Truth(replicas=PAIRS, names_shards=True)), time_limit_s=9, rate=4)
     assert result.outcome == "passed"
     assert any(f"shard_of() {problem}" in warning for warning in result.warnings)
