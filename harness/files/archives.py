@@ -19,6 +19,7 @@ _TYPES: Final = {
 }
 _MODES: Final = {kind: mode for mode, kind in _TYPES.items()}
 _BLOCK_BYTES: Final = 1 << 20
+ROOT: Final = "."
 
 
 class Member(NamedTuple):
@@ -34,12 +35,15 @@ class Member(NamedTuple):
 
 
 def pack(directory: Path, archive: Path) -> None:
-    """Store what is in a directory. Hard links become copies. Raises OSError."""
+    """Store a directory, whose own path is `ROOT`. Hard links become copies. Raises OSError."""
     with (
         archive.open("wb", _BLOCK_BYTES) as output,
         tarfile.TarFile(fileobj=output, mode="w", copybufsize=_BLOCK_BYTES) as tar,
     ):
-        waiting = sorted(directory.iterdir())
+        # A plain directory is left out, so that the one for the copy keeps its own mode.
+        status = directory.lstat()
+        is_plain = (stat.S_IMODE(status.st_mode), status.st_uid) == (0o755, os.geteuid())
+        waiting = sorted(directory.iterdir()) if is_plain else [directory]
         for path in waiting:  # the list grows by the entries of each directory
             status, header = path.lstat(), tarfile.TarInfo(str(path.relative_to(directory)))
             if (kind := _TYPES.get(stat.S_IFMT(status.st_mode))) is None:
@@ -76,7 +80,7 @@ def unpack(archive: Path, directory: Path) -> None:
         if stat.S_ISLNK(member.mode):
             path.symlink_to(member.target)
         elif stat.S_ISDIR(member.mode):
-            path.mkdir(0o700)
+            path.mkdir(0o700, exist_ok=member.path == ROOT)
             modes[path] = member.mode
         else:
             _create_private_file(path, member.data)

@@ -242,10 +242,14 @@ class Volume:
 
     def load(self, archive: Path) -> None:
         """Fill an empty volume with durable files, without a request of the kernel for each."""
-        from gong.harness.files.archives import members_of  # noqa: PLC0415 - few disks need it
+        from gong.harness.files.archives import ROOT, members_of  # noqa: PLC0415 - few disks need it
 
         inodes = {"": self.root}
         for member in members_of(archive):
+            if member.path == ROOT:
+                root = self.root
+                root.mode, root.owner, root.group = member.mode, member.owner, member.group
+                continue
             inode = inodes[member.path] = self.new(member.mode, member.owner, member.group)
             inode.target = member.target
             if member.data:

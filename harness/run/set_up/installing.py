@@ -1,7 +1,7 @@
 """Execute an adapter's `init_data_command` once, and keep its files in the cache.
 
 The command runs under the supervisor with a fixed seed, so an empty cache is filled with the same
-bytes again. An entry counts only while every file that the command has used is unchanged.
+bytes again, unless a thread has spun and had to be preempted. An entry counts only while every file that the command has used is unchanged.
 """
 
 import os
@@ -31,6 +31,7 @@ _START_TIME, _LIMIT_S = "23:50:00", 600
 class _Description(msgspec.Struct, frozen=True):
     used: UsedFiles
     state: str
+    is_repeatable: bool
 
 
 class _NotReusable(Exception):
@@ -51,10 +52,17 @@ def supply_initial_data(
         installation = _Installation(command, variables, day, min(timeout_s, _LIMIT_S))
         archive = initial_data.archive_of(command, directory)
         try:
-            supplied.append(_load_or_produce(installation, run, archive, notes))
+            description = _load_or_produce(installation, run, archive, notes)
         except _NotReusable as why:
             archive.unlink()
             notes.append(f"Each run repeats init_data_command, because {why}.")
+            continue
+        supplied.append(description.used)
+        if runner and not description.is_repeatable:
+            notes.append(
+                "The result of init_data_command depends on real time, so a replay is identical only "
+                "while gong's cache has these files."
+            )
     return supplied
 
 
@@ -67,8 +75,11 @@ class _Installation:
     day: date
     timeout_s: float
 
-    def produce(self, archive: Path) -> UsedFiles:
-        """Execute the command, and write the archive. Raises _NotReusable."""
+    def produce(self, archive: Path) -> tuple[UsedFiles, bool]:
+        """Execute the command, and write the archive. Raises _NotReusable.
+
+        Return the files that the command has used, and whether it would give the same result again.
+        """
         with cache.scratch_directory() as scratch, unnamed_file() as output:
             (inside := scratch / "run").mkdir()
             inside.chmod(0o755)  # the command may become another user
@@ -92,44 +103,43 @@ class _Installation:
             report = supervisor.read_report(scratch / "report")
             if report is None or report.status:
                 raise _NotReusable((report and report.problem) or "it has failed in virtual time")
-            if report.preempted:
-                raise _NotReusable("its result depends on real time")
             try:
                 archives.pack(inside / "data", archive)
             except OSError as error:
                 raise _NotReusable(f"gong cannot store its files: {error}") from error
             programs = [each for each in report.programs if scratch.name not in each]
-            return read_used_files(scratch / "used", programs, skips_containers=False)
+            used = read_used_files(scratch / "used", programs, skips_containers=False)
+            return used, not report.preempted
 
 
 def _load_or_produce(
     installation: _Installation, run: PreparedRun, archive: Path, notes: list[str]
-) -> UsedFiles:
+) -> _Description:
     out, secrets = run.options.out.resolve(), sorted(run.secrets.values)
     entry = cache.Entry(ascii((installation, os.getegid(), secrets)).encode())
     archive.touch(0o600)
     with archive.open("rb") as file:
-        if used := _load(entry, file.fileno(), out):
-            return used
+        if description := _load(entry, file.fileno(), out):
+            return description
         with cache.taking_turns():  # the workers of a search all get here at once
-            if used := _load(entry, file.fileno(), out):
-                return used
+            if description := _load(entry, file.fileno(), out):
+                return description
             began_ns = time.time_ns()
-            used = installation.produce(archive)
+            used, is_repeatable = installation.produce(archive)
             state = state_of((), out, used)
             if outside := sorted(state.keys() & map(os.fsdecode, used.written)):
                 raise _NotReusable(f"it writes to {outside[0]}, which is outside its directory")
+            description = _Description(used, digest_of(state), is_repeatable)
             # The command may have read a file before the user edited it.
             if all(changed_ns < began_ns for _, changed_ns in state.values()):
-                description = msgspec.json.encode(_Description(used, digest_of(state)))
                 with cache.noting_errors("initial data", notes):
-                    entry.store(description, file.fileno())
-            return used
+                    entry.store(msgspec.json.encode(description), file.fileno())
+            return description
 
 
-def _load(entry: cache.Entry, archive: int, out: Path) -> UsedFiles | None:
+def _load(entry: cache.Entry, archive: int, out: Path) -> _Description | None:
     try:
         found = msgspec.json.decode(entry.load(archive) or b"", type=_Description)
     except msgspec.DecodeError:  # it is missing, or is from another version of gong
         return None
-    return found.used if digest_of(state_of((), out, found.used)) == found.state else None
+    return found if digest_of(state_of((), out, found.used)) == found.state else None

@@ -3,6 +3,7 @@
 import compileall
 import json
 import os
+import shlex
 import shutil
 import subprocess
 import sys
@@ -38,6 +39,13 @@ class System(gong.System):
     def client(self, node): return Client()
 """
 INSTALL = 'mkdir a; cp "$1/schema" a; ln -s a/schema link; head -c 8 /dev/urandom >random\n'
+SPINNING = """
+import threading, time
+done = []
+threading.Thread(target=lambda: (time.sleep(0.01), done.append(1))).start()
+while not done:
+    pass
+"""
 LIBRARY = 'WORD = "old"\ndef f(): return {"a", "b"}\n'
 SHORT = "--seed=1", "--rate=20", "--time-limit=1", "--clients=2"
 OWN = "--system=adapter.py", "--virtual-time", *SHORT
@@ -112,6 +120,15 @@ def test_a_run_says_when_its_nodes_compile_much_python_and_writes_no_bytecode(pr
     assert not [*project.files.rglob("library.*.pyc")]
     compileall.compile_dir(project.files, quiet=1)
     assert "bytecode" not in str(project.run(*OWN)["notes"])
+
+
+def test_the_files_of_a_command_with_a_spinning_thread_are_reused(project):
+    project.write("spin.py", SPINNING)
+    project.write("install.sh", INSTALL + f'{shlex.quote(sys.executable)} -S "$1/spin.py"')
+    first, second = project.run("--system=adapter.py", *SHORT), project.run(*OWN)
+    assert first["cached"] == second["cached"] == ["initial-data"]
+    assert words_of(first)[-1] == words_of(project.run("--system=adapter.py", *SHORT))[-1]
+    assert "depends on real time" in str(second["notes"])
 
 
 def test_what_has_other_effects_happens_in_the_run(project):

@@ -2,6 +2,8 @@
 
 import os
 
+import pytest
+
 from gong.harness.cluster.disk.volume import Volume
 from gong.harness.files.archives import pack, unpack
 
@@ -13,14 +15,16 @@ def described(top):
             path.lstat().st_uid,
             path.readlink() if path.is_symlink() else path.is_file() and path.read_bytes(),
         )
-        for path in top.rglob("*")
+        for path in (top, *top.rglob("*"))
     }
 
 
-def test_both_ways_to_unpack_restore_the_original(tmp_path):
+@pytest.mark.parametrize("mode", [0o755, 0o700, 0o750])
+def test_both_ways_to_unpack_restore_the_original(tmp_path, mode):
     original, copy, backing, exported = folders = [tmp_path / name for name in "abcd"]
     for folder in folders:
         folder.mkdir()
+        folder.chmod(mode if folder is original else 0o755)
     (deep := original / ("long" * 40) / "é").mkdir(parents=True)
     (deep / "empty").touch(0o600)
     (deep / "program").write_bytes(bytes(range(256)) * 99)
