@@ -10,6 +10,7 @@ from tests.support.harness.nodes import nodes_below
 from tests.support.harness.scripted_connections import answered
 
 NO_NODE, BAD_VERSION, NODE_EXISTS, CONNECTION_LOSS = -101, -103, -110, -4
+CREATE = 1
 
 
 def frame(body: bytes) -> bytes:
@@ -46,16 +47,24 @@ def test_a_value_is_read_or_there_is_none(monkeypatch: pytest.MonkeyPatch) -> No
 
 
 def test_a_put_creates_a_missing_znode(monkeypatch: pytest.MonkeyPatch) -> None:
-    with answered(monkeypatch, connection, HELLO + reply(1, NO_NODE) + reply(2)):
+    with answered(monkeypatch, connection, HELLO + reply(1, NO_NODE) + reply(2)) as peer:
         zookeeper.Client("server:1").put("k1", "v1")
+        assert pack("!ii", 2, CREATE) + data(b"/k1") + data(b"v1") in peer.heard()
+
+
+def test_a_put_sets_an_existing_znode_at_any_version(monkeypatch: pytest.MonkeyPatch) -> None:
+    with answered(monkeypatch, connection, HELLO + reply(1)) as peer:
+        zookeeper.Client("server:1").put("k1", "v1")
+        assert peer.heard().endswith(set_request(1, b"/k1", b"v1", -1))
 
 
 def test_a_put_overwrites_a_concurrently_created_znode(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     answers = HELLO + reply(1, NO_NODE) + reply(2, NODE_EXISTS) + reply(3)
-    with answered(monkeypatch, connection, answers):
+    with answered(monkeypatch, connection, answers) as peer:
         zookeeper.Client("server:1").put("k1", "v1")
+        assert peer.heard().endswith(set_request(3, b"/k1", b"v1", -1))
 
 
 def test_a_cas_is_retried_after_a_concurrent_write(
