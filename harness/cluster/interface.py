@@ -87,6 +87,8 @@ class Node:
     """An identifier that is unique to the run, for naming tables or queues on a shared server."""
     versions: Callable[[], str] = field(default=str, repr=False)
     """Returns the current value of `version`."""
+    addresses: Mapping[str, int] = field(default_factory=dict, repr=False, compare=False)
+    """The number of the node behind each `host:port` that gong has handed out so far."""
 
     def __post_init__(self) -> None:
         if not self.name:
@@ -121,6 +123,15 @@ class Node:
         Connections to this address pass over a link that network faults can affect.
         """
         return self.links(self, other, name)
+
+    def find(self, address: str) -> "Node | None":
+        """Return the member of `all` behind a `host:port` or a URL that a server has named, or None.
+
+        Under network faults, a client reaches a node at another address than the server's own.
+        """
+        host_and_port = address.partition("://")[2].partition("/")[0] or address
+        number = self.addresses.get(host_and_port.replace("localhost:", "127.0.0.1:"))
+        return next((node for node in self.group() if node.number == number), None)
 
 
 class System(ABC):
@@ -241,7 +252,7 @@ class System(ABC):
         on each client, and calls its `close()` method, if there is one, to dispose of it.
 
         A client that chooses its own server should have an attribute `served_by`: the `Node` that
-        received its latest request, that node's name, or None if it is unknown. Otherwise, gong
+        received its latest request, its name or address, or None if it is unknown. Otherwise, gong
         records `node` for each operation. If the server returns a revision or a log index, the method
         can pass it to `gong.set_stamp`.
         """
@@ -262,6 +273,13 @@ class System(ABC):
 
     def set_up(self, node: Node) -> Awaitable[None] | None:  # noqa: B027 - often there is nothing to do
         """Prepare the node before its first start, for example by writing files to `node.data`."""
+
+    def after_start(self, node: Node) -> Awaitable[None] | None:  # noqa: B027 - as above
+        """Finish each start of the node's server, for example by unsealing it or making it rejoin.
+
+        The server may not listen yet, so gong calls this again after an exception. The node is not
+        healthy until a call has returned. After the first start, this precedes `begin`.
+        """
 
     def begin(self, nodes: Sequence[Node]) -> Awaitable[None] | None:  # noqa: B027 - as above
         """Initialise the cluster once all nodes are first healthy, for example with a table."""

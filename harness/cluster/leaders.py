@@ -58,14 +58,14 @@ class _Shard:
 class Leaders:
     """The claims of all nodes, and the leader of each shard that follows from them."""
 
-    def __init__(self) -> None:
+    def __init__(self, *, may_be_several: bool = True) -> None:
         self._polls = 0
         self._claims: dict[tuple[int, str], Claim] = {}
         """The current claims by their nodes and shards, in the order in which they began."""
         self._silent: set[int] = set()
         """The nodes whose last answer is missing. Their claims stand."""
         self._shards: list[_Shard] = []
-        self._may_count = True
+        self._may_count = may_be_several
         self.shards: list[str] = []
         """The names of the shards that have had a leader. A single shard may have the name ""."""
         self.current: dict[str, Claim] = {}
@@ -162,6 +162,16 @@ class Leaders:
     def is_contested(self) -> bool:
         """Whether a node claims a shard that it does not have."""
         return bool(self._waiting())
+
+    @property
+    def is_numbered(self) -> bool:
+        """Whether gong has taken several leaders without names for those of different shards."""
+        return len(self._unnamed()) > 1
+
+    @property
+    def is_settled(self) -> bool:
+        """Whether every shard is known to have exactly one node that claims it."""
+        return self.is_complete and not (self.is_contested or self.is_numbered)
 
     def has_claim(self, node: int) -> bool:
         """Return whether the node claimed a shard when it last answered."""

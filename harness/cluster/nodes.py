@@ -22,6 +22,7 @@ from typing import Any, Final, TypeVar
 import trio
 
 from gong.harness.cluster import initial_data, keeper
+from gong.harness.cluster.after_start import AfterStart
 from gong.harness.cluster.calling import ask
 from gong.harness.cluster.disk.mount import Disk
 from gong.harness.cluster.hooks import HookedNetwork, HookedServer, Hooks, missing_hooks
@@ -124,14 +125,13 @@ class SystemCluster(Supervisor):
         )
         """The nodes as clients reach them, over links that faults can cut. Their `others` use these
         links too."""
-        self.known_leaders = Leaders()
-        """What the nodes have said about their lead, when gong last asked."""
-        if traffic_of(network):  # the guess from the messages of Maelstrom nodes is for one leader
-            self.known_leaders.stop_counting()
+        self.known_leaders = Leaders(may_be_several=traffic_of(network) is None)
+        """What the nodes have said about their lead. For Maelstrom nodes, gong guesses only one leader."""
         self.asked_at = -inf
         """When gong last asked for the leaders and received the answer."""
         self.defects: list[str] = []
-        """Adapter bugs that `is_healthy` or `leads` raised."""
+        """Adapter bugs that `is_healthy`, `leads` or `after_start` raised."""
+        self._after_start = AfterStart(system, nursery, self.defects)
         self.ignored_health_checks: list[str] = []
         """A warning for each container that has never passed its health check."""
         self._last_errors: dict[int, str] = {}
@@ -311,9 +311,16 @@ class SystemCluster(Supervisor):
             await self.close_stale_relays(node)
         if node in self._with_orphans and await ask(self._listens, self.places[node - 1]):
             self._end_orphans(node)  # the main process was only a wrapper around the server
+        is_running = bool(self._hooks) and not self._members[node].was_launched
         await super().launch(node)
+        if not is_running:
+            self._after_start.call_soon(self.places[node - 1])
         if isinstance(server := self._members[node].server, LocalServer):
             self._nursery.start_soon(_note_exit, server)
+
+    def _mark_down(self, node: int) -> Server:
+        self._after_start.cancel(node)
+        return super()._mark_down(node)
 
     def kill(self, node: int) -> None:
         """End all processes of the node, as a crash would. See `settle`."""
@@ -445,6 +452,8 @@ class SystemCluster(Supervisor):
 
     async def is_healthy(self, node: int) -> bool:
         """Ask the adapter whether the node is healthy, whatever gong has done to it."""
+        if node in self._after_start.pending:
+            return False
         if self._hooks and not self.system.implements("is_healthy"):
             return bool(await self._probe(self._can_connect, node))
         if self.has_finished(node):
@@ -553,6 +562,8 @@ class SystemCluster(Supervisor):
             why = await server.why_unreachable()
         if isinstance(server, LocalServer) and server.container and server.container.health_problem:
             return server.container.health_problem
+        if node in self._after_start.pending:
+            return "; ".join(filter(None, (why, self._after_start.pending[node])))
         is_probed = self.layout.is_called(node) or not self.system.implements("is_healthy")
         if not why and not self._hooks and is_probed and not self._last_errors.get(node):
             why = f"gong cannot connect to {place.address()}"
@@ -563,6 +574,8 @@ class SystemCluster(Supervisor):
         if isinstance(self.network, HookedNetwork):
             self.network.forget()  # closing a server heals its partitions
         self._restarting.cancel()
+        for node in self.nodes:
+            self._after_start.cancel(node)
         try:
             if (layout := self.layout).restarted or layout.dependencies:
                 await self._wait_launches()
@@ -600,6 +613,7 @@ async def open_system(
     network = network or Direct()
     places: list[Node] = []
     ports: dict[tuple[int, str], int] = {}
+    addresses: dict[str, int] = {}
 
     def port(number: int, name: str) -> int:
         if (number, name) not in ports:
@@ -607,13 +621,19 @@ async def open_system(
             while (free := free_ports(1, random)[0]) in used:
                 pass
             ports[number, name] = fixed_ports_of(network).get((number, name), free)
+            addresses[f"{network.host(number)}:{ports[number, name]}"] = number
             # Health checks run in this process, and may use ports that no client uses.
             if name not in system.peer_ports:
-                network.way(CLIENTS, number, ports[number, name])
+                way(CLIENTS, number, ports[number, name])
         return ports[number, name]
 
+    def way(source: int, target: int, port: int) -> str:
+        address = network.way(source, target, port)
+        addresses[address] = target
+        return address
+
     def link(source: Node, target: Node, name: str) -> str:
-        return network.way(source.number, target.number, target.port(name))
+        return way(source.number, target.number, target.port(name))
 
     def version(number: int) -> str:
         return cluster.version(number)
@@ -631,6 +651,7 @@ async def open_system(
                 run_id=run_id,
                 ports=lambda name, number=number: port(number, name),  # type: ignore[misc]
                 links=link,
+                addresses=addresses,
                 versions=partial(version, number),
                 group=lambda: places,
             )

@@ -125,6 +125,8 @@ class Session:
             node = self.made.served_by
         except Exception as error:
             raise TypeError(f"served_by raised {with_place(error)}") from error
+        if isinstance(node, str) and ":" in node:
+            node = self.node.find(node) or node
         if node is None or isinstance(node, str):
             return node or None
         if isinstance(node, Node):

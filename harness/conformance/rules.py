@@ -30,7 +30,6 @@ from gong.harness.conformance.processes import (
     written_by,
 )
 from gong.harness.errors import StartError
-from gong.harness.timeline.bands import NUMBERED_SHARD
 from gong.harness.user_code import with_place
 from gong.node.runtime.nursery import bare_errors
 
@@ -266,8 +265,7 @@ class Examination:
         for _ in range(_QUIET_LOOKS):
             found, known = await cluster.leaders(), cluster.known_leaders
             # Without names, several leaders may be those of different shards, which have replicas.
-            is_numbered = any(shard.startswith(NUMBERED_SHARD) for shard in known.shards)
-            if known.is_contested or (is_numbered and len(found) == len(cluster.nodes)):
+            if known.is_contested or (known.is_numbered and len(found) == len(cluster.nodes)):
                 names = " and ".join(f"n{node}" for node in found)
                 raise Wrong(
                     f"leads returned true for {names} at the same time, without any fault: query "

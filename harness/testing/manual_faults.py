@@ -106,7 +106,7 @@ class ManualFaults:
     async def leader(self, *, timeout_s: float = 30.0) -> int:
         """Wait until exactly one running, unpaused node claims to lead, and return its number.
 
-        A leader that has just been isolated may still be that node. If there are several shards, this
+        A leader that has just been isolated may still be that node. If `leads` names shards, this
         waits until each has exactly one leader, and returns one of those.
 
         Raises:
@@ -114,10 +114,12 @@ class ManualFaults:
         """
         if not self.cluster.system.implements("leads"):
             raise Misuse("cannot tell which node leads: the adapter must implement `leads`")
+        known = self.cluster.known_leaders
         with trio.move_on_after(timeout_s):
-            known = self.cluster.known_leaders
-            await wait_leaders(self.cluster, lambda _: known.is_complete and not known.is_contested)
-            return known.claimants[0]
+            leaders = await wait_leaders(
+                self.cluster, lambda found: len(found) == 1 or known.is_settled
+            )
+            return leaders[0]
         raise NoAnswer(f"no single node has claimed to lead within {timeout_s:g} s")
 
     @asynccontextmanager

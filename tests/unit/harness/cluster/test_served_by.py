@@ -8,6 +8,7 @@ import trio
 
 from gong.harness.adapters import System, connection, postgres, redis_sentinel
 from gong.harness.cluster.clients import Client
+from gong.harness.cluster.network.opening import open_network
 from gong.harness.cluster.nodes import open_system
 from gong.harness.testing.errors import NoAnswer
 from gong.harness.testing.recording import SharedRecording
@@ -158,3 +159,32 @@ def test_postgres_runs_transactions_on_the_primary_from_any_node(tmp_path, monke
 
 def refuse(*_):
     raise connection.Unreachable
+
+
+async def test_any_address_of_a_node_finds_it_behind_proxies(tmp_path):
+    class Redirected:
+        served_by = None
+
+        async def get(self, key):
+            self.served_by = key
+
+        async def close(self):
+            pass
+
+    system = Adapter(lambda _: Redirected())
+    async with (
+        open_network("proxies", nodes=3, random=Random()) as network,
+        open_system(system, directory=tmp_path, random=Random(), network=network) as cluster,
+    ):
+        first, own, seen = cluster.client_places[0], cluster.places[1], cluster.client_places[1]
+        assert own.address() != seen.address()
+        client = Client(system, first, Recorder(None, keep_events=True), number=0, concurrency=1)
+        for address in (
+            *(own.address(), seen.address(), own.address("admin"), cluster.places[0].way_to(own)),
+            *(f"http://{own.address()}/v1/a:b", f"localhost:{own.port()}"),
+        ):
+            assert first.find(address) is seen
+            assert (await client.perform(Request("get", address, None))).node == "n2"
+        assert first.find("db7:1") is None
+        assert (await client.perform(Request("get", "db7:1", None))).node == "db7:1"
+        await client.close()

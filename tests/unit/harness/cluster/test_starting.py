@@ -124,3 +124,58 @@ def test_an_excerpt_has_neither_earlier_launches_nor_control_characters(tmp_path
     log = tmp_path / "n1.log"
     log.write_bytes(b"old error\n\x1b[31mnew\x1b[0m\x07 error\n")
     assert excerpt(log, since=len("old error\n")) == "new error"
+
+
+class Sealed(Joining):
+    """A server serves only after it has been unsealed, which it refuses twice after each start."""
+
+    nodes, async_library = 1, "trio"
+
+    def __init__(self):
+        super().__init__()
+        self.refusals, self.is_sealed = 0, True
+
+    async def command(self, node):
+        self.refusals, self.is_sealed = 2, True
+        return ["sleep", "60"]
+
+    first_command = command
+
+    async def after_start(self, node):
+        if self.refusals:
+            self.refusals -= 1
+            raise ConnectionRefusedError
+        self.is_sealed = False
+
+
+@pytest.mark.slow
+async def test_a_hook_finishes_each_start_even_if_the_wait_for_it_was_given_up(tmp_path):
+    system = Sealed()
+    async with open_system(system, directory=tmp_path, random=Random()) as cluster:
+        await cluster.start_all()
+        assert not system.is_sealed
+        cluster.kill(1)
+        await cluster.start(1)
+        assert not system.is_sealed
+        cluster.kill(1)
+        await cluster.launch(1)
+        with trio.fail_after(30):
+            while not await cluster.is_healthy(1):  # noqa: ASYNC110
+                await trio.sleep(0.01)
+        assert not system.is_sealed
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("error", "timeout_s"), [(OSError, 1), (AttributeError, 600)])
+async def test_a_hook_that_keeps_failing_is_the_reason_for_a_failed_start(
+    tmp_path, error, timeout_s
+):
+    class Failing(Sealed):
+        start_timeout_s = timeout_s
+
+        async def after_start(self, node):
+            raise error("no key")
+
+    async with open_system(Failing(), directory=tmp_path, random=Random()) as cluster:
+        with pytest.raises(StartError, match=r"after_start\(\) raised .*no key.*test_starting.py"):
+            await cluster.start_all()
