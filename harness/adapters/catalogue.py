@@ -26,6 +26,7 @@ SYSTEMS: Final = {
     "nats": "nats",
     "postgres": "postgres",
     "redis": "redis_single",
+    "redis-cluster": "redis_cluster",
     "redis-sentinel": "redis_sentinel",
     "sqlite": "sqlite",
     "zookeeper": "zookeeper",

@@ -6,6 +6,7 @@ until the connection ends. A master that was only paused carries on when it resu
 it accepts and acknowledges writes, which it discards when it learns that it has been replaced.
 """
 
+from abc import ABC, abstractmethod
 from collections.abc import Mapping, Sequence
 from contextlib import closing
 from functools import partial
@@ -62,35 +63,47 @@ def _reply(connection: Connection) -> Any:  # noqa: ANN401 - any RESP value
             raise ConnectionError(f"invalid Redis reply: {line!r}")
 
 
-class Commands:
+class Operations(ABC):
+    """The operations of a key-value store, as commands of Redis."""
+
+    @abstractmethod
+    def _send(self, key: str, *words: str) -> Any:  # noqa: ANN401 - any RESP value
+        """Send a command about this key, and return its reply."""
+
+    def get(self, key: str) -> str | None:
+        """Return the key's value, or None if it is absent."""
+        found: str | None = self._send(key, "GET", key)
+        return found
+
+    def put(self, key: str, value: str) -> None:
+        """Set the key's value."""
+        self._send(key, "SET", key, value)
+
+    def cas(self, key: str, old: str | None, new: str) -> bool:
+        """Set the key to `new` if its value is `old`. None stands for an absent key."""
+        if old is None:
+            return self._send(key, "SET", key, new, "NX") is not None
+        return bool(self._send(key, "EVAL", _CAS, "1", key, old, new))
+
+    def delete(self, key: str) -> bool:
+        """Delete the key, and return whether it existed."""
+        return bool(self._send(key, "DEL", key))
+
+    def append(self, key: str, text: str) -> None:
+        """Add to the end of the value."""
+        self._send(key, "APPEND", key, text)
+
+
+class Commands(Operations):
     """A key-value client on one connection to a master."""
 
     def __init__(self, master: Connection, served_by: Node | None = None) -> None:
         self._master = master
         self.served_by = served_by
 
-    def get(self, key: str) -> str | None:
-        """Return the key's value, or None if it is absent."""
-        found: str | None = self.ask("GET", key)
-        return found
-
-    def put(self, key: str, value: str) -> None:
-        """Set the key's value."""
-        self.ask("SET", key, value)
-
-    def cas(self, key: str, old: str | None, new: str) -> bool:
-        """Set the key to `new` if its value is `old`. None stands for an absent key."""
-        if old is None:
-            return self.ask("SET", key, new, "NX") is not None
-        return bool(self.ask("EVAL", _CAS, "1", key, old, new))
-
-    def delete(self, key: str) -> bool:
-        """Delete the key, and return whether it existed."""
-        return bool(self.ask("DEL", key))
-
-    def append(self, key: str, text: str) -> None:
-        """Add to the end of the value."""
-        self.ask("APPEND", key, text)
+    def _send(self, key: str, *words: str) -> Any:  # noqa: ANN401 - any RESP value
+        del key
+        return self.ask(*words)
 
     def ask(self, *words: str) -> Any:  # noqa: ANN401 - any RESP value
         """Send any command to the master, and return its reply."""

@@ -15,7 +15,7 @@ from tests.support.harness.real_systems import judge
 pytestmark = pytest.mark.process
 
 AWKWARD: Final = 'it\'s a "run" #1 $HOME \\n'
-BYPASS_PROXIES: Final = ("etcd", "redis-sentinel")
+BYPASS_PROXIES: Final = ("etcd", "redis-cluster", "redis-sentinel")
 """Only their clients use the proxies, so a fault between servers must leave the run undecided."""
 
 LEFT_OUT: Final = ("mariadb", "sqlite", "redis")
