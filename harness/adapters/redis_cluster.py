@@ -6,7 +6,7 @@ the others as their replicas. Replication is asynchronous, so a failover may los
 redis-py's retries are switched off, because a write that is sent twice may take effect twice.
 """
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
 from contextlib import closing, suppress
 from functools import partial
 from typing import Any, ClassVar, Final
@@ -34,7 +34,10 @@ class Client(redis_sentinel.Operations):
         self._node = node
         self.served_by: Node | None = None
         self._cluster: Any = RedisCluster(
-            startup_nodes=[ClusterNode(each.host, each.port()) for each in (node, *node.others)],
+            startup_nodes=[
+                ClusterNode(each.host, each.port())  # type: ignore[no-untyped-call]
+                for each in (node, *node.others)
+            ],
             address_remap=self._way_to,
             dynamic_startup_nodes=False,
             require_full_coverage=False,
@@ -85,7 +88,7 @@ class System(Configurable):
     """Three masters and their replicas. It needs Redis 7 or later, or Valkey."""
 
     nodes = 2 * _SHARDS
-    peer_ports = (_BUS,)
+    peer_ports: ClassVar[Collection[str]] = (_BUS,)
     runs_remotely = False
     settings: Mapping[str, str] | None = {
         "appendonly": "yes",

@@ -57,6 +57,7 @@ async def record_shards(cluster: SystemCluster, context: RunContext) -> None:
     history = await trio.to_thread.run_sync(context.history)
     known = [*dict.fromkeys(k for k in column_of(history, "key") if isinstance(k, str | int))]
     unique = keys_of(system, cluster.places[0])
+    shards: list[object] = []
     try:
         with trio.fail_after(system.start_timeout_s):
             shards = await _shards_of(system, [unique.key(k) if unique else k for k in known])
