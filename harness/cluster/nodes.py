@@ -318,6 +318,12 @@ class SystemCluster(Supervisor):
         if isinstance(server := self._members[node].server, LocalServer):
             self._nursery.start_soon(_note_exit, server)
 
+    async def _relaunch(self, member: Member) -> None:
+        await super()._relaunch(member)
+        for node in self.places:
+            if self._members[node.number] is member and member.is_up:
+                self._after_start.call_soon(node)
+
     def _mark_down(self, node: int) -> Server:
         self._after_start.cancel(node)
         return super()._mark_down(node)

@@ -177,6 +177,12 @@ def recorded_calls(release):
     release.run("python", shutil.copy(PROJECT / "recorded_calls.py", release.folder))
 
 
+def shards(release):
+    release.gong("run --system=redis-cluster --faults=none --rate=40 --time-limit=2 --seed=1")
+    shutil.copy(release.folder / "runs/latest/history.jsonl", release.folder / "shards.jsonl")
+    shutil.rmtree(release.folder / "runs")
+
+
 def remembered_model(release):
     shutil.copy(PROJECT / "own_model.py", release.folder)
     release.variables["XDG_STATE_HOME"] = str(release.folder)
@@ -193,7 +199,7 @@ SAMPLES = {
     **{each.__name__: each for each in (run, transactions, suite, search, shrunk, containers)},
     **{
         each.__name__: each
-        for each in (client_protocol, remembered_model, facts, replicated_object)
+        for each in (client_protocol, remembered_model, facts, shards, replicated_object)
     },
 }
 
