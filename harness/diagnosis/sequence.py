@@ -5,6 +5,7 @@ from collections import Counter
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from enum import IntEnum, auto
+from itertools import accumulate
 from math import inf
 from pathlib import Path
 from typing import Any, Final, Literal
@@ -140,19 +141,33 @@ class RequestStory:
 
     def lines(self) -> list[str]:
         """Return the story for a terminal."""
+        return ["".join(parts) for parts in self._parts()]
+
+    @property
+    def shows_fault(self) -> bool:
+        """Whether one of the `lines` is a fault."""
+        return any(row.style == "fault" for row in self._outline())
+
+    def columns(self) -> list[tuple[int, ...]]:
+        """Return where the text and the response begin in each of the `lines` that may be shortened."""
+        return [tuple(accumulate(map(len, parts[:-1]))) for parts in self._parts()]
+
+    def _parts(self) -> list[tuple[str, ...]]:
+        """Return each line in one part or, if it is a call or is from a log, in three."""
         rows = self._outline()
         places = [_place(row) for row in rows]
         title = self.title
         if len(rows) < len(self.rows):
             title += f" ({len(rows)} of {count_of(len(self.rows), 'event')})"
-        lines = [f"{title}:"]
+        lines: list[tuple[str, ...]] = [(f"{title}:",)]
         tags = 2 if any(row.tag for row in rows) else 0
         for row, place in zip(rows, places, strict=True):
             head = f"{row.at_s:8.3f} s  {row.tag:<{tags}}{place:<{max(map(len, places))}}  "
             reply = f" ⇒ {self._excerpt(row.reply.text, _REPLY_MAX)}" if row.reply else ""
             room = _TEXT_MAX if row.style == "fault" else max(_WIDTH - len(head + reply), 40)
-            lines.append(head + self._excerpt(row.text, room) + reply)
-        return [*lines, *self.remarks]
+            parts = head, self._excerpt(row.text, room), reply
+            lines.append(("".join(parts),) if row.style == "fault" else parts)
+        return [*lines, *((each,) for each in self.remarks)]
 
     def _excerpt(self, text: str, length: int) -> str:
         """Shorten a text to its beginning and the surroundings of the ID."""

@@ -1,13 +1,13 @@
 """Show the progress of a run on stderr, and format its final summary."""
 
 import errno
-import re
 import shutil
 import sys
 from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import asdict, dataclass
+from itertools import starmap, zip_longest
 from math import ceil
 from textwrap import fill, indent
 from typing import Final
@@ -43,13 +43,6 @@ _KINDS_MAX: Final = 5
 _SHARDS_SHOWN: Final = 6
 _COLUMNS_MIN, _ROWS_MIN = 80, 24
 _REQUEST_MIN, _REPLY_MIN = 24, 15
-_STEP: Final = re.compile(r"  \d+\. ")
-_EVENT: Final = re.compile(r"( *[\d.]+ s  (?:[A-C ] )?\S+ (?:→ \S+|logs)  +)(.*?)( ⇒ .*)?")
-"""A call or a log line in a story. A fault is never shortened."""
-_COUNTS: Final = ("Requests of ", "Invariants checked: ")
-"""These lines of the invariants' summary support a pass, but do not explain a violation."""
-_ROUTINE: Final = ("Invariants checked: ", "gong waited ")
-"""These lines are much the same in every pass."""
 _UNTESTED: Final = "not tested"
 _REUSED: Final = {
     "migrations": "the dependencies' files with their migrations, which runs share",
@@ -211,32 +204,34 @@ def _explanation(result: RunResult, detail: _Detail) -> list[str]:
     story, texts = result.details.get("story", ()), []
     if result.counterexample:
         text = result.counterexample.explanation
-        if _shows_fault(result) and not detail.is_verbose:  # the list of faults then adds little
+        if (
+            result.layout.story_has_fault and not detail.is_verbose
+        ):  # the list of faults then adds little
             text = without_faults(text)
         texts = text.split("\n")
     if story and not detail.has_reasoning:
         texts = texts[:1]
     elif story and not detail.has_steps:
-        texts = [line for line in texts if not _STEP.match(line)]
+        steps = result.counterexample.steps if result.counterexample else []
+        endings = tuple(step["text"] for step in steps)
+        texts = [line for line in texts if not line.endswith(endings)]
     if result.cause:
         texts.insert(1, visible_lines(result.cause))
     if texts and detail.faults:
         texts = [with_fewer_faults("\n".join(texts), detail.faults)]
-    minor = _ROUTINE if result.outcome == "passed" else _COUNTS
-    texts += (each for each in result.summary if detail.is_verbose or not each.startswith(minor))
-    return [indent(each, "  ") for each in (*texts, *map(_fitted, story))]
+    omitted = () if detail.is_verbose else result.layout.routine
+    texts += (line for index, line in enumerate(result.summary) if index not in omitted)
+    rows = zip_longest(story, result.layout.story_columns, fillvalue=())
+    return [indent(each, "  ") for each in (*texts, *starmap(_fitted, rows))]
 
 
-def _shows_fault(result: RunResult) -> bool:
-    return any(" FAULT " in line for line in result.details.get("story", ()))
-
-
-def _fitted(line: str) -> str:
+def _fitted(line: str, columns: Sequence[int]) -> str:
     """On a terminal, keep an event of a story on one row. Its ID is usually at the end of the request."""
     width = max(shutil.get_terminal_size().columns, _COLUMNS_MIN) - 2
-    if len(line) <= width or not (sys.stdout.isatty() and (event := _EVENT.fullmatch(line))):
+    if len(line) <= width or not (sys.stdout.isatty() and columns):
         return line
-    head, text, reply = event.groups("")
+    text_at, reply_at = columns
+    head, text, reply = line[:text_at], line[text_at:reply_at], line[reply_at:]
     if len(reply) > (room := max(width - len(head + text), _REPLY_MIN)):
         reply = f"{reply[: room - 1]}…"
     if len(text) > (room := max(width - len(head + reply), _REQUEST_MIN)):
@@ -254,7 +249,7 @@ def _remarks(result: RunResult, detail: _Detail) -> list[str]:
         warnings = (each.message for each in result.findings_of("warning") if not each.untested)
         return [f"  warning: {visible_lines(each)}" for each in dict.fromkeys(warnings)]
     limits = {visible_lines(f.text) for f in result.findings if f.kind == FindingKind.COVERAGE}
-    if _shows_fault(result):  # the story has the logged errors that concern the request
+    if result.layout.story_has_fault:  # the story has the logged errors that concern the request
         errors = (f for f in result.findings if f.kind == FindingKind.LOGGED_ERROR)
         limits |= {visible_lines(f.text) for f in errors if f.level == "note"}
     if result.outcome == "failed":
@@ -276,7 +271,9 @@ def _ending(result: RunResult, detail: _Detail) -> Iterator[tuple[str, str]]:
     if reused := [each for each in (result.reused, *result.cached) if each]:
         yield "reused", visible("; ".join(_REUSED.get(each, each) for each in reused))
     # After a search, the story takes the place of the figures of its run.
-    has_figures = is_verbose or (detail.has_figures and not (search and _shows_fault(result)))
+    has_figures = is_verbose or (
+        detail.has_figures and not (search and result.layout.story_has_fault)
+    )
     if has_figures and (result.run is not None or not search):
         yield from _figures(result, is_verbose=is_verbose)
     elif not search:

@@ -284,6 +284,16 @@ class Searched(Struct, frozen=True, kw_only=True):
     """The kinds of run that the options have ruled out, each with the flags that are the cause."""
 
 
+class Layout(Struct, frozen=True, kw_only=True, omit_defaults=True):
+    """What the terminal needs to know in order to shorten the texts of a result."""
+
+    routine: list[int] = []
+    """The indices of the lines of `summary` that only `--verbose` shows."""
+    story_has_fault: bool = False
+    story_columns: list[tuple[int, ...]] = []
+    """For each line of the story, where its text and its response begin, if it may be shortened."""
+
+
 class RunResult(Struct, frozen=True, kw_only=True):
     """The docstrings of the fields become `docs/running/json.md`. Older results lack some fields."""
 
@@ -386,6 +396,8 @@ class RunResult(Struct, frozen=True, kw_only=True):
     `fault` before it, a `text`, the number of `runs` that had it, and in a search one such `run`."""
     faults_skipped: dict[str, str] = {}
     """The kinds of fault that were left out, each with the reason and the remedy."""
+    faults_postponed: list[str] = []
+    """Those of them for which the run has only lacked the time."""
     warnings: list[str] = []
     notes: list[str] = []
     """Signs of crashes and gaps in the test, and facts that help to interpret the verdict."""
@@ -406,6 +418,8 @@ class RunResult(Struct, frozen=True, kw_only=True):
     """The `shape` and the `suspects` by which a search tells the causes of violations apart."""
     summary: list[str] = []
     """What the model or the invariants found in addition to the verdict."""
+    layout: Layout = Layout()
+    """How the terminal shortens the result. Its form may change."""
     violated: str | None = None
     """The guarantee or isolation level that was violated, if several were checked."""
     replay: str | None = None

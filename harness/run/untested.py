@@ -3,7 +3,6 @@
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Final
 
-from gong.harness.faults.selection import NO_TIME
 from gong.harness.formatting.plurals import count_of
 from gong.harness.planning.groups import importance, is_important
 from gong.harness.planning.memory import FAULT, RECIPE, untried_values
@@ -38,7 +37,7 @@ def skipped_in_search(result: RunResult) -> dict[str, str]:
     return {
         name: why
         for name, why in result.faults_skipped.items()
-        if not (why.startswith(NO_TIME) and f"{FAULT}: {name}" in result.choices)
+        if not (name in result.faults_postponed and f"{FAULT}: {name}" in result.choices)
     }
 
 

@@ -19,7 +19,7 @@ from gong.harness.cluster.client_assertions import reporting_assertions
 from gong.harness.diagnosis.cause import cause_of
 from gong.harness.diagnosis.sequence import request_story
 from gong.harness.faults.drills.drill import handover_of
-from gong.harness.faults.obstacle import advised
+from gong.harness.faults.obstacle import Obstacle, advised
 from gong.harness.formatting.verdict_json import explanation_json, findings_json
 from gong.harness.planning.memory import with_injected
 from gong.harness.report import linearization
@@ -30,14 +30,14 @@ from gong.harness.run.checks.elections import with_elections
 from gong.harness.run.checks.evidence import evidence_of, skipped_checks, states_of
 from gong.harness.run.checks.findings import EndedRun, Finding, Level
 from gong.harness.run.checks.history import check_run, model_used
-from gong.harness.run.checks.invariants import SurplusExample
+from gong.harness.run.checks.invariants import Routine, SurplusExample
 from gong.harness.run.checks.judged import check_judged
 from gong.harness.run.checks.stalls import with_stalls
 from gong.harness.run.factories.images import check_images
 from gong.harness.run.known_failures import KnownFailures
 from gong.harness.run.observations import Observed
 from gong.harness.run.preparation import PreparedRun
-from gong.harness.run.result import FailFast, Latency, RunResult, Violation
+from gong.harness.run.result import FailFast, Latency, Layout, RunResult, Violation
 from gong.harness.run.signatures import signature_of
 from gong.harness.run.stored.directory import RunDirectory
 from gong.harness.run.stored.replay import why_no_fix
@@ -81,6 +81,7 @@ def judge(
     found += check_judged(history, verdict, known.account)
     evidence = [*evidence_of(ended, found), *run.system.evidence(ended)]
     found = [*known.excused(found), *skipped_checks(evidence)]
+    skipped = {**observed.faults_skipped, **run.faults_skipped}
     errors = error_groups(history.operations)
     tracebacks = write_tracebacks(directory.path, errors, observed.tracebacks)
     result = replace(
@@ -94,10 +95,8 @@ def judge(
         cached=observed.cached,
         program=observed.program or None,
         images=dict(options.image_ids),
-        faults_skipped={
-            kind: advised(why, ended.more_time)
-            for kind, why in {**observed.faults_skipped, **run.faults_skipped}.items()
-        },
+        faults_skipped={kind: advised(why, ended.more_time) for kind, why in skipped.items()},
+        faults_postponed=[kind for kind, why in skipped.items() if Obstacle.of(why).needs_time],
         fail_fast=_fail_fast(ended) if options.fail_fast else None,
         virtual_time=observed.virtual_time,
         errors=errors,
@@ -164,13 +163,16 @@ def _with_cause(result: RunResult, run: EndedRun) -> RunResult:
     story = request_story(path, run.history, judged)
     result = replace(result, cause=cause_of(path, run.history, judged, story))
     if result.counterexample and (workload := run.test.own_workload):
-        layout = run.topology.layout(run.options.replicas)
-        roles = {name: layout.role_of(node) for node, name in enumerate(layout.names, start=1)}
+        nodes = run.topology.layout(run.options.replicas)
+        roles = {name: nodes.role_of(node) for node, name in enumerate(nodes.names, start=1)}
         signature = signature_of(result.anomaly, run.history, workload.invariants, story, roles)
         result = replace(result, signature=signature)
     if story is None:
         return result
-    result = replace(result, details=result.details | {"story": story.lines()})
+    layout = replace(
+        result.layout, story_has_fault=story.shows_fault, story_columns=story.columns()
+    )
+    result = replace(result, details=result.details | {"story": story.lines()}, layout=layout)
     if not story.blamed:
         return result
     is_of_state = run.observed.has_broken_invariant
@@ -185,12 +187,19 @@ def _conclusion(verdict: Verdict, found: list[Finding], observed: Observed) -> R
     outcome = worst.level.outcome
     reason = None if outcome == "passed" else worst.reason or worst.text or None
     details = {"anomalies": []} if worst.level is Level.MEANINGLESS else findings_json(verdict)
+    summary = details.pop("summary", [])
+    routine = [
+        index
+        for index, line in enumerate(summary)
+        if isinstance(line, Routine) and line.is_shown_if_passed is not (outcome == "passed")
+    ]
     return RunResult(
         outcome=outcome,
         verdict="undecided" if outcome == "undecided" else verdict.kind.value,
         reason=reason,
         counterexample=_violation(verdict) if worst.level is Level.VIOLATION else None,
-        summary=details.pop("summary", []),
+        summary=[*map(str, summary)],
+        layout=Layout(routine=routine),
         violated=details.pop("violated", None),
         details=details,
     ).with_findings(each.stored(observed.last_words) for each in found if outcome in each.outcomes)

@@ -7,7 +7,7 @@ from concurrent.futures import Future, wait
 from contextlib import suppress
 from dataclasses import dataclass, fields
 from threading import Thread  # noqa: TID251 - checks run outside Trio
-from typing import Any, Final, NamedTuple
+from typing import Any, Final, NamedTuple, Self
 
 from gong.checker import Counterexample, Invalid, Undecided, Valid
 from gong.checker.budget import is_resident_below
@@ -62,6 +62,19 @@ class Complaint(NamedTuple):
         return bool(self.evidence)
 
 
+class Routine(str):  # noqa: SLOT000 - it has an attribute
+    """A line of the invariants' summary that the terminal shows with only some outcomes."""
+
+    is_shown_if_passed: bool | None
+    """True if it supports a pass, False if it explains another outcome, and None if it does neither."""
+
+    def __new__(cls, text: str, *, is_shown_if_passed: bool | None = None) -> Self:
+        """Attach the fact to the text."""
+        self = super().__new__(cls, text)
+        self.is_shown_if_passed = is_shown_if_passed
+        return self
+
+
 class Look(NamedTuple):
     """What the invariants say about a system that may still be working."""
 
@@ -109,7 +122,9 @@ def check_invariants(
             continue
         names.append(name)
         summaries = [each for each in findings if isinstance(each, Summary)]
-        tally.summary += (each.text for each in summaries if not each.is_warning)
+        tally.summary += (
+            Routine(s.text, is_shown_if_passed=True) for s in summaries if not s.is_warning
+        )
         if warnings is not None:
             warnings += (s.text for s in summaries if s.is_warning and s.text not in warnings)
         broken = [each for each in findings if not isinstance(each, Summary)]
@@ -125,7 +140,7 @@ def check_invariants(
     if mistakes and not (tally.examples or unconfirmed):
         raise next((each for each in mistakes if not isinstance(each, TooFewEffects)), mistakes[0])
     tally.summary += (f"Not checked: {mistake}." for mistake in mistakes)
-    tally.summary.append(f"Invariants checked: {', '.join(names)}.")
+    tally.summary.append(Routine(f"Invariants checked: {', '.join(names)}."))
     if tally.examples:
         tally.summary += (f"Not confirmed by waiting: {each}." for each in unconfirmed)
     elif quiet is not None and unconfirmed:
@@ -141,7 +156,7 @@ def _account_for_wait(quiet: Quiet, tally: Tally) -> None:
     elif quiet.ending not in {"quiet", "periodic"}:
         tally.lacks(None, _why_early(quiet))  # no read has followed the end of the backlog
     elif not tally.examples:
-        tally.summary.append(_waited(quiet))
+        tally.summary.append(Routine(_waited(quiet), is_shown_if_passed=False))
 
 
 def name_of(invariant: Invariant) -> str:

@@ -217,8 +217,9 @@ def test_a_lost_effect_is_not_explained_as_a_duplicate(tmp_path):
 
 def test_a_call_takes_one_row_of_a_narrow_terminal(tmp_path, monkeypatch):
     long = call("worker db", 200, 201, f"UPDATE {'x' * 40} WHERE id = 50", "y" * 40)
-    story = told(tmp_path, ORDERS, [long], [0]).lines()
-    result = RunResult.of({"outcome": "failed", "counterexample": {}, "story": story})
+    story = told(tmp_path, ORDERS, [long], [0])
+    fields = {"story": story.lines(), "layout": {"story_columns": story.columns()}}
+    result = RunResult.of({"outcome": "failed", "counterexample": {}, **fields})
     monkeypatch.setenv("COLUMNS", "80")
     monkeypatch.setattr("sys.stdout.isatty", lambda: True)
     (row,) = (line for line in summary(result).splitlines() if "UPDATE" in line)

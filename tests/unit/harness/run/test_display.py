@@ -11,7 +11,7 @@ from gong.checker import check, find_model
 from gong.harness.faults.interface import FaultStats
 from gong.harness.formatting.verdict_json import as_json
 from gong.harness.report.figures import read_verdict
-from gong.harness.run.display import LINE_EVERY_S, headline, progress_line, show_progress
+from gong.harness.run.display import LINE_EVERY_S, headline, progress_line, show_progress, summary
 from gong.harness.run.observations import Progress
 from gong.harness.run.result import RunResult
 from gong.history import load
@@ -171,3 +171,10 @@ def test_many_untested_faults_of_a_stack_are_counted_by_kind() -> None:
     listed = "kill-all, kill on 2 targets, pause:a, slow on 3 targets"
     assert f"not tested: {listed}: why" in summary_of(RESULT | many)
     assert "not tested: kill-all, kill:a, kill:b: why" in summary_of(RESULT | few)
+
+
+def test_the_summary_is_shortened_by_its_layout_and_not_by_its_words():
+    lines = ["Invariants checked: a.", "any words"]
+    fields = {"outcome": "passed", "summary": lines, "layout": {"routine": [1]}}
+    screen = summary(RunResult.of(fields))
+    assert [each in screen for each in lines] == [True, False]

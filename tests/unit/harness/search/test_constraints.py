@@ -141,7 +141,11 @@ def test_a_named_fault_keeps_the_recipe_that_is_made_for_it(prepared, gong, faul
 
 def test_a_fault_that_has_only_missed_a_run_is_untried_and_gets_no_advice(runs, gong):
     skipped = {"lag": f"{NO_TIME}; raise --time-limit"}
-    runs.fields = lambda _: {"faults_skipped": skipped, "choices": {"fault: lag": False}}
+    runs.fields = lambda _: {
+        "faults_skipped": skipped,
+        "faults_postponed": ["lag"],
+        "choices": {"fault: lag": False},
+    }
     out = gong(*SEARCH, "--time=0.05", "--json").out
     assert "raise --time-limit" not in out + Path(json.loads(out)["search"]["page"]).read_text()
     assert "fault: lag" in "".join(json.loads(out)["notes"])
