@@ -18,7 +18,8 @@ from msgspec import structs
 
 from benchmarks.fact_classes import REQUESTS
 from benchmarks.fact_histories import DEADLINE_S, Bug, Server, simulate
-from gong.checker import check, model_of, peak_resident_mb
+from gong.checker import Model, check, model_of, peak_resident_mb
+from gong.history import Operation
 
 FACTS: Final[dict[str, dict[str, Any]]] = {
     "both": {"trust_stamps": True, "effect_within_s": DEADLINE_S},
@@ -53,11 +54,16 @@ def measure(kind: type, bug: Bug, facts: str, options: argparse.Namespace) -> Me
     )
     if "trust_stamps" not in FACTS[facts]:
         history = [structs.replace(operation, stamp=None) for operation in history]
+    return measured(history, model_of(kind), options.limit, **FACTS[facts])
+
+
+def measured(history: list[Operation], model: Model, limit_s: float, **facts: Any) -> Measured:  # noqa: ANN401 - as in `check`
+    """Check a history within a limit on the CPU time of this process."""
     signal.signal(signal.SIGPROF, _interrupt)
-    signal.setitimer(signal.ITIMER_PROF, options.limit, 0.1)
+    signal.setitimer(signal.ITIMER_PROF, limit_s, 0.1)
     started = time.process_time()
     try:
-        verdict = str(check(history, model_of(kind), **FACTS[facts]).kind)
+        verdict = str(check(history, model, **facts).kind)
     except _OutOfTime:
         verdict = "undecided"
     signal.setitimer(signal.ITIMER_PROF, 0)

@@ -83,7 +83,8 @@ def confirmed(
             False,
             None,
         )
-    if declared or not is_proved:
+    # The rule `ENTRIES` is for histories that no search of the whole object can finish.
+    if not is_proved or (declared and not _is_watched(found)):
         is_valid = _within(_WHOLE_WORK, meter, lambda: _has_order(found, operations, model))
         if is_valid:
             flaw = Flaw("it found a valid order")
@@ -101,7 +102,11 @@ def confirmed(
 
 def _is_traced(found: Counterexample | None) -> bool:
     steps = () if found is None else (*found.steps, *found.window)
-    return any(step.rule is Rule.PART for step in steps)
+    return any(step.rule in (Rule.PART, Rule.ENTRIES) for step in steps)
+
+
+def _is_watched(found: Counterexample) -> bool:
+    return any(step.rule is Rule.ENTRIES for step in found.steps)
 
 
 def _as_suspicion(
@@ -113,17 +118,19 @@ def _as_suspicion(
     part = [o for o in part if o.outcome is not Outcome.FAILED]
     details = found.details
     assert details is not None
+    is_watched = _is_watched(found)
     headline = f"Suspected violation: {details.headline[0].lower()}{details.headline[1:]}"
     suspicion = Suspicion(
         operation=found.operation,
         operations=found.operations,
         details=replace(details, headline=headline, reason=""),
-        assumption="that its trace of `step` is exact",
+        assumption=f"that its trace of {'the methods' if is_watched else '`step`'} is exact",
         declarations="",
         obstacle=None,
     )
     hard = replace(hard_key(part, found.operation, is_ordered_before=False), suspicion=suspicion)
-    reason = "gong found a proof in the source of `step`, but its verifier could not confirm it"
+    source = "by watching the methods" if is_watched else "in the source of `step`"
+    reason = f"gong found a proof {source}, but its verifier could not confirm it"
     reason += f" before {limit}" if limit else ""
     # The check has stopped at this key, so nothing is known about the others.
     return Undecided(reason, replace(verdict.statistics, partitions=1), hard_keys=(hard,))

@@ -47,6 +47,10 @@ class Rule(Enum):
     """Keep only one part of the state of a user's model, which the chain `parts` leads to. The source of `step`
     shows what each operation does to it (`gong.checker.models.source.views`). This is the second step.
     """
+    ENTRIES = "entries"
+    """Delete `operations`, which never change the object of an ordinary class, and follow each entry of the `layout`
+    by itself. This is the last step, and `gong.checker.verifier.entries` describes it.
+    """
     VERSIONS = "versions"
     """Keep only the operations `keep`, whose versions contradict each other. This is the last step, and
     `gong.checker.verifier.versions` lists the contradictions.
@@ -73,6 +77,21 @@ class Part(Struct, frozen=True, forbid_unknown_fields=True):
     values: tuple[Any, ...] = ()
 
 
+Pattern = tuple[str, ...]
+"""The attribute names that lead to some entries of an object, with "*" for each key in between."""
+
+
+class Layout(Struct, frozen=True, kw_only=True, omit_defaults=True, forbid_unknown_fields=True):
+    """How the object of an ordinary class consists of entries; see `gong.checker.models.watching.entries`."""
+
+    split: tuple[Pattern, ...] = ()
+    """The containers whose items are entries of their own."""
+    tallied: tuple[Pattern, ...] = ()
+    """The numbers and lists that calls only add to. Their values are ignored."""
+    unread: tuple[Pattern, ...] = ()
+    """The entries that calls only overwrite. Their values are ignored."""
+
+
 class Step(Struct, frozen=True, kw_only=True, omit_defaults=True, forbid_unknown_fields=True):
     """One application of a rule."""
 
@@ -86,6 +105,8 @@ class Step(Struct, frozen=True, kw_only=True, omit_defaults=True, forbid_unknown
     """For `ELEMENTS`: the elements, as recorded in the history."""
     parts: tuple[Part, ...] | None = None
     """For `PART`: the chain. An empty one keeps the whole state, and only adds proved declarations."""
+    layout: Layout | None = None
+    """For `ENTRIES`."""
     operations: tuple[int, ...] | None = None
     """For the other rules: the indices of the operations to delete."""
     keep: tuple[int, ...] | None = None

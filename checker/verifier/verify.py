@@ -16,6 +16,8 @@ For linearizability, the verifier trusts:
 - the independence of the objects that the model's `partition` defines;
 - for the rule `PART`, what `gong.checker.models.source` derives from the source of a user's `step`, which is compared
   with `step` for the operations of the core and a sample of the others;
+- for the rule `ENTRIES`, that a call does not depend on entries which it was not seen to read, if it has the same
+  effect on the plain class without them, and the proof that a method changes nothing (`gong.checker.models.watching`);
 - for trusted stamps, which shards have batches (`gong.checker.stamps`);
 - the soundness arguments in `gong.checker.linearizability.shrink.deletions`.
 """
@@ -35,12 +37,13 @@ from gong.checker.input.scope import without_annotations
 from gong.checker.input.trials import in_likely_order, sample
 from gong.checker.limits import LimitReached, limited
 from gong.checker.model import Model, Running
-from gong.checker.models.classes.model import class_model
+from gong.checker.models.classes.model import ClassModel, class_model
 from gong.checker.models.source.agreement import disagreement
 from gong.checker.models.source.projection import Projection, Traces
 from gong.checker.models.source.tracing import UntraceableError
-from gong.checker.support.shrink_steps import Part, Rule
+from gong.checker.support.shrink_steps import Part, Rule, Step
 from gong.checker.verdict import VerdictKind
+from gong.checker.verifier import entries
 from gong.checker.verifier.brute_force import has_order
 from gong.checker.verifier.certificate import (
     Certificate,
@@ -233,7 +236,18 @@ def flaw_of_core(
         if isinstance(projection, Flaw):
             return projection
         rest = RemainingHistory(happened, projection)
+    return _flaw_of_steps(rest, steps, core, configurations_max)
+
+
+def _flaw_of_steps(
+    rest: RemainingHistory,
+    steps: list[tuple[int, Step]],
+    core: CoreEvidence,
+    configurations_max: int,
+) -> Flaw | None:
     for number, step in steps:
+        if step.rule is Rule.ENTRIES and number == len(core.steps):
+            return _flaw_of_entries(rest, step, core, configurations_max)
         reason = rest.take(step)
         if reason is not None:
             return Flaw(f"step {number} is not sound: {reason}")
@@ -269,6 +283,25 @@ def _flaw_of_versions(rest: RemainingHistory, core: CoreEvidence) -> Flaw | None
     if is_contradiction(items, list(rest.items.values()), rest.model):
         return None
     return Flaw("the versions in the core do not contradict each other")
+
+
+def _flaw_of_entries(
+    rest: RemainingHistory, step: Step, core: CoreEvidence, configurations_max: int
+) -> Flaw | None:
+    model, reads = rest.model, step.operations or ()
+    if not isinstance(model, ClassModel) or step.layout is None or rest.initial != model.initial:
+        return Flaw("the rule entries needs a layout, and an ordinary class in its initial state")
+    if rest.items.keys() - set(reads) != set(core.operations):
+        return Flaw("the steps do not lead to the operations of the core")
+    kept = [rest.items[index] for index in sorted(set(core.operations))]
+    deleted = [rest.items[index] for index in reads if index in rest.items]
+    try:
+        entries.refute(kept, deleted, model, step.layout, configurations_max)
+    except entries.UnsoundError as why:
+        return Flaw(f"step {len(core.steps)} is not sound: {why}")
+    except entries.TooLargeError:
+        return Flaw("the entries have too many possible values", is_undecided=True)
+    return None
 
 
 def _flaw_by_brute_force(rest: RemainingHistory, configurations_max: int) -> Flaw | None:

@@ -11,6 +11,7 @@ from typing import Final
 
 from gong.checker.explain.hard_keys import Suspicion
 from gong.checker.limits import LimitReached, current_meter
+from gong.checker.linearizability.search.by_entries import ByEntries
 from gong.checker.linearizability.search.exhaustive import ExhaustiveSearch
 from gong.checker.linearizability.search.few_states import proving_effects
 from gong.checker.linearizability.search.greedy.search import GreedySearch
@@ -51,9 +52,12 @@ def search_in_turns(exhaustive: ExhaustiveSearch) -> Result | SearchStopped:
     try:
         if found := exhaustive.advance(_LOOKING_AHEAD_WORK if has_growth else _FIRST_WORK):
             return found
+        by_entries = ByEntries(exhaustive)
+        if found := by_entries.while_quick():
+            return found
         searches = _Searches(exhaustive)
         entry = Entry(exhaustive, _LOOKING_AHEAD_SHARE if has_growth else 1, is_complete=True)
-        return take_turns(searches.entries(entry))
+        return take_turns([*searches.entries(entry), Entry(by_entries, 4)])
     except LimitReached as why:
         return (
             searches.stopped(str(why)) if searches else SearchStopped(str(why), exhaustive.reached)

@@ -9,7 +9,16 @@ from typing import Any, Final, NoReturn
 
 from gong.checker.errors import CheckerError, ModelError, StepError, VariantError
 from gong.checker.limits import LimitReached, spend, watched
-from gong.checker.model import ILLEGAL, UNKNOWN, Action, Model, State, as_written, copy_with
+from gong.checker.model import (
+    ILLEGAL,
+    UNKNOWN,
+    Action,
+    Model,
+    Running,
+    State,
+    as_written,
+    copy_with,
+)
 from gong.checker.models.classes.binding import Binder
 from gong.checker.models.classes.calls import Bound, Parameters, returns_nothing
 from gong.checker.models.classes.orders import observed, without_order
@@ -81,6 +90,8 @@ class ClassModel(Model):
         if not names:
             raise ModelError(f"the class {self.name} has no public method, so it has no operations")
         self.initial = self._snapshot(self.new_object(), "__init__")
+        self.created: Final[Snapshot] = self.initial
+        """The object as its constructor left it, also in a variant."""
         self._unordered: tuple[str, ...] = ()
         """The attributes whose order `initial` does not keep."""
         self._iterated: set[str] = set()
@@ -287,6 +298,14 @@ class ClassModel(Model):
         """
         return self._recorded(self._returned(value, action), action)
 
+    def arguments_of(self, action: Action) -> object:
+        """Return copies of the arguments that the method gets."""
+        return self._parameters[action.f].arguments(action.value)
+
+    def running(self) -> Running:
+        """Return one object, on which an order is replayed without any copy."""
+        return _RunningObject(self)
+
     def _returned(self, value: object, action: Action) -> Value:
         seen: list[str] = []
         try:
@@ -387,6 +406,15 @@ class ClassModel(Model):
         if fields_in(value) is None or not isinstance(shown, dict) or isinstance(value, dict):
             return show(shown)
         return f"{self.name}({', '.join(f'{name}={show(item)}' for name, item in shown.items())})"
+
+
+class _RunningObject(Running):
+    def __init__(self, model: ClassModel) -> None:
+        self._own, self._value = model, restored(model.initial)
+
+    def play(self, action: Action) -> bool:
+        spend(_STEP_WORK)
+        return is_match(self._own.call(self._value, action), action.output)
 
 
 def _variant(

@@ -9,6 +9,7 @@ any attempt to see one.
 from collections import Counter, defaultdict
 from collections.abc import Callable, Iterator
 from contextvars import ContextVar
+from operator import itemgetter
 from typing import Any, ClassVar, Final
 
 observed: Final[ContextVar[list[str] | None]] = ContextVar("observed", default=None)
@@ -27,8 +28,7 @@ class Unordered(dict[Any, Any]):
     attribute: str
 
     def __reduce_ex__(self, protocol: object) -> tuple[Any, ...]:
-        factory = getattr(self, "default_factory", None)
-        return unordered, (self.attribute, _PLAIN[type(self)], factory), _sorted(self)
+        return parts_of_unordered(self)
 
     def __setstate__(self, items: dict[Any, Any]) -> None:
         dict.update(self, items)
@@ -54,6 +54,7 @@ _UNORDERED: Final[dict[type, type]] = {
     base: _variant(base) for base in (dict, defaultdict, Counter)
 }
 _PLAIN: Final = {variant: base for base, variant in _UNORDERED.items()}
+UNORDERED_TYPES: Final = frozenset(_PLAIN)
 
 
 def unordered(attribute: str, base: type, factory: object) -> Unordered:
@@ -61,6 +62,12 @@ def unordered(attribute: str, base: type, factory: object) -> Unordered:
     made: Unordered = _UNORDERED[base](factory) if base is defaultdict else _UNORDERED[base]()
     made.attribute = attribute
     return made
+
+
+def parts_of_unordered(value: Unordered) -> tuple[Any, tuple[Any, ...], dict[Any, Any]]:
+    """Return the function and arguments that create an empty one, and the items in a fixed order."""
+    factory = getattr(value, "default_factory", None)
+    return unordered, (value.attribute, _PLAIN[type(value)], factory), _sorted(value)
 
 
 def without_order(attribute: str, value: object) -> Unordered | None:
@@ -83,7 +90,7 @@ def _sorted(value: Unordered) -> dict[Any, Any]:
     """Any order is correct. One that depends only on the keys lets more states be equal."""
     kinds = set(map(type, dict.keys(value)))
     if kinds in ({str}, {int}):
-        return dict(sorted(dict.items(value)))
+        return dict(sorted(dict.items(value), key=itemgetter(0)))
     return dict(sorted(dict.items(value), key=lambda pair: repr(pair[0])))
 
 

@@ -97,6 +97,31 @@ class Rewriter:
         return code.replace(co_consts=tuple(map(replaced, code.co_consts)))
 
 
+def syntax_of(function: FunctionType) -> ast.FunctionDef | ast.Lambda | None:
+    """Return the definition of a function, or None if its source is missing or has changed."""
+    code = function.__code__
+    source = "".join(linecache.getlines(code.co_filename, function.__globals__))
+    if (modules := _compile(code.co_filename, source, ast.NodeTransformer)) is None:
+        return None
+    compiled = [one for one in _nested(modules[0]) if _place(one) == _place(code)]
+    if len(compiled) != 1 or not _is_same(code, compiled[0]):
+        return None
+    return _definitions(source).get(_place(code))
+
+
+@lru_cache(maxsize=8)
+def _definitions(source: str) -> dict[tuple[str, int], ast.FunctionDef | ast.Lambda]:
+    with warnings.catch_warnings(action="ignore"):
+        tree = ast.parse(source)
+    found: dict[tuple[str, int], ast.FunctionDef | ast.Lambda] = {}
+    for node in ast.walk(tree):
+        if isinstance(node, ast.Lambda):
+            found["<lambda>", node.lineno] = node
+        elif isinstance(node, ast.FunctionDef):
+            found[node.name, min(one.lineno for one in (node, *node.decorator_list))] = node
+    return found
+
+
 @lru_cache(maxsize=8)
 def _compile(
     file: str, source: str, transformer: Callable[[], ast.NodeTransformer]

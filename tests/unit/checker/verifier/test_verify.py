@@ -12,6 +12,7 @@ from gong.checker.verifier import (
     additions,
     brute_force as trying,
     conditions,
+    entries,
     facts,
     items,
     verify as verify_module,
@@ -217,6 +218,14 @@ def test_the_verifier_shares_nothing_with_what_it_verifies() -> None:
         "gong.checker.models.source.tracing",
         # This is that test. It can only reject a proof, so nothing more is trusted.
         "gong.checker.models.source.agreement",
+        # These refuse a class that cannot be a model.
+        "gong.checker.input.class_mistakes",
+        "gong.checker.input.outside",
+        "gong.checker.input.trials",
+        # These run a class for the rule ENTRIES, and repeat each watched call on the plain class.
+        "gong.checker.models.classes.model",
+        "gong.checker.models.watching.entries",
+        "gong.checker.models.watching.watcher",
         "gong.checker.verdict",
         "gong.checker.verifier.known_models",
         "gong.checker.verifier.facts",
@@ -225,7 +234,7 @@ def test_the_verifier_shares_nothing_with_what_it_verifies() -> None:
         "gong.history",
         "gong.history.ranks",
     }
-    for module in (verify_module, conditions, additions, items, trying, facts):
+    for module in (verify_module, conditions, additions, items, trying, facts, entries):
         assert module.__file__ is not None
         tree = ast.parse(Path(module.__file__).read_text())
         imported = {node.module for node in ast.walk(tree) if isinstance(node, ast.ImportFrom)}

@@ -1,0 +1,5 @@
+"""Observe which entries of its object a method of an ordinary class touches.
+
+`watcher` runs a method on `stand_ins`, `entries` takes an object apart, and `purity` proves that a method which reads
+everything changes nothing.
+"""
