@@ -100,7 +100,7 @@ class System(Configurable):
         "cluster-require-full-coverage": "no",
     }
     recommended: ClassVar[Mapping[str, object]] = {
-        "clients": 10,
+        "clients": 30,  # with fewer, a kill seldom finds ten requests in flight
         "keys": 12,
         "rate": 200.0,
         "nemesis": ("kill-leader",),

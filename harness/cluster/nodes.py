@@ -597,6 +597,36 @@ class SystemCluster(Supervisor):
             self.system._close_connections()  # noqa: SLF001 - users' adapters own the public names
 
 
+class _AddressBook:
+    """Allocates the ports and the links of the nodes, and remembers whose each address is."""
+
+    def __init__(self, system: System, network: Network, random: Random) -> None:
+        self._system, self._network, self._random = system, network, random
+        self.ports: dict[tuple[int, str], int] = {}
+        self.nodes: dict[str, int] = {}
+
+    def port(self, number: int, name: str) -> int:
+        network = self._network
+        if (number, name) not in self.ports:
+            used = network.hosts[number].used_ports if isinstance(network, HostNetwork) else ()
+            while (free := free_ports(1, self._random)[0]) in used:
+                pass
+            port = self.ports[number, name] = fixed_ports_of(network).get((number, name), free)
+            self.nodes[f"{network.host(number)}:{port}"] = number
+            # Health checks run in this process, and may use ports that no client uses.
+            if name not in self._system.peer_ports:
+                self._way(CLIENTS, number, port)
+        return self.ports[number, name]
+
+    def link(self, source: Node, target: Node, name: str) -> str:
+        return self._way(source.number, target.number, target.port(name))
+
+    def _way(self, source: int, target: int, port: int) -> str:
+        address = self._network.way(source, target, port)
+        self.nodes[address] = target
+        return address
+
+
 @asynccontextmanager
 async def open_system(
     system: System,
@@ -618,28 +648,7 @@ async def open_system(
     logs.mkdir(parents=True, exist_ok=True)
     network = network or Direct()
     places: list[Node] = []
-    ports: dict[tuple[int, str], int] = {}
-    addresses: dict[str, int] = {}
-
-    def port(number: int, name: str) -> int:
-        if (number, name) not in ports:
-            used = network.hosts[number].used_ports if isinstance(network, HostNetwork) else ()
-            while (free := free_ports(1, random)[0]) in used:
-                pass
-            ports[number, name] = fixed_ports_of(network).get((number, name), free)
-            addresses[f"{network.host(number)}:{ports[number, name]}"] = number
-            # Health checks run in this process, and may use ports that no client uses.
-            if name not in system.peer_ports:
-                way(CLIENTS, number, ports[number, name])
-        return ports[number, name]
-
-    def way(source: int, target: int, port: int) -> str:
-        address = network.way(source, target, port)
-        addresses[address] = target
-        return address
-
-    def link(source: Node, target: Node, name: str) -> str:
-        return way(source.number, target.number, target.port(name))
+    book = _AddressBook(system, network, random)
 
     def version(number: int) -> str:
         return cluster.version(number)
@@ -655,9 +664,9 @@ async def open_system(
                 data=directory / "data" / node_name,
                 name=node_name,
                 run_id=run_id,
-                ports=lambda name, number=number: port(number, name),  # type: ignore[misc]
-                links=link,
-                addresses=addresses,
+                ports=partial(book.port, number),
+                links=book.link,
+                addresses=book.nodes,
                 versions=partial(version, number),
                 group=lambda: places,
             )
@@ -665,7 +674,7 @@ async def open_system(
     with bare_errors(), open_containers(system, images, places, directory) as containers:
         async with trio.open_nursery() as nursery:
             cluster = SystemCluster(system, places, logs, network, nursery)
-            cluster.ports, cluster.containers = ports, containers
+            cluster.ports, cluster.containers = book.ports, containers
             try:
                 yield cluster
             finally:

@@ -269,7 +269,7 @@ class Examination:
                 names = " and ".join(f"n{node}" for node in found)
                 raise Wrong(
                     f"leads returned true for {names} at the same time, without any fault: query "
-                    "each node about its own role, and if there are shards, return those that it leads"
+                    "each node about its own role, and return its shards if there are any"
                 )
             leader = found[0] if found else leader
             await trio.sleep(_QUIET_PAUSE_S)

@@ -20,6 +20,8 @@ from gong.harness.timeline.shards import in_order
 from gong.harness.timeline.successes import column_of
 from gong.harness.user_code import raised_by
 
+_NAMES_MAX: Final = 4
+"""The number of leaders for which the progress line has room."""
 _PAUSE_S: Final = 0.1
 _VARIED_PAUSE_S: Final = 0.3
 """A search is limited by CPU time, and asking for the leader can cost more than its light load."""
@@ -117,7 +119,8 @@ async def _record(cluster: SystemCluster, context: RunContext) -> None:
                 named = cluster.named(current[shard].node)
                 context.recorder.annotate("nemesis", "leader", {**named, **details})
         nodes = sorted({claim.node for claim in current.values()})
-        context.progress.leader = ", ".join(str(cluster.named(node)["node"]) for node in nodes)
+        names = " ".join(str(cluster.named(node)["node"]) for node in nodes)
+        context.progress.leader = names if len(nodes) <= _NAMES_MAX else f"{len(nodes)} nodes"
 
 
 async def _ask(cluster: SystemCluster, pause_s: float) -> None:

@@ -9,7 +9,7 @@ from tests.support.harness.real_systems import judge
 
 pytestmark = pytest.mark.process
 
-LIGHT = ("--rate", 60, "--clients", 4, "--json")
+LIGHT = ("--rate", 100, "--json")
 
 
 async def test_each_shard_recovers_from_the_kill_of_its_leader(tmp_path: Path) -> None:
