@@ -195,6 +195,10 @@ def _timed(measured: Figures, judged: Mapping[str, Any]) -> list[Figure]:
     for kind, each in measured.by_kind.items():
         if round(each.outages.total_s, 1) > round(outages.total_s, 1):
             notes.append(f"for {kind} {each.outages.total_s:.1f} s in total")
+    of_shards = [each for kinds in measured.by_shard.values() for each in kinds.values()]
+    worst_s = max((each.outages.total_s for each in of_shards), default=0.0)
+    if round(worst_s, 1) > round(outages.total_s, 1):
+        notes.append(f"for one shard {worst_s:.1f} s in total")
     value = f"{outages.total_s:.1f} s"
     return [*figures, Figure(name="unavailable", value=value, note=" · ".join(notes))]
 

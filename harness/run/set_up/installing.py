@@ -60,8 +60,8 @@ def supply_initial_data(
         supplied.append(description.used)
         if runner and not description.is_repeatable:
             notes.append(
-                "The result of init_data_command depends on real time, so a replay is identical only "
-                "while gong's cache has these files."
+                "The result of init_data_command depends on real time, so a replay is identical "
+                "only while gong's cache has these files."
             )
     return supplied
 

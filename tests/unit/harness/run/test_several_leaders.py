@@ -135,6 +135,7 @@ def test_the_summary_the_json_and_the_page_have_a_row_for_each_shard(run):
     directory.write_result(result)
     page = write_run_report(directory.path).read_text()
     assert "<td>1<td>n2, then n4<td>recovered from 1 fault within 2." in page
+    assert "for one shard 2." in page
     assert "key-shards" not in page
 
 
