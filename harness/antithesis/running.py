@@ -29,7 +29,7 @@ from gong.harness.containers.execution import Completed, NotRunning
 from gong.harness.containers.instance import OUTPUT
 from gong.harness.faults.interface import ClientBarrier
 from gong.harness.files.watching import watching_files
-from gong.harness.run.observations import Unserved
+from gong.harness.run.observations import Probed, Unserved
 from gong.harness.run.result import FindingKind
 from gong.harness.run.stacks.phases import StackRun
 from gong.harness.run.system_under_test import RunContext
@@ -167,7 +167,7 @@ class TemplateRun(StackRun):
         observed, began = self._context.observed, trio.current_time()
         if not observed.fault_stats.faults or self._node_down():
             return
-        observed.was_probed = True
+        observed.probed = Probed()
         for command in of_kind(self._commands, Kind.PARALLEL, Kind.SERIAL):
             errors: list[str] = []
             nodes = [n for n in command.nodes if not self.cluster.has_finished(self._numbers[n])]

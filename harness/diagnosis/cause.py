@@ -46,7 +46,7 @@ def cause_of(
 def _first_unserved(history: History, judged: Mapping[str, Any]) -> Operation | None:
     """If an operation never recovered, return the first request after its last success at a node."""
     findings = judged.get("findings")
-    if not findings or findings[0]["kind"] != "no recovery":
+    if not findings or findings[0]["kind"] != "no recovery" or "time" in findings[0]:
         return None
     first_at: dict[object, Operation] = {}
     for each in history.operations:

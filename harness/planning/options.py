@@ -201,8 +201,8 @@ class Options:
     max_unavailable_s: float | None = option(
         None,
         VERDICT,
-        "Fail the run if clients wait longer than this many seconds without any operation "
-        "succeeding.",
+        "Fail the run if the reads, the writes or a shard are unavailable for longer than this "
+        "many seconds.",
         shown_default="no limit",
     )
     progress_within_s: float | None = option(

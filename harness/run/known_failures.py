@@ -190,10 +190,7 @@ class KnownFailures:
 
     def _seen_at(self, finding: Finding) -> float:
         """Return the time by which a failure had occurred. It is infinite if only the end shows it."""
-        run, limit_s = self.run, self.run.options.max_unavailable_s
-        if finding.kind is FindingKind.UNAVAILABLE and limit_s is not None:
-            first = next(each for each in run.figures.outages.windows if each.seconds > limit_s)
-            return run.history.operations[0].call_time + first.end_s * NS_PER_S
+        run = self.run
         if finding.kind in _IN_LOGS:
             stored = structs.asdict(finding.stored(run.observed.last_words))
             judged = {"findings": [{name: stored[name] for name in ("kind", "quotes")}]}

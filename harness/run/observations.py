@@ -10,6 +10,7 @@ from gong.harness.concurrency.waiting import notify
 from gong.harness.faults.interface import FaultStats
 from gong.harness.run.result import FindingKind, VirtualTime
 from gong.harness.timeline.client_errors import Tracebacks
+from gong.harness.workloads import Request
 
 DRAINING: Final = "draining"
 """The phase in which gong waits until the system is quiet, which may take minutes."""
@@ -51,7 +52,7 @@ class Quiet:
 class Unserved:
     """An operation that a node has not served since healing. See `gong.harness.run.phases.recovery`."""
 
-    state: Literal["broken", "unclear", "untested"]
+    state: Literal["broken", "unclear", "suspect", "untested"]
     f: str
     node: str
     attempts: int
@@ -60,6 +61,30 @@ class Unserved:
     waited_s: float
     kind: str = ""
     """The words for the requests, if they say more than `f`."""
+    keys: tuple[object, ...] = ()
+    """The keys of the request, if the operation has been served on others."""
+    requests: tuple[Request, ...] = ()
+    """The latest of the unserved requests, about which a model can be asked."""
+
+
+@dataclass(slots=True)
+class Probed:
+    """What the requests after healing have shown to work."""
+
+    served: set[tuple[str, str]] = field(default_factory=set)
+    """The results of `of_key` and `of_node`."""
+    writes: list[Request] = field(default_factory=list)
+    """The served requests that are not in the history, and may have changed the state."""
+
+    @staticmethod
+    def of_key(kind: str, key: object) -> tuple[str, str]:
+        """Name the requests of one kind to a key. A history stores a tuple as a list."""
+        return kind, repr(list(key) if isinstance(key, tuple) else key)
+
+    @staticmethod
+    def of_node(node: str) -> tuple[str, str]:
+        """Name the requests to a node."""
+        return "", node
 
 
 @dataclass(frozen=True, slots=True)
@@ -167,8 +192,8 @@ class Observed:
     """How gong waited for the system to finish its work, if it did."""
     final_reads: FinalReads | None = None
     """It is None if no final reads were sent to a healed system."""
-    was_probed: bool = False
-    """Whether gong has sent the load's requests again after healing."""
+    probed: Probed | None = None
+    """It is None unless gong has sent the load's requests again after healing."""
     unserved: list[Unserved] = field(default_factory=list)
     unused: list[str] = field(default_factory=list)
     """The roles of a stack to which no service has connected, although one has their address."""

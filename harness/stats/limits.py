@@ -7,7 +7,7 @@ from gong.harness.formatting.text import visible
 from gong.harness.stats.sources import Skipped
 from gong.harness.stats.summary import AfterEnd, Limits, Measured
 from gong.harness.stats.tables import seconds_text
-from gong.harness.timeline.availability import Availability
+from gong.harness.timeline.availability import Availability, Overlong
 from gong.harness.timeline.recoveries import Aftermath
 
 _Outcome = Literal["passed", "failed", "undecided"]
@@ -67,8 +67,11 @@ def _findings(history: Measured, limits: Limits) -> Iterator[tuple[_Outcome, str
 
 
 def _outages(history: Measured, limit_s: float) -> Iterator[tuple[_Outcome, str]]:
-    of_kinds = [each for each in history.overlong if each.kind and not each.shard]
-    for each in of_kinds or history.overlong:
+    longest: dict[str, Overlong] = {}
+    for each in history.overlong:
+        longest.setdefault(each.requests, each)
+    of_kinds = [each for each in longest.values() if each.kind and not each.shard]
+    for each in of_kinds or longest.values():
         outage = each.outage
         text = (
             f"{each.requests} were unavailable for {seconds_text(outage.seconds)} s, from "

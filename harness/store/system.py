@@ -354,9 +354,10 @@ class _Own(Loading):
         single = store_workload(options.keys, appends_and_deletes=options.appends_and_deletes)
         self._recovery = self._new_recovery(single)
         self._recovery.rest = single.load
-        served = (o.f for o in self._context.history().operations if o.outcome is Outcome.OK)
-        for f in dict.fromkeys(served):
-            self._recovery.follow(Answered(Request(f), Ok(process=0, f=f)))
+        operations = self._context.history().operations
+        served = {(o.f, o.key): o.value for o in operations if o.outcome is Outcome.OK}
+        for (f, key), value in served.items():
+            self._recovery.follow(Answered(Request(f, key, value), Ok(process=0, f=f)))
 
     def end(self) -> None:
         """Record the servers that exited unexpectedly."""

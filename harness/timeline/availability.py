@@ -9,12 +9,12 @@ sets separately:
 - `refused_writes` has what only a guess about an error's name keeps from being an outage.
 """
 
-from bisect import bisect_right
+from bisect import bisect_left, bisect_right
 from collections import defaultdict
 from collections.abc import Callable, Collection, Hashable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from functools import cached_property
-from itertools import compress, count
+from itertools import compress, count, pairwise
 from math import inf
 from typing import Any, Final, NamedTuple, TypeAlias, TypeVar
 
@@ -70,11 +70,23 @@ class Overlong(NamedTuple):
     """One of `KINDS`, or None if no operation of any kind was served."""
     shard: str | None
     outage: Outage
+    is_confirmed: bool
+    """Whether it is too long even without the time in which no request was sent."""
 
     @property
     def requests(self) -> str:
         """The words for the requests that waited."""
         return (self.kind or "operations") + (f" of shard {self.shard}" if self.shard else "")
+
+
+class Stall(NamedTuple):
+    """A period without a successful write, with the history's own times."""
+
+    start: float
+    end: float
+    shard: str | None
+    nodes: Collection[str | None]
+    """The nodes that left a write unserved although it was sent after the bound had passed."""
 
 
 class Service:
@@ -119,11 +131,7 @@ class Service:
     @cached_property
     def by_shard(self) -> dict[str, dict[str, Availability]]:
         """The same for each shard, or nothing if the history does not have several."""
-        places = defaultdict[str | None, list[int]](list)
-        for place, shard in enumerate(self._shards or ()):
-            places[shard].append(place)
-        shards = sorted(filter(None, places), key=lambda name: (len(name), name))
-        return {shard: self.of(places[shard]) for shard in shards}
+        return {shard: self.of(places) for shard, places in self._shard_places.items()}
 
     def of(self, places: Sequence[int]) -> dict[str, Availability]:
         """Return `by_kind` for any set of requests, whose places are in ascending order."""
@@ -133,23 +141,52 @@ class Service:
     @cached_property
     def refused_writes(self) -> Availability | None:
         """The availability of writes if `doubtful` refusals are errors. It is None without any."""
-        if not self.doubtful:
+        if not (self.doubtful and self.timeline.history.has_times):
             return None
-        accesses = bytearray(self._accesses)
-        for place in self.doubtful:
-            accesses[place] = Access.WRITE
-        writes = _split(self._proven, bytes(accesses))["writes"]
-        return self._availabilities({"writes": writes}).get("writes")
+        return self._availability(self._writes[None])
 
     def overlong(self, limit_s: float) -> Iterator[Overlong]:
-        """Yield the longest outage of the system, of each kind and of each shard, if it exceeds a limit."""
-        sets: list[tuple[str | None, str | None, Unavailability]] = [(None, None, self.outages)]
-        sets += ((kind, None, each.outages) for kind, each in self.by_kind.items())
-        for shard, kinds in self.by_shard.items():
-            sets += ((kind, shard, each.confirmed) for kind, each in kinds.items())
-        for kind, shard, outages in sets:
-            if outages.longest_s > limit_s:
-                yield Overlong(kind, shard, max(outages.windows, key=lambda each: each.seconds))
+        """Yield the outages of the system, of each kind and of each shard that exceed a limit.
+
+        Those of one set begin with the longest.
+        """
+        for outage in _longer_than(limit_s, self.outages):
+            yield Overlong(None, None, outage, is_confirmed=True)
+        for shard, kinds in ((None, self.by_kind), *self.by_shard.items()):
+            for kind, each in kinds.items():
+                confirmed = {outage.begin_s for outage in _longer_than(limit_s, each.confirmed)}
+                for outage in _longer_than(limit_s, each.outages):
+                    # One of many shards gets so few requests that the pauses between them are long.
+                    if shard is None or outage.begin_s in confirmed:
+                        yield Overlong(kind, shard, outage, outage.begin_s in confirmed)
+
+    def stalls(
+        self, start: float, end: float, *, bound_s: float, patience_s: float
+    ) -> Iterator[Stall]:
+        """Yield the parts of a period in which no write succeeded for longer than a bound.
+
+        They are those of the system, and then of each shard. An operation of unknown kind ends a
+        stall, because it may be a write. A request that waits is unserved after `patience_s`.
+        """
+        for shard, writes in self._writes.items():
+            returns = writes.ok_returns
+            times = returns[bisect_left(returns, start) : bisect_left(returns, end)]
+            for left, right in pairwise([start, *times, end]):
+                late = left + bound_s * NS_PER_S
+                sent = range(bisect_left(writes.calls, late), bisect_left(writes.calls, right))
+                if not sent:
+                    continue
+                has_waited = right - patience_s * NS_PER_S
+                unserved = (  # OK has the index 0
+                    n
+                    for n in sent
+                    if (
+                        writes.outcomes[n]
+                        if writes.returns[n] < right
+                        else writes.calls[n] < has_waited
+                    )
+                )
+                yield Stall(left, right, shard, {self.nodes[writes.positions[n]] for n in unserved})
 
     def suspects(self, *, under_faults_s: float = inf) -> list[Suspect]:
         """Return the sets of requests that have stopped working while no fault explains that.
@@ -282,6 +319,25 @@ class Service:
         found = (None if key is None else find(key) for key in keys)
         return [None if shard is None else str(shard) for shard in found]
 
+    @cached_property
+    def _shard_places(self) -> dict[str, list[int]]:
+        places = defaultdict[str | None, list[int]](list)
+        for place, shard in enumerate(self._shards or ()):
+            places[shard].append(place)
+        shards = sorted(filter(None, places), key=lambda name: (len(name), name))
+        return {shard: places[shard] for shard in shards}
+
+    @cached_property
+    def _writes(self) -> dict[str | None, Timings]:
+        """The writes of the system and of each shard, among which the `doubtful` ones have failed."""
+        is_write = bytearray(access in KINDS["writes"] for access in self._accesses)
+        for place in self.doubtful:
+            is_write[place] = True
+        found: dict[str | None, Timings] = {None: self._proven.chosen(bytes(is_write))}
+        for shard, places in self._shard_places.items():
+            found[shard] = self._proven.at([place for place in places if is_write[place]])
+        return found
+
     def _labels(self, part: Part) -> Sequence[Hashable] | None:
         """Return the shard, the node or the key of each request."""
         if part == "shard":
@@ -351,6 +407,11 @@ def _split(timings: Timings, accesses: bytes) -> dict[str, Timings]:
         for kind, members in KINDS.items()
     }
     return {kind: timings.chosen(mask) for kind, mask in masks.items() if 1 in mask}
+
+
+def _longer_than(limit_s: float, outages: Unavailability) -> list[Outage]:
+    found = (outage for outage in outages.windows if outage.seconds > limit_s)
+    return sorted(found, key=lambda outage: -outage.seconds)
 
 
 def _are_hashable(types: Collection[type]) -> bool:

@@ -11,8 +11,8 @@ from collections import defaultdict
 from collections.abc import Callable, Hashable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from functools import cached_property
-from itertools import compress, count, groupby, repeat
-from math import inf
+from itertools import compress, count
+from math import inf, prod
 from typing import Final, Literal, NamedTuple, TypeAlias
 
 from gong.harness.formatting.plurals import count_of
@@ -31,7 +31,7 @@ _AT_END_S: Final = 2.0
 """Errors in a shorter period may only show that the history ended during a recovery. It is a guess."""
 AFTERMATH_S: Final = 15.0
 """For this long after a fault, a request may meet a stale connection or a backlog. It is a guess."""
-_CHANCE_MAX: Final = 0.01
+_CHANCE_MAX: Final = 0.001
 """The accepted probability that independent errors make any of the failing sets a suspect."""
 
 
@@ -61,15 +61,20 @@ class Suspect:
     end_s: float
     """The number of unserved requests, and the calls of the first and the last of them."""
     last: Operation
+    keys: Sequence[object]
+    """The last of these requests, and the keys of all."""
     is_final: bool
-    """Whether the period is the whole history. Otherwise, a later fault or its end may have helped."""
+    """Whether the period is the whole history. Otherwise it is a long one between changes of the faults,
+    so that a later recovery is probably the work of a restart. A set can be a suspect of both."""
 
 
-def describe(suspects: Iterable[Suspect]) -> Iterator[tuple[Suspect, str]]:
+def describe(suspects: Sequence[Suspect]) -> Iterator[tuple[Suspect, str]]:
     """Yield one sentence for the suspects of each part, with the one that it quotes."""
+    final = {(each.kind, each.part, each.name) for each in suspects if each.is_final}
     groups = defaultdict[tuple[Part | None, str, bool], list[Suspect]](list)
     for each in suspects:
-        groups[each.part, "" if each.part else each.kind, each.is_final].append(each)
+        if each.is_final or (each.kind, each.part, each.name) not in final:
+            groups[each.part, "" if each.part else each.kind, each.is_final].append(each)
     for group in groups.values():
         worst = max(group, key=lambda each: each.requests)
         kinds = listed([*dict.fromkeys(each.kind for each in group)])
@@ -77,10 +82,10 @@ def describe(suspects: Iterable[Suspect]) -> Iterator[tuple[Suspect, str]]:
         place = f" on {count_of(len(names), worst.part)} ({listed(names)})" if worst.part else ""
         start_s = min(each.start_s for each in group)
         end_s = max(each.end_s for each in group)
-        until = "the last request" if worst.is_final else "a fault began or ended"
+        until = "its last request at" if worst.is_final else "at least"
         error = visible(" ".join(str(worst.last.error or "no response").split()))
         text = (
-            f"{kinds} stopped working{place} from {start_s:.1f} s until {until} at {end_s:.1f} s; "
+            f"{kinds} stopped working{place} from {start_s:.1f} s until {until} {end_s:.1f} s; "
             f"{count_of(sum(each.requests for each in group), 'request')} went unserved, such as "
             f"that of line {worst.last.line}, with {error:.200}"
         )
@@ -101,11 +106,11 @@ def suspects_in(
     requests: Requests, faults: Sequence[Fault], *, under_faults_s: float
 ) -> list[Suspect]:
     """Return the largest sets that have stopped. See `Service.suspects`."""
-    search, found = _Search(requests, faults), dict[tuple[Part | None, _Set], Suspect]()
+    search, found = _Search(requests, faults), dict[tuple[Part | None, _Set, bool], Suspect]()
     for part in (None, *_PARTS):
         for period in search.periods(under_faults_s, is_of_node=part == "node"):
             for suspect in search.suspects(period, part):
-                found.setdefault((part, (suspect.kind, suspect.name)), suspect)
+                found.setdefault((part, (suspect.kind, suspect.name), period.is_final), suspect)
     return search.without_parts_of_shards([*found.values()])
 
 
@@ -134,7 +139,7 @@ class _Search:
                 unexcused += unserved
             if active and not is_of_node:
                 long.append(_Period(places, unserved, under_faults_s))
-            elif not active and end < inf:
+            elif not active:
                 long.append(_Period(places, unserved, AFTERMATH_S))
             start, active = end, active + change
         whole = _Period(range(len(calls)), unexcused, _AT_END_S, is_final=True)
@@ -167,6 +172,7 @@ class _Search:
                 start_s=(self._calls[streak[0]] - self._calls[0]) / NS_PER_S,
                 end_s=(self._calls[streak[-1]] - self._calls[0]) / NS_PER_S,
                 last=self._requests.failures[streak[-1]],
+                keys=[self._requests.failures[place].key for place in streak],
                 is_final=period.is_final,
             )
 
@@ -222,12 +228,15 @@ class _Search:
         """Return how likely a streak is if it is no worse than the `others` of its kind that failed."""
         served = self._served[kind]
         if part is None:  # it can only be compared with its own past
-            start, errors = 0, len(streak)
+            errors = len(streak)
+            failed = _count(self._unserved_by_kind[kind, ""], 0, streak[0])
+            succeeded = _count(served, 0, streak[0])
         else:  # errors without a success between them may have one cause
-            gaps = groupby(map(bisect_left, repeat(served), streak))
-            start, errors = streak[0], sum(1 for _ in gaps)
-        failed, succeeded = (_count(each, start, streak[-1]) for each in (others, served))
-        return ((failed + 1) / (failed + succeeded + 2)) ** errors
+            errors = len({bisect_left(served, place) for place in streak})
+            failed = _count(others, streak[0], streak[-1])
+            succeeded = _count(served, streak[0], streak[-1])
+        # By Laplace's rule of succession, each error makes the next one more likely.
+        return prod((failed + n + 1) / (failed + succeeded + n + 2) for n in range(errors))
 
     @cached_property
     def _served(self) -> defaultdict[str, list[int]]:
@@ -236,6 +245,10 @@ class _Search:
         for place in compress(count(), self._is_served):
             found[self._requests.kinds[place]].append(place)
         return found
+
+    @cached_property
+    def _unserved_by_kind(self) -> dict[_Set, list[int]]:
+        return self._by_set(self._unserved, None)
 
     def _first_success(self, part: Part | None) -> dict[_Set, int]:
         if part not in self._first_served:

@@ -10,11 +10,11 @@ from gong.harness.run.checks.coverage import check_coverage
 from gong.harness.run.checks.crashes import check_crashes
 from gong.harness.run.checks.final_reads import check_final_reads
 from gong.harness.run.checks.findings import Check
-from gong.harness.run.checks.hangs import check_hangs, check_lasting_errors
+from gong.harness.run.checks.hangs import check_hangs
 from gong.harness.run.checks.history import check_history, remark_on_first_loss
 from gong.harness.run.checks.logs import check_logs
 from gong.harness.run.checks.progress import check_progress
-from gong.harness.run.checks.recovery import check_recovery
+from gong.harness.run.checks.recovery import check_recovery, check_suspects
 from gong.harness.run.checks.servers import (
     check_completion,
     check_outages,
@@ -36,7 +36,7 @@ CHECKS: Final[tuple[Check, ...]] = (
     check_progress,
     check_hangs,
     check_recovery,
-    check_lasting_errors,
+    check_suspects,
     pass_on_remarks,
     remark_on_first_loss,
     remark_on_stalls,

@@ -14,16 +14,13 @@ from gong.harness.formatting.plurals import count_of
 from gong.harness.run.checks.findings import UNLESS_FAILED, EndedRun, Finding, Level
 from gong.harness.run.result import FindingKind
 from gong.harness.timeline.faults import Fault
+from gong.harness.timeline.suspects import AFTERMATH_S
 from gong.history import Operation, Outcome
 from gong.history.analysis import NS_PER_S
 
 _TIMEOUT: Final = re.compile(r"no answer in time|timed? ?out|deadline", re.IGNORECASE)
 _WAITED_MIN_S: Final = 0.4
 """A quicker error that mentions a timeout is a response, and not the lack of one."""
-_AFTERMATH_S: Final = 15.0
-"""For this long after a fault, a request may meet a stale connection or a backlog. It is a guess."""
-_LASTING_S: Final = 2.0
-"""Errors in a shorter period may only show that the load ended during a recovery. It is a guess."""
 _IN_REAL_TIME_MIN: Final = 3
 """A busy machine may cause a few timeouts."""
 
@@ -66,30 +63,6 @@ def check_hangs(run: EndedRun) -> Iterator[Finding]:
         yield Finding(level, text, UNLESS_FAILED, kind=FindingKind.HUNG, subject=f)
 
 
-def check_lasting_errors(run: EndedRun) -> Iterator[Finding]:
-    """An operation must work again after the first fault. Without probes, only the history shows that."""
-    faults = run.timeline.faults
-    if not faults or run.observed.was_probed:
-        return
-    untested: dict[str, list[Operation]] = {f: [] for f in run.observed.asked}
-    for each in run.history.operations:
-        if each.f not in untested or each.call_time < faults[0].start:
-            continue
-        if each.outcome is Outcome.OK or each.is_mismatch:
-            del untested[each.f]
-        elif not any(fault.start <= each.call_time <= fault.end for fault in faults):
-            untested[each.f].append(each)
-    for f, sent in untested.items():
-        if len(sent) > 1 and sent[-1].call_time - sent[0].call_time >= _LASTING_S * NS_PER_S:
-            text = (
-                f"no {f} succeeded after the first fault had begun, although {len(sent):,} were "
-                f"sent while no fault was active; the last ended with {sent[-1].error}"
-            )
-            yield Finding(
-                Level.WARNING, text, UNLESS_FAILED, kind=FindingKind.NO_RECOVERY, subject=f
-            )
-
-
 def _never_answered(
     hung: Sequence[Operation], operations: Sequence[Operation], waits_s: Mapping[str, float]
 ) -> str:
@@ -110,7 +83,7 @@ def _never_answered(
 
 def calm_since(faults: Sequence[Fault], time: float) -> float:
     """Return from when on the faults that began before `time` no longer explain a hang or an exit."""
-    ends = (fault.end + _AFTERMATH_S * NS_PER_S for fault in faults if fault.start <= time)
+    ends = (fault.end + AFTERMATH_S * NS_PER_S for fault in faults if fault.start <= time)
     return max(ends, default=-inf)
 
 

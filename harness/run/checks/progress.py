@@ -6,22 +6,20 @@ that was sent after the bound had passed. An operation of unknown kind rules out
 be a write, but it proves no progress either.
 """
 
-from bisect import bisect_left
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from itertools import pairwise
-from math import inf
 from typing import Final
 
 from gong.harness.faults.execution.progress import BOUND_DEFAULT_S, PATIENCE_S
 from gong.harness.formatting.plurals import count_of
 from gong.harness.run.checks.findings import UNLESS_FAILED, EndedRun, Finding, Level
+from gong.harness.run.checks.refusals import predictions_of
 from gong.harness.run.result import FindingKind
 from gong.harness.timeline.access import Access
+from gong.harness.timeline.availability import Service, Stall
 from gong.harness.timeline.bands import node_number
 from gong.harness.timeline.faults import CLIENTS, Fault
-from gong.harness.timeline.timeline import Timeline
-from gong.history import Outcome
 from gong.history.analysis import NS_PER_S
 
 _KIND: Final = FindingKind.NO_PROGRESS
@@ -47,22 +45,23 @@ def check_progress(run: EndedRun) -> list[Finding]:
     everyone = frozenset(map(node_number, run.nodes))
     spare = run.topology.spare_nodes(len(everyone))
     periods = list(_periods(timeline.faults, everyone, spare, timings.end)) if timings.calls else []
-    returns = sorted(timeline.possible_writes.returns) if periods else []
-    for period in periods:
-        times = returns[bisect_left(returns, period.start) : bisect_left(returns, period.end)]
-        for start, end in pairwise([period.start, *times, period.end]):
-            late = start + bound_s * NS_PER_S
-            if late < end and _all_refused(timeline, period.majority, late, end):
-                stall = (
-                    f"no progress: no write succeeded for {(end - start) / NS_PER_S:.1f} s, "
-                    f"starting at {(start - timings.calls[0]) / NS_PER_S:.1f} s, although {period} "
-                    f"left {len(period.majority)} of {len(everyone)} nodes up and connected"
-                )
-                if promised_s is None:
-                    advice = "if the system promises to serve then, declare progress_within_s"
-                    return [Finding(Level.WARNING, f"{stall}; {advice}", UNLESS_FAILED, kind=_KIND)]
-                text = f"{stall}; the promise is {bound_s:g} s"
-                return [Finding(Level.FAILURE, text, kind=_KIND, time=int(end) - 1)]
+    found = next(_stalls(Service(timeline), periods, bound_s), None)
+    if found and (predictions := predictions_of(run.test.own_workload, run.history, run.verdict)):
+        service = Service(timeline, is_predicted=predictions.is_predicted)
+        found = next(_stalls(service, periods, bound_s), None)
+    if found:
+        period, (start, end, shard, _) = found
+        writes = "write" if shard is None else f"write of shard {shard}"
+        stall = (
+            f"no progress: no {writes} succeeded for {(end - start) / NS_PER_S:.1f} s, "
+            f"starting at {(start - timings.calls[0]) / NS_PER_S:.1f} s, although {period} "
+            f"left {len(period.majority)} of {len(everyone)} nodes up and connected"
+        )
+        if promised_s is None:
+            advice = "if the system promises to serve then, declare progress_within_s"
+            return [Finding(Level.WARNING, f"{stall}; {advice}", UNLESS_FAILED, kind=_KIND)]
+        text = f"{stall}; the promise is {bound_s:g} s"
+        return [Finding(Level.FAILURE, text, kind=_KIND, time=int(end) - 1)]
     return [] if promised_s is None else [_evidence(run, periods, bound_s)]
 
 
@@ -117,18 +116,15 @@ def _is_confined(fault: Fault) -> bool:
     return all(not broken.isdisjoint(link) and CLIENTS not in link for link in fault.cut or ())
 
 
-def _all_refused(timeline: Timeline, majority: frozenset[str], start: float, end: float) -> bool:
-    """Return whether each of the nodes left a write unserved that was sent between these times."""
-    history, timings = timeline.history, timeline.timings
-    first, last = bisect_left(timings.calls, start), bisect_left(timings.calls, end)
-    sent = [history.operations[position] for position in timings.positions[first:last]]
-    refusing: set[str] = set()
-    for operation in sent:
-        if (operation.return_time or inf) < end:
-            is_unserved = operation.outcome is not Outcome.OK
-        else:
-            is_unserved = operation.call_time + PATIENCE_S * NS_PER_S < end
-        if is_unserved and timeline.accesses.of_operation(operation) is not Access.READ:
+def _stalls(
+    service: Service, periods: Sequence[_Period], bound_s: float
+) -> Iterator[tuple[_Period, Stall]]:
+    """Yield the stalls in which each node of the majority left a write unserved."""
+    for period in periods:
+        for stall in service.stalls(
+            period.start, period.end, bound_s=bound_s, patience_s=PATIENCE_S
+        ):
+            refusing = {node_number(str(node)) for node in stall.nodes}
             # A client that records no node looks for a working one by itself.
-            refusing |= majority if operation.node is None else {node_number(str(operation.node))}
-    return majority <= refusing
+            if None in stall.nodes or period.majority <= refusing:
+                yield period, stall

@@ -1,40 +1,118 @@
-"""Check that each kind of operation that has worked before works again after healing."""
+"""Check that each kind of operation, shard, node and key that has worked before still works.
+
+The run fails only if the probes after healing were not served although they should have been. Any
+other set of requests that has stopped gets a warning.
+"""
 
 from collections.abc import Iterator
+from dataclasses import replace
 from typing import Final
 
+from gong.checker.values import show
 from gong.harness.formatting.plurals import count_of
 from gong.harness.run.checks.findings import UNLESS_FAILED, EndedRun, Finding, Level
+from gong.harness.run.checks.refusals import Predictions, has_own_operations, predictions_of
+from gong.harness.run.observations import Probed, Unserved
 from gong.harness.run.result import FindingKind
+from gong.harness.timeline.availability import Service
+from gong.harness.timeline.suspects import Suspect, describe
+from gong.history import Outcome
 
-_LEVELS: Final = {"broken": Level.FAILURE, "unclear": Level.INCONCLUSIVE, "untested": Level.WARNING}
+_KIND: Final = FindingKind.NO_RECOVERY
+_LEVELS: Final = {
+    "broken": Level.FAILURE,
+    "unclear": Level.INCONCLUSIVE,
+    "suspect": Level.WARNING,
+    "untested": Level.WARNING,
+}
 
 
 def check_recovery(run: EndedRun) -> Iterator[Finding]:
     """Report what the probes of `gong.harness.run.phases.recovery` have left unserved."""
+    if not run.observed.unserved:
+        return
+    predictions = predictions_of(run.test.own_workload, run.history, run.verdict)
     for each in run.observed.unserved:
-        kind, untested = each.kind or each.f, ""
-        place = f"{kind} at {each.node}" if each.node else kind
-        errors = f"{count_of(each.attempts, 'attempt')} in a row failed, the last with {each.error}"
-        if each.state == "broken":
-            text = (
-                f"no recovery: {place} still failed {each.waited_s:.0f} s after healing; {errors}"
-                f"\n    {run.topology.slow_recovery}"
-            )
-        elif each.state == "unclear" and not run.timeline.faults:
-            text = f"{place} stopped working although no fault was injected: {errors}"
-        elif each.state == "unclear":
-            text = f"{place} may not have recovered: {errors}"
-        else:
-            why = errors if each.attempts else "the load had no further such request"
-            text = f"no {kind} succeeded after healing, so its recovery was not tested: {why}"
-            untested = "" if each.attempts else f"{kind} after healing"
-        level = _LEVELS[each.state]
-        yield Finding(
-            level,
-            text,
-            (*UNLESS_FAILED, level.outcome),
-            kind=FindingKind.NO_RECOVERY,
-            subject=each.f,
-            untested=untested,
+        if not _is_refused(each, predictions, run.observed.probed):
+            yield _finding(each, run)
+        elif not each.keys and each.state != "suspect":  # no request of its kind has been served
+            yield _finding(replace(each, state="untested"), run)
+
+
+def _is_refused(unserved: Unserved, predictions: Predictions | None, probed: Probed | None) -> bool:
+    """Return whether the model may refuse each of the requests that have failed last."""
+    if predictions is None or probed is None or not unserved.requests:
+        return False
+    return all(
+        predictions.refuses_finally(request, unserved.error, probed.writes)
+        for request in unserved.requests
+    )
+
+
+def _finding(each: Unserved, run: EndedRun) -> Finding:
+    kind, untested = each.kind or each.f, ""
+    place = f"{kind} at {each.node}" if each.node else kind
+    if each.keys:
+        place += f" on key {', '.join(dict.fromkeys(map(show, each.keys)))}"
+    errors = f"{count_of(each.attempts, 'attempt')} in a row failed, the last with {each.error}"
+    still = f"{place} still failed {each.waited_s:.0f} s after healing; {errors}"
+    if each.state == "broken":
+        text = f"no recovery: {still}\n    {run.topology.slow_recovery}"
+    elif each.state == "suspect":
+        text = f"{still}. gong cannot tell whether that request has to succeed"
+    elif each.state == "unclear" and not run.timeline.faults:
+        text = f"{place} stopped working although no fault was injected: {errors}"
+    elif each.state == "unclear":
+        text = f"{place} may not have recovered: {errors}"
+    else:
+        why = errors if each.attempts else "the load had no further such request"
+        text = f"no {kind} succeeded after healing, so its recovery was not tested: {why}"
+        untested = "" if each.attempts else f"{kind} after healing"
+    level = _LEVELS[each.state]
+    outcomes = (*UNLESS_FAILED, level.outcome)
+    time = _first_failure(each, run)
+    return Finding(level, text, outcomes, kind=_KIND, subject=each.f, untested=untested, time=time)
+
+
+def _first_failure(unserved: Unserved, run: EndedRun) -> int | None:
+    """Return when the history shows that a key stopped working. Its other keys would hide that."""
+    time = None
+    for each in run.history.operations if unserved.keys else ():
+        if each.f == unserved.f and each.key in unserved.keys:
+            time = None if each.outcome is Outcome.OK else time or int(each.call_time)
+    return time
+
+
+def check_suspects(run: EndedRun) -> Iterator[Finding]:
+    """Warn about the sets of requests that stopped in the history, unless the probes have decided."""
+    suspects = [each for each in Service(run.timeline).suspects() if not _is_decided(each, run)]
+    if not suspects:
+        return
+    workload = run.test.own_workload
+    predictions = predictions_of(workload, run.history, run.verdict)
+    if predictions is not None:
+        suspects = [each for each in suspects if not predictions.refuses(each.last)]
+    for suspect, text in describe(suspects):
+        # A seat that has been booked is refused for the rest of the run, and nothing here knows that.
+        may_be_right = predictions is None and has_own_operations(workload)
+        is_refusal = (
+            may_be_right and suspect.part == "key" and suspect.last.outcome is Outcome.FAILED
         )
+        level = Level.NOTE if is_refusal else Level.WARNING
+        yield Finding(level, text, UNLESS_FAILED, kind=_KIND, subject=suspect.last.f)
+
+
+def _is_decided(suspect: Suspect, run: EndedRun) -> bool:
+    """Return whether the final reads or the probes have reported the set, or have served it in time."""
+    observed, last = run.observed, suspect.last
+    if (reads := observed.final_reads) and reads.began <= last.call_time <= reads.ended:
+        return True
+    if any(each.f == last.f and each.attempts for each in observed.unserved):
+        return True
+    if observed.probed is None or not suspect.is_final:
+        return False
+    if suspect.part is None:
+        return True
+    if suspect.part == "node":
+        return Probed.of_node(str(suspect.name)) in observed.probed.served
+    return any(Probed.of_key(suspect.kind, key) in observed.probed.served for key in suspect.keys)

@@ -4,7 +4,10 @@ from collections.abc import Iterator
 from typing import Final
 
 from gong.harness.run.checks.findings import IF_FAILED, EndedRun, Finding, Level, findings
+from gong.harness.run.checks.refusals import has_own_operations, predictions_of
 from gong.harness.run.result import FindingKind
+from gong.harness.timeline.availability import Overlong, Service
+from gong.history.analysis import NS_PER_S
 
 _BUSY_MIN_S: Final = 5.0
 """A server that recovers may compute for a few seconds."""
@@ -50,16 +53,36 @@ def check_servers(run: EndedRun) -> Iterator[Finding]:
 
 
 def check_outages(run: EndedRun) -> Iterator[Finding]:
-    """No outage may be longer than `--max-unavailable`."""
-    limit_s = run.options.max_unavailable_s
-    if limit_s is not None and run.figures.outages.longest_s > limit_s:
-        longest = max(run.figures.outages.windows, key=lambda outage: outage.seconds)
-        yield Finding(
-            Level.FAILURE,
-            f"unavailable: no operation succeeded for {longest.seconds:.2f} s, starting at "
-            f"{longest.begin_s:.1f} s; --max-unavailable allows {limit_s:g} s",
-            kind=FindingKind.UNAVAILABLE,
+    """No outage of the system, its reads, its writes or a shard may exceed `--max-unavailable`."""
+    limit_s, service = run.options.max_unavailable_s, run.figures.service
+    if limit_s is None or not any(service.overlong(limit_s)):
+        return
+    if predictions := predictions_of(run.test.own_workload, run.history, run.verdict):
+        service = Service(
+            run.timeline,
+            service.load,
+            threshold_s=service.threshold_s,
+            is_predicted=predictions.is_predicted,
         )
+    found = [each for each in service.overlong(limit_s) if each.is_confirmed]
+    # A known failure may excuse one outage and not another. Otherwise, the worst says enough.
+    for each in found if run.options.known_failures else found[:1]:
+        yield _unavailable(each, run, limit_s)
+
+
+def _unavailable(found: Overlong, run: EndedRun, limit_s: float) -> Finding:
+    outage = found.outage
+    what = f"{found.requests} were not served" if found.kind else "no operation succeeded"
+    text = (
+        f"unavailable: {what} for {outage.seconds:.2f} s, starting at {outage.begin_s:.1f} s; "
+        f"--max-unavailable allows {limit_s:g} s"
+    )
+    # A user's operation may be refused for a good reason, and a lock's holder may have crashed.
+    may_be_refused = has_own_operations(run.test.own_workload) or "acquire" in run.timeline.names
+    level = Level.WARNING if found.kind and may_be_refused else Level.FAILURE
+    since = int(run.figures.load.start + outage.begin_s * NS_PER_S)
+    exceeded = since + int(limit_s * NS_PER_S)
+    return Finding(level, text, kind=FindingKind.UNAVAILABLE, time=exceeded, since=since)
 
 
 def pass_on_remarks(run: EndedRun) -> Iterator[Finding]:

@@ -447,8 +447,13 @@ class AdapterRun(Loading):
             ]
             for number in range(len(self._regulars))
         ]
+        members = (
+            each for group in groups[:1] for each in group if each.node.number in self.cluster.nodes
+        )
+        by_node = {client.node.name: client.perform for client in members}
         async with closing_all([client for group in groups for client in group]):
-            await self._probe([*map(self._probing_worker, groups)], self._patience_s())
+            workers = [*map(self._probing_worker, groups)]
+            await self._probe(workers, self._patience_s(), by_node=by_node)
 
     def _places_for(self, client: int) -> Sequence[Node]:
         """Return the nodes that a client tries in turn. The new primary may have had no client."""

@@ -1,7 +1,7 @@
 """Run a workload's load and final reads with the clients of any kind of system."""
 
 import time
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from contextlib import AbstractContextManager, nullcontext
 from functools import partial
 from typing import Any, Final
@@ -14,6 +14,7 @@ from gong.harness.concurrency.waiting import note_disturbance
 from gong.harness.faults.cues import Cues
 from gong.harness.faults.interface import ClientBarrier
 from gong.harness.faults.traits import Need
+from gong.harness.run.checks.refusals import predictions_of
 from gong.harness.run.observations import FinalReads
 from gong.harness.run.phases.never_worked import FirstSuccesses
 from gong.harness.run.phases.recovery import Recovery
@@ -134,6 +135,7 @@ class Loading:
             nodes=context.options.replicas,
             is_pure=context.test.own_workload is None,
             has_faults=lambda: bool(context.observed.fault_stats.faults),
+            predictions=lambda: predictions_of(workload, context.history(), None),
         )
 
     @property
@@ -143,15 +145,24 @@ class Loading:
         return self._recovery.rest is not None and (has_faults or self._recovery.has_failures)
 
     async def _probe(
-        self, workers: Sequence[Worker], patience_s: float, played: Played | None = None
+        self,
+        workers: Sequence[Worker],
+        patience_s: float,
+        played: Played | None = None,
+        *,
+        by_node: Mapping[str, Worker] | None = None,
     ) -> None:
-        """Continue the load until each kind of request has been served again, or has failed for long."""
+        """Continue the load until each kind of request has been served again, or has failed for long.
+
+        Then repeat the suspect requests. `by_node` has a client for each node that can be chosen.
+        """
         context = self._context
         patience_s += context.observed.fault_stats.backoff_s
         probes = self._recovery.probes(trio.current_time(), patience_s)
         await play(probes, workers, random=context.random, log=self._log, played=played)
-        context.observed.was_probed = True
+        context.observed.probed = self._recovery.probed
         context.observed.unserved += self._recovery.unserved()
+        context.observed.unserved += await self._recovery.retry(workers, by_node or {})
 
     def _paced(self, load: Load) -> Load:
         if not self._context.options.nemesis:

@@ -5,17 +5,18 @@ because it never reconnects. A few errors prove nothing either. Each stale conne
 once, and a circuit breaker stays open for a while.
 """
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Final, Literal
 
-from gong.harness.run.observations import Unserved
+from gong.harness.run.observations import Probed, Unserved
 from gong.harness.stack.handles import HttpError
+from gong.harness.workloads import Worker
 from gong.harness.workloads.load import Answered, Around, Context, Load, NotYet, Request, Step
 from gong.history import MISMATCH, Fail, Ok, Response
 
 _RECENT: Final = 5
-_OVERTIME: Final = 4
+OVERTIME: Final = 4
 """If errors come slowly, gong waits for enough of them for up to this multiple of its patience."""
 _PROBE_S: Final = 10.0
 """How long gong waits for the load to produce each of its operations, unless one is failing."""
@@ -39,6 +40,11 @@ def answer_of(response: Response, error: BaseException | None) -> Answer:
     return "refused" if isinstance(response, Fail) else "unclear"
 
 
+def pause_after(waited_s: float, gap_s: float = _GAP_S) -> float:
+    """Return the pause before the next probe, which grows with the time since the first."""
+    return max(gap_s, waited_s / _SLOWING)
+
+
 @dataclass(slots=True)
 class _Streak:
     """The attempts of one operation at one node since it last succeeded."""
@@ -47,6 +53,8 @@ class _Streak:
     attempts: int = 0
     before_faults: int = 0
     probes: list[Answer] = field(default_factory=list)
+    requests: tuple[Request, ...] = ()
+    """The latest of the probes."""
     error: str = ""
     node: str = ""
     last: Answer = "served"
@@ -70,6 +78,7 @@ class Recovery:
 
     def __init__(self) -> None:
         self.rest: Load | None = None
+        self.probed: Final = Probed()
         self._streaks: dict[tuple[str, object], _Streak] = {}
         """Only what has succeeded once can recover."""
         self._is_probing = False
@@ -101,14 +110,15 @@ class Recovery:
         """Whether some kind of request has been probed, and has not been served since."""
         return any(each.probes and not each.is_recovered for each in self._streaks.values())
 
-    def note(
-        self, response: Response, answer: Answer, *, route: object, has_faults: bool, kind: str = ""
-    ) -> None:
+    def note(self, answered: Answered, answer: Answer, *, route: object, has_faults: bool) -> None:
         """Count a response. Clients with the same `route` call the same nodes."""
-        place = kind or str(response.f), route
+        request, response = answered.request, answered.response
+        place = self.kind_of(request), route
         streak = self._streaks.get(place)
         if answer == "served":
             self._streaks[place] = _Streak(str(response.f), is_recovered=self._is_probing)
+            if self._is_probing:
+                self._note_served_probe(answered)
         elif streak is not None:
             streak.attempts += 1
             streak.node, streak.last = response.node or "", answer
@@ -116,7 +126,14 @@ class Recovery:
                 streak.before_faults += 1
             if self._is_probing:
                 streak.probes.append(answer)
+                streak.requests = (*streak.requests, request)[-_RECENT:]
             streak.error = str(response.error or "the result False")
+
+    def _note_served_probe(self, answered: Answered) -> None:
+        kind = self.kind_of(answered.request)
+        self.probed.served.update(Probed.of_key(kind, key) for key in answered.request.keys)
+        self.probed.served.add(Probed.of_node(answered.response.node or ""))
+        self.probed.writes.append(answered.request)
 
     def probes(self, now: float, patience_s: float) -> Load:
         """Return the rest of the load, which ends when each operation has been served again."""
@@ -128,11 +145,18 @@ class Recovery:
         """Return for how long in all the probes go on, as things stand."""
         streaks = self._streaks.values()
         if errors := [len(each.probes) for each in streaks if each.is_failing]:
-            return self._patience_s * (_OVERTIME if max(errors) < self.errors_min else 1)
+            return self._patience_s * (OVERTIME if max(errors) < self.errors_min else 1)
         if self.is_waiting:
             return _PROBE_S  # a service may refuse a valid token while its database recovers
         is_done = sent >= self.requests_max or all(each.is_recovered for each in streaks)
         return 0.0 if is_done else _PROBE_S
+
+    async def retry(
+        self, workers: Sequence[Worker], by_node: Mapping[str, Worker]
+    ) -> list[Unserved]:
+        """Repeat single requests after the probes. An application could take those for new ones."""
+        del workers, by_node
+        return []
 
     def unserved(self) -> Iterator[Unserved]:
         """Yield the operations whose recovery the probes have not shown."""
@@ -140,7 +164,14 @@ class Recovery:
         for (kind, route), streak in self._streaks.items():
             node = "" if route is None else streak.node
             found = Unserved(
-                "untested", streak.f, node, streak.attempts, streak.error, self.waited_s, kind
+                "untested",
+                streak.f,
+                node,
+                streak.attempts,
+                streak.error,
+                self.waited_s,
+                kind,
+                requests=streak.requests,
             )
             is_erring = streak.is_failing or (not streak.probes and streak.last != "refused")
             if streak.is_recovered:
@@ -199,5 +230,5 @@ class _Probes(Around):
     def pass_on(self, request: Request, after: Load) -> Step:
         recovery, waited_s = self.recovery, self.recovery.waited_s
         gap_s = _GAP_S if recovery.is_waiting else recovery.gap_s
-        due = self.began + waited_s + max(gap_s, waited_s / _SLOWING)
+        due = self.began + waited_s + pause_after(waited_s, gap_s)
         return request, replace(self, load=after, due=due, sent=self.sent + 1)

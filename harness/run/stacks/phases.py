@@ -28,6 +28,7 @@ from gong.harness.stack.stack import Stack
 from gong.harness.stack.stand_ins.recording import StandIn, records_in, remarks_in
 from gong.harness.timeline.faults import faults_of
 from gong.harness.workloads import Load, Request, Worker, Workload, play, time_limit
+from gong.harness.workloads.load import Answered
 from gong.history import Response, load
 from gong.node.runtime.nursery import bare_errors
 
@@ -160,7 +161,8 @@ class StackRun(ApplicationRun):
         async def perform(request: Request) -> Response:
             response = await worker(request)
             answer = answer_of(response, client.last_error)
-            self._recovery.note(response, answer, route=route, has_faults=bool(stats.faults))
+            answered = Answered(request, response)
+            self._recovery.note(answered, answer, route=route, has_faults=bool(stats.faults))
             return response
 
         return perform

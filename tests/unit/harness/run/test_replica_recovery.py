@@ -40,7 +40,9 @@ def node(refused=(), kind=Fail, error="read-only", seconds=0.001):
 async def unserved(requests, *nodes, model="kv"):
     turns = cycle(requests)
     workload = gong.Workload(lambda _: next(turns), model=model)
-    recovery = ReplicaRecovery(workload, nodes=len(nodes), is_pure=False, has_faults=lambda: True)
+    recovery = ReplicaRecovery(
+        workload, nodes=len(nodes), is_pure=False, has_faults=lambda: True, predictions=lambda: None
+    )
     for request in requests:
         recovery.follow(Answered(request, Ok(process=0, f=request.f)))
     recovery.rest = load_of(workload.load)

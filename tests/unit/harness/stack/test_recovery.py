@@ -11,7 +11,7 @@ from gong.harness.run.phases.recovery import Recovery, answer_of
 from gong.harness.run.stacks.checks import untried_calls
 from gong.harness.stack.handles import HttpResponse
 from gong.harness.workloads import play
-from gong.harness.workloads.load import load_of
+from gong.harness.workloads.load import Answered, load_of
 from gong.history import Info, Ok
 
 
@@ -23,7 +23,8 @@ async def states(*routes, before_faults=(), load=lambda _: gong.Request("order")
         is_http = isinstance(status, int)
         error = gong.HttpError("", HttpResponse(status, {}, b"")) if is_http else status
         response = (Ok if status == 200 else Info)(process=0, f="order")
-        recovery.note(response, answer_of(response, error), route=route, has_faults=has_faults)
+        answered = Answered(gong.Request("order"), response)
+        recovery.note(answered, answer_of(response, error), route=route, has_faults=has_faults)
         return response
 
     async def worker(request):

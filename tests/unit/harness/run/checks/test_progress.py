@@ -44,8 +44,12 @@ def findings(tmp_path):
                     else:
                         recorder.ok(request, second)
         options = RunOptions(progress_within_s=promised_s)
+        history = load(path)
         run = SimpleNamespace(
-            timeline=Timeline(load(path)),
+            test=SimpleNamespace(own_workload=None),
+            history=history,
+            verdict=None,
+            timeline=Timeline(history),
             options=options,
             nodes=NODES,
             topology=Topology(),
