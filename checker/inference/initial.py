@@ -31,6 +31,23 @@ def early_value(history: History, model: Model, culprit: int) -> EarlyValue | No
     return search(_in_order(_on_key(interpreted(history, model), culprit)), model)
 
 
+def first_values(history: History, model: Model, culprit: int) -> list[EarlyValue]:
+    """Return the values of a register that operations needed before its first update had completed.
+
+    The first operation that depends on the initial value began by then, so that value is among them.
+    """
+    if not traits_of(model).is_register:
+        return []
+    found: dict[Hashable, EarlyValue] = {}
+    for is_return, operation in _in_order(_on_key(interpreted(history, model), culprit)):
+        if is_return and operation.f not in READS:
+            break
+        if operation.f == "cas" or (operation.outcome is Outcome.OK and operation.f in READS):
+            value = operation.value[0] if operation.f == "cas" else operation.output
+            found.setdefault(token(value), EarlyValue(value, operation))
+    return [early for name, early in found.items() if name != model.initial]
+
+
 def _on_key(history: History, index: int) -> Iterable[Operation]:
     operations, columns = history.operations, history.columns
     if columns is not None and (keys := columns.native.key) is not None:

@@ -61,7 +61,11 @@ class Checked(NamedTuple):
             if name != result["consistency"]
         )
         doubted = result.get("suspected") if result.get("is_violation_doubted") else None
-        evidence = doubted["explanation"].split("\n") if doubted else ()
+        evidence = (
+            ("Otherwise, this is a violation:", *doubted["explanation"].split("\n"))
+            if doubted
+            else ()
+        )
         first, *rest = words.split("\n  ")
         return "\n  ".join((first, *result["notes"], *rest, *evidence, *others))
 

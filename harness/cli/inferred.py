@@ -18,17 +18,19 @@ from gong.checker import (
     find_model,
 )
 from gong.checker.budget import WORK_PER_S, Meter
-from gong.checker.inference.initial import early_value
+from gong.checker.inference.initial import EarlyValue, early_value, first_values
 from gong.checker.input.beginning import place_of
 from gong.checker.models.built_in import traits_of
 from gong.harness.cli import InputError
 from gong.harness.cli.models import Inference, Specification
 from gong.harness.formatting.text import name_text
-from gong.history import History
+from gong.history import History, Outcome
 from gong.history.formats.jepsen_store import recorded_test
 
 _RECHECK_WORK: Final = 10 * WORK_PER_S
 """The work for the check with another initial value. A valid order is usually found with far less."""
+_FIRST_VALUES_MAX: Final = 16
+"""Each costs a check. Jepsen's tests of registers usually have five or ten values."""
 _NAMES_MAX: Final = 8
 
 
@@ -113,8 +115,17 @@ def review(
             consistency=specified.consistency, **options,
         )  # fmt: skip
 
-    found = _review_initial(verdict, history, specified, check_from)
-    inference = specified.inference
+    inference, culprit = specified.inference, verdict.counterexample.operation
+    found = Review()
+    if early := early_value(history, specified.model, culprit):
+        found = _review_initial(early, "any write can have produced it", specified, check_from)
+    # The early value may be the work of a cas, and a concurrent write may hide the initial value.
+    if found.initial is None and (early or (inference is not None and specified.initial is None)):
+        reviews = (
+            _review_initial(each, "any write had completed", specified, check_from)
+            for each in first_values(history, specified.model, culprit)[:_FIRST_VALUES_MAX]
+        )
+        found = next((each for each in reviews if each.initial is not None), found)
     if inference is None or found.corrected is not None:
         return found
     from gong.checker.inference import doubts  # noqa: PLC0415 - it imports the transactions
@@ -129,24 +140,17 @@ def review(
 
 
 def _review_initial(
-    verdict: NotLinearizable | Invalid,
-    history: History,
-    specified: Specification,
-    check_from: Callable[[object], object],
+    early: EarlyValue, before: str, specified: Specification, check_from: Callable[[object], object]
 ) -> Review:
-    early = early_value(history, specified.model, verdict.counterexample.operation)
-    if early is None:
-        return Review()
     try:
         text = msgspec.json.encode(early.value).decode()
         other = check_from(msgspec.json.decode(text))
     except (TypeError, ValueError, CheckerError):  # `--initial` cannot express this value
         return Review()
     flag, guarantee = f"--initial {shlex.quote(text)}", specified.consistency
-    seen = (
-        f"{early.operation.f} ({place_of(early.operation)}) found {name_text(text)} before any "
-        "write can have produced it"
-    )
+    operation = early.operation
+    verb = "found" if operation.outcome is Outcome.OK else "expected"
+    seen = f"{operation.f} ({place_of(operation)}) {verb} {name_text(text)} before {before}"
     if isinstance(other, Linearizable):
         remark = f"{seen}, and with that initial value the history is {guarantee}"
     elif isinstance(other, Undecided):

@@ -174,6 +174,27 @@ def test_a_named_model_keeps_its_verdict_and_names_the_initial_value(gong, model
     assert gong("check", RUN, "--model", model, *shlex.split(flag)).code == 0
 
 
+@pytest.mark.parametrize("end", ["ok", "info"])
+def test_a_cas_does_not_hide_the_initial_value(gong, end):
+    cas = operation(0, "cas", "[0 2]", end=end, process=1, took=99)
+    reads = (
+        operation(10, "read", result=2),
+        operation(20, "write", 3),
+        operation(30, "read", result=3),
+    )
+    late = operation(5, "read", result=0, process=2, took=90)
+    Path("h.edn").write_text(text_of(cas, late, *reads))
+    assert checked(gong, "h.edn")[1]["probable_initial"] == 0
+
+
+def test_a_concurrent_write_does_not_hide_the_initial_value(gong):
+    steps = ("read", "nil", 0), ("write", 3, 3), ("read", "nil", 3), ("read", "nil", 0)
+    parts = (operation(10 * n, f, v, result=r) for n, (f, v, r) in enumerate(steps, start=1))
+    Path("h.edn").write_text(text_of(operation(0, "write", 0, process=1, took=99), *parts))
+    code, result = checked(gong, "h.edn")
+    assert (code, result["probable_initial"]) == (2, 0)
+
+
 def test_an_initial_value_does_not_excuse_another_violation(gong):
     code, result = checked(gong, saved([*FROM_ZERO, *STALE]))
     assert (code, "probable_initial" in result) == (1, False)
