@@ -22,6 +22,8 @@ from gong.harness.run.supervised.child import Inputs
 from gong.harness.search.record.contents import Record
 from gong.harness.search.stored import StoredFailure, read_failures
 from gong.harness.suite.store import SuiteState
+from gong.harness.timeline.shards import shards_of
+from gong.harness.timeline.timeline import Timeline
 from gong.harness.virtual.fingerprint import Fingerprint
 from gong.harness.virtual.shell import Shell
 from gong.harness.virtual.supervisor import Report, why_not
@@ -107,6 +109,14 @@ def test_a_recorded_call_keeps_its_types_and_its_exception(sample, capsys):
         checked = caller(capsys)("check", name, "--model", "recorded_calls.py:Heap")
         assert "3 ok, 0 failed, 0 unknown" in checked.out, name
         assert checked.code == 0, name
+
+
+@with_samples("shards.jsonl")
+def test_a_history_has_the_shards_of_its_keys_and_their_leaders(sample):
+    history = load("shards.jsonl")
+    assert {*shards_of(history)} == {"0", "1", "2"}
+    leaders = {each.shard: each.name for each in Timeline(history).leaders}
+    assert leaders == {"0": "n1", "1": "n2", "2": "n3"}
 
 
 @with_samples("phantom.cbor")
