@@ -7,14 +7,15 @@ Three reductions skip orders for which an equivalent order is tried:
 - Among equal operations that may come next, only the one with the earliest response is tried. The
   two can be exchanged in any order.
 - Strings and lists that are not a prefix of any result are merged into one state. Appending keeps
-  them in that state, and no read can succeed there.
+  them in that state, and no read can succeed there. This also holds for a part of the state of a
+  user's model, if its trace shows that each operation is a read, an append or an overwrite.
 """
 
 from collections.abc import Callable, Hashable, Iterator
 from math import inf
 
 from gong.checker.limits import check_limits
-from gong.checker.model import ILLEGAL, UNKNOWN, Action, State
+from gong.checker.model import ANYWHERE, ILLEGAL, UNKNOWN, Action, State
 from gong.checker.models.source.projection import Projection
 from gong.checker.values import token
 from gong.checker.verifier.conditions import RemainingHistory
@@ -64,6 +65,9 @@ class _Orders:
         # A custom model may distinguish 1 from 1.0, so its operations are never treated as equal.
         self._kinds = [_kind_of(item.action) if is_plain else item.index for item in items]
         self._is_unread = _unread(rest.kind, items)
+        self._appends = {item.index for item in items if item.action.f == "append"}
+        if isinstance(rest.model, Projection):
+            self._is_unread, self._appends = _unread_part(rest.model, items)
         self._unread: State = None
 
     def steps(self, left: int, state: State) -> list[tuple[int, State]]:
@@ -79,7 +83,7 @@ class _Orders:
                 continue
             is_unread = self._is_unread(after)
             if not item.is_required and (
-                after == state or (is_unread and item.action.f == "append")
+                after == state or (is_unread and item.index in self._appends)
             ):
                 continue  # this optional operation cannot help
             if (
@@ -121,3 +125,28 @@ def _unread(kind: str | None, items: list[Item]) -> Callable[[State], bool]:
         texts = {answer for answer in answers if isinstance(answer, str)}
         return lambda state: isinstance(state, str) and not any(t.startswith(state) for t in texts)
     return lambda _: False
+
+
+def _unread_part(model: Projection, items: list[Item]) -> tuple[Callable[[State], bool], set[int]]:
+    """Return the same test for a part of a state, and the indices of the appends."""
+    wanted, appends = [], {}
+    for item in items:
+        if model.is_observer(item.action) and model.only_in(item.action) is not ANYWHERE:
+            wanted.append(model.only_in(item.action))
+        elif model.grows(item.action) and model.is_unconditional(item.action):
+            appends[item.index] = item.action
+        elif not model.overwrites(item.action):
+            return lambda _: False, set()
+    is_kept: dict[type, bool] = {}
+
+    def is_unread(state: State) -> bool:
+        kind = type(state)
+        if kind not in (str, tuple) or not state:
+            return False
+        if kind not in is_kept:  # after an append of another type, the part could be anything
+            is_kept[kind] = all(type(model.after(state, one)) is kind for one in appends.values())
+        return is_kept[kind] and not any(
+            isinstance(one, kind) and one[: len(state)] == state for one in wanted
+        )
+
+    return is_unread, set(appends)

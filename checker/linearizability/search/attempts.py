@@ -42,6 +42,10 @@ _LOOKING_AHEAD_WORK: Final = 50_000
 _LOOKING_AHEAD_SHARE: Final = 8
 """The share of the exhaustive search of such a model."""
 
+_ABREAST_SHARE: Final = 5
+"""The share of the exhaustive search while it keeps up with the others. If they are stuck at a violation, it is
+the likeliest to prove that."""
+
 _STUCK_WORK: Final = 200_000
 """After this much work without progress, the response that the greedy search cannot get past is a suspect."""
 
@@ -56,7 +60,8 @@ def search_in_turns(exhaustive: ExhaustiveSearch) -> Result | SearchStopped:
         if found := by_entries.while_quick():
             return found
         searches = _Searches(exhaustive)
-        entry = Entry(exhaustive, _LOOKING_AHEAD_SHARE if has_growth else 1, is_complete=True)
+        share = _LOOKING_AHEAD_SHARE if has_growth else 1
+        entry = Entry(exhaustive, share, is_complete=True, abreast_share=_ABREAST_SHARE)
         return take_turns([*searches.entries(entry), Entry(by_entries, 4)])
     except LimitReached as why:
         return (

@@ -141,8 +141,11 @@ class InParts:
             return
         lowered = with_proven_part(problem, lower(problem))
 
-        def refuted_at(event: int) -> Refuted | None:
-            return self._refuted(projection, whole.operations.index(problem.operations[event]))
+        def refuted_at(event: int, anchor: int | None = None) -> Refuted | None:
+            start = None if anchor is None else problem.operations[anchor].index
+            return self._refuted(
+                projection, whole.operations.index(problem.operations[event]), start
+            )
 
         def search() -> Iterator[Refuted | None]:
             answer = yield from NativeRun(native, problem.table, lowered, end=end).slices()
@@ -151,10 +154,11 @@ class InParts:
                 yield refuted_at(first_failure(native, problem, lowered, answer.event, share)[0])
 
         windows = search_windows(native, problem, lowered, min(bisect_left(returns, near), end - 1))
-        yield (None if stuck is None else refuted_at(stuck.event) for stuck in windows)
+        yield (None if found is None else refuted_at(found[1], found[0]) for found in windows)
         yield search()
 
-    def _refuted(self, projection: Projection, event: int) -> Refuted | None:
+    def _refuted(self, projection: Projection, event: int, start: int | None) -> Refuted | None:
+        """`start` is the index of the operation after which the window begins, if the proof needs only a window."""
         problem, greedy = self._problem, self._greedy
         order = [problem.operations[one] for one in greedy.order()]
         try:
@@ -177,6 +181,8 @@ class InParts:
             Step(rule=Rule.PART, parts=projection.parts),
             Step(rule=Rule.UNTIL, operation=culprit.operation.index),
         )
+        if start is not None:
+            window = (window[0], Step(rule=Rule.AFTER, operation=start), window[1])
         counterexample = replace(found.counterexample, window=window, states=states)
         return Refuted(counterexample, found.rule, finding)
 

@@ -51,6 +51,8 @@ class Entry(NamedTuple):
     """Whether it decides every history in the end."""
     debt: float = 0
     """Its debt at the start. A search with long preparations can wait in this way until the others slow down."""
+    abreast_share: float = 0
+    """A larger share for as long as no other search has got twice as far."""
 
 
 def take_turns(entries: Sequence[Entry]) -> Result:
@@ -63,8 +65,9 @@ def take_turns(entries: Sequence[Entry]) -> Result:
     running = [_Running(entry) for entry in entries]
     while True:
         one = min(running, key=lambda one: one.debt)
+        furthest = max(entry.search.reached for entry in entries)
         try:
-            if (found := one.take_turn()) is not None:
+            if (found := one.take_turn(furthest)) is not None:
                 return found
         except StopIteration:
             running.remove(one)
@@ -77,7 +80,7 @@ class _Running:
         self._spent = self._reached = 0
         self.debt, self._speed = entry.debt, 0.0
 
-    def take_turn(self) -> Result | None:
+    def take_turn(self, furthest: int) -> Result | None:
         meter, entry = current_meter(), self._entry
         start, before = meter.spent, -1
         while before < meter.spent < start + TURN:
@@ -91,7 +94,8 @@ class _Running:
         self._reached += gained
         self._speed = _MEMORY * self._speed + (1 - _MEMORY) * gained / work
         price = 1 if entry.is_complete else 1 + self._spent / _PATIENCE
+        share = max(entry.share, entry.abreast_share if 2 * self._reached > furthest else 0)
         self.debt += (
-            (TURN if is_first else work) * price / entry.share / (1 + _PER_RESPONSE * self._speed)
+            (TURN if is_first else work) * price / share / (1 + _PER_RESPONSE * self._speed)
         )
         return None

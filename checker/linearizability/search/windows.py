@@ -22,7 +22,6 @@ from gong.checker.linearizability.search.lowering import (
     lower,
 )
 from gong.checker.linearizability.search.prepare import Problem, prepare
-from gong.checker.linearizability.search.wing_gong import SearchStuck
 from gong.checker.models.starting import starting_in
 from gong.history import Outcome
 
@@ -32,24 +31,23 @@ _MARGINS: Final = (1, 4, 16)
 
 def search_windows(
     native: NativeSearch, problem: Problem, lowered: Lowered, event: int
-) -> Iterator[SearchStuck | None]:
-    """Yield None now and then, and at last a response near `event` that no order gets past, if there is one."""
+) -> Iterator[tuple[int, int] | None]:
+    """Yield None now and then, and at last an anchor and a response near `event` that no order from it gets past."""
     try:
-        for window in _windows(problem, lowered, event):
+        for anchor, window in _windows(problem, lowered, event):
             declared = lower(window)
             answer = yield from NativeRun(native, window.table, declared).slices()
             if answer.status == "stuck":
                 share = current_meter().allowing(EXTRA_WORK)
                 failure, _ = first_failure(native, window, declared, answer.event, share)
                 culprit = problem.operations.index(window.operations[failure])
-                # The history before the window may have a violation of its own.
-                yield SearchStuck(culprit, [], is_first=False, are_all=False, is_explored=False)
+                yield anchor, culprit
                 return
     except ModelError:
         return  # a window allows states that the history may not reach
 
 
-def _windows(problem: Problem, lowered: Lowered, event: int) -> Iterator[Problem]:
+def _windows(problem: Problem, lowered: Lowered, event: int) -> Iterator[tuple[int, Problem]]:
     live = lowered.classes[: problem.live_count]
     anchors = [
         number
@@ -81,4 +79,4 @@ def _windows(problem: Problem, lowered: Lowered, event: int) -> Iterator[Problem
             is_inside = lowered.arrivals[number] > first and number <= last
             optional = replace(operation, outcome=Outcome.UNKNOWN, return_=None)
             part.append(operation if is_inside else optional)
-        yield prepare(part, model)
+        yield first, prepare(part, model)

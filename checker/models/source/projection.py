@@ -202,6 +202,11 @@ class Projection(Model):
         is_growth = all(one.result == STATE or _growth(one.result) for one in paths)
         return self._is_exact and self._growth is not None and is_growth
 
+    def is_unconditional(self, action: Action) -> bool:
+        """Whether the action has one path, which can always be taken."""
+        paths = self._paths[action.value]
+        return len(paths) == 1 and not paths[0].conditions
+
     def may_become(self, state: State, wanted: State) -> bool:
         """Whether growth can lead from one part to another."""
         if self._growth is None or state is terms.ABSENT:

@@ -161,7 +161,7 @@ def test_a_violation_in_a_window_is_one_in_the_history_up_to_its_culprit(seeds):
         for event in range(problem.live_count):
             stuck = result_of(search_windows(NATIVE, problem, lower(problem), event))
             if stuck is not None:
-                end = problem.operations[stuck.event].return_
+                end = problem.operations[stuck[1]].return_
                 until = [
                     o
                     if o.return_ is None or o.return_ <= end

@@ -1,10 +1,12 @@
 """No violation rests on the tracer alone. These tests put bugs into it."""
 
 import operator
+import random
 from dataclasses import dataclass
 
 import pytest
 
+from benchmarks.plain_histories import WORKLOADS, history_of
 from gong import ILLEGAL, UNKNOWN, Model
 from gong.checker import NotLinearizable, Undecided, check
 from gong.checker.budget import Budget, Meter
@@ -14,6 +16,7 @@ from gong.checker.models.source import symbols
 from gong.checker.support.shrink_steps import Rule, Step
 from gong.checker.verifier.certificate import CoreEvidence
 from gong.checker.verifier.verify import flaw_of_core
+from tests.support.checker.brute_force import exhaustive
 from tests.support.checker.turns import hold_back_exhaustive_search
 from tests.support.strategies import operation
 
@@ -103,3 +106,30 @@ def test_an_unconfirmed_proof_names_the_limit_that_the_check_has_reached(monkeyp
     late = Meter(Budget(time_limit_s=60), deadline=0)
     verdict = confirmation.confirmed(found, None, history, Orders(), late)
     assert verdict.reason.endswith("could not confirm it before the time limit of 60 s was reached")
+
+
+@pytest.mark.slow
+def test_a_proof_in_a_window_with_many_unknown_appends_is_confirmed():
+    text = WORKLOADS["text"]
+    history = history_of(
+        text, random.Random("text"), operations=2000, clients=5, unknown=0.01, is_stale=True
+    )
+    verdict = check(history, text.model)
+    assert verdict.is_confirmed
+    assert [step.rule for step in verdict.counterexample.steps[1:3]] == [Rule.PART, Rule.AFTER]
+
+
+@pytest.mark.slow
+def test_merging_unread_parts_changes_no_result_of_the_verifier():
+    text, verdicts = WORKLOADS["text"], set()
+    steps = Step(rule=Rule.KEY, operation=0), Step(rule=Rule.PART, parts=())
+    core = CoreEvidence(
+        operations=tuple(range(8)), steps=steps, is_minimal=False, found_by="search", found=(),
+        explanation="",
+    )  # fmt: skip
+    for seed in range(100):
+        rng = random.Random(seed)
+        history = history_of(text, rng, operations=8, clients=2, unknown=0.3, is_stale=seed % 2)
+        verdicts.add(is_valid := exhaustive(history, text.model))
+        assert (flaw_of_core(history, text.model, core, 100_000) is not None) == is_valid, seed
+    assert verdicts == {False, True}

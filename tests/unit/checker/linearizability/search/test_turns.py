@@ -47,6 +47,14 @@ def test_a_fast_search_gets_most_turns_but_starves_no_other():
     assert 3 < stuck.turns < 15
 
 
+@pytest.mark.parametrize(("reached", "turns"), [(40, range(45, 56)), (60, range(75, 86))])
+def test_a_search_that_keeps_up_gets_its_larger_share(reached, turns):
+    one, other = Fake(), Fake()
+    one.reached, other.reached = reached, 100
+    run_for(100, Entry(one, is_complete=True, abreast_share=4), Entry(other))
+    assert one.turns in turns
+
+
 def test_a_complete_search_gets_ever_more_of_the_work():
     complete, other = Fake(), Fake()
     with limited(Meter(Budget()).allowing(10_000 * TURN)), pytest.raises(LimitReached):
