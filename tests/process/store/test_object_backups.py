@@ -22,9 +22,8 @@ from tests.support.processes import gong as run_gong, write_config
 pytestmark = pytest.mark.process
 
 
-class Other:
-    def add(self):
-        pass
+class Private:
+    """Only members that are given this class can store it."""
 
 
 async def notes_in(file, directory):
@@ -33,7 +32,7 @@ async def notes_in(file, directory):
 
 
 async def saved(tmp_path, name, *notes):
-    async with open_group(Notes, tmp_path / f"source of {name}", count=1) as group:
+    async with open_group(Notes, tmp_path / f"source of {name}", count=1, types=[Private]) as group:
         for note in notes:
             await group[1].object.add(note)
         await group[1].backup(tmp_path / name)
@@ -223,19 +222,20 @@ async def test_no_command_succeeds_after_saving_or_restoring_nothing(tmp_path):
 async def test_a_file_that_cannot_be_restored_is_refused_before_anything_is_founded(tmp_path):
     file = await saved(tmp_path, "file.gong", "a")
     (tmp_path / "cut.gong").write_bytes(file.read_bytes()[:-20])
+    await saved(tmp_path, "private.gong", Private())
     writer = Writer(tmp_path / "keys.gong")
     writer.begin(cluster="demo", protocol="multipaxos", shards=1)
     writer.finish()
     async with open_group(Notes, tmp_path / "new", count=0) as group:
         group.add_addresses(1)
-        for name, kind, message in (
-            ("missing.gong", Notes, "No such file"),
-            ("cut.gong", Notes, "is truncated"),
-            ("keys.gong", Notes, "is a backup of a key-value store"),
-            ("file.gong", Other, "cannot be restored with this Other"),
+        for name, message in (
+            ("missing.gong", "No such file"),
+            ("cut.gong", "is truncated"),
+            ("keys.gong", "is a backup of a key-value store"),
+            ("private.gong", "cannot be restored with this Notes.*Private"),
         ):
             with pytest.raises(ConfigError, match=f"restore: .*{name}: .*{message}"):
-                await group.start(1, kind, restore=tmp_path / name)
+                await group.start(1, restore=tmp_path / name)
         await group.start(1, restore=file)
         assert await group[1].object.add("b") == 2
         with pytest.raises(gong.InputError, match="already exists; pass overwrite=True"):
