@@ -42,11 +42,35 @@ class Job:
         except BaseException as error:
             self.error = error
 
+    def cancel(self) -> None:
+        """Cancel the function. Only the Trio thread may call this."""
+        self.scope.cancel()
+
     def result(self) -> Any:
         """Return the function's result, or raise its exception."""
         if self.error is not None:
             raise self.error
         return self.value
+
+
+class CallbackJob:
+    """A job without a task, which would cost a third of the CPU time of a replicated call.
+
+    `start` and `cancel` run in the Trio thread, and must not block. Unless `start` raises or the job
+    is cancelled, the object must call `TrioThread.finish(done)`, at the latest when it closes.
+    """
+
+    __slots__ = ("cancel", "done", "error", "is_cancelled", "start")
+
+    def __init__(self, start: Callable[[], None], cancel: Callable[[], None], done: Signal) -> None:
+        self.start, self.cancel, self.done = start, cancel, done
+        self.is_cancelled = False
+        self.error: BaseException | None = None
+
+    def result(self) -> None:
+        """Raise the exception that has kept the job from starting, if there is one."""
+        if self.error is not None:
+            raise self.error
 
 
 class TrioThread:
@@ -65,7 +89,7 @@ class TrioThread:
         self._token: trio.lowlevel.TrioToken | None = None
         self._nursery: trio.Nursery | None = None
         self._jobs: dict[Job, None] = {}
-        self._submitted: deque[Job] = deque()
+        self._submitted: deque[Job | CallbackJob] = deque()
         self._is_woken = False
         self._finished: list[Signal] = []
         self._failure: BaseException | None = None
@@ -84,7 +108,7 @@ class TrioThread:
         assert self._thread is not None
         self._thread.join()
 
-    def submit(self, job: Job) -> None:
+    def submit(self, job: Job | CallbackJob) -> None:
         """Start another job."""
         self._check_process()
         self._submitted.append(job)
@@ -92,13 +116,13 @@ class TrioThread:
             self._is_woken = True
             self.caller.soon(self._wake)
 
-    def cancel(self, job: Job) -> None:
+    def cancel(self, job: Job | CallbackJob) -> None:
         """Cancel a job, without waiting for it."""
         job.is_cancelled = True
-        self.post(job.scope.cancel)
+        self.post(job.cancel)
         self._wake()  # Ctrl-C may have interrupted `submit`
 
-    async def call(self, job: Job) -> Any:
+    async def call(self, job: Job | CallbackJob) -> Any:
         """Return the result of a new job, which is cancelled together with its caller."""
         try:
             self.submit(job)
@@ -107,6 +131,12 @@ class TrioThread:
             self.cancel(job)
             raise
         return job.result()
+
+    def finish(self, done: Signal) -> None:
+        """Wake the caller of a job, together with those of the others that end in this turn."""
+        if not self._finished:
+            self.post(self._wake_finished)
+        self._finished.append(done)
 
     def job(self, function: Callable[[], Awaitable[Any]]) -> Job:
         """Return a job for the current caller."""
@@ -168,13 +198,19 @@ class TrioThread:
             for job in self._jobs:
                 job.scope.cancel()
 
-    def _spawn(self, job: Job) -> None:
+    def _spawn(self, job: Job | CallbackJob) -> None:
         if self._nursery is None:
             job.error = self._why_ended(self._closed(f"the {self._name} is closed"))
-            self.caller.set_all(job.signals)
-        else:
+            self.caller.set_all(job.signals if isinstance(job, Job) else [job.done])
+        elif isinstance(job, Job):
             self._jobs[job] = None
             self._nursery.start_soon(self._perform, job, name=self._name)
+        elif not job.is_cancelled:
+            try:
+                job.start()
+            except Exception as error:
+                job.error = error
+                self.finish(job.done)
 
     async def _perform(self, job: Job) -> None:
         await job.run()
@@ -187,8 +223,11 @@ class TrioThread:
         if is_first:
             if self._jobs:
                 await trio.lowlevel.checkpoint()  # others may end in the same turn
-            finished, self._finished = self._finished, []
-            self.caller.set_all(finished)
+            self._wake_finished()
+
+    def _wake_finished(self) -> None:
+        finished, self._finished = self._finished, []
+        self.caller.set_all(finished)
 
     def _why_ended(self, usual: Exception) -> BaseException:
         # Each raise would lengthen the traceback of the shared exception.

@@ -11,8 +11,9 @@ from typing import Any, Concatenate, Generic, ParamSpec, TypeVar
 
 from gong.node.bridge import Blocking, Opening, Proxy, blocking_form
 from gong.node.bridge.proxies import for_caller
-from gong.node.bridge.thread import TrioThread
+from gong.node.bridge.thread import CallbackJob, TrioThread
 from gong.node.outcomes import Indeterminate, Rejected
+from gong.node.replicated.caller import Call
 from gong.node.replicated.calls import Calls
 from gong.node.replicated.member import Callee, Lead, Member, Methods
 
@@ -35,10 +36,12 @@ class _MemberProxy(Proxy):
         host = member._host  # noqa: SLF001 - this stands in for the member
 
         async def perform(body: bytes, *, is_read: bool) -> bytes:
-            outcome: bytes = await thread.call(
-                thread.job(partial(host.perform, body, is_read=is_read))
-            )
-            return outcome
+            thread.caller.check()
+            done = thread.caller.signal()
+            call = Call(body, is_read, partial(thread.finish, done))
+            start, withdraw = partial(host.start, call), partial(host.withdraw, call)
+            await thread.call(CallbackJob(start, withdraw, done))
+            return call.result()
 
         vars(self).update(bridged_methods(host.calls, perform, thread))
 
