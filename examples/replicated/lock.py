@@ -19,7 +19,7 @@ from contextlib import suppress
 from itertools import pairwise
 
 import gong
-from server import member_options, serve
+from server import open_member, serve
 
 LEASE_S = 0.5
 
@@ -68,7 +68,7 @@ async def expire_leases(replica):
 
 async def main():
     async with (
-        gong.open_replicated(Lock, **member_options()) as replica,
+        open_member(Lock) as replica,
         asyncio.TaskGroup() as tasks,
     ):
         tasks.create_task(expire_leases(replica))
@@ -91,7 +91,7 @@ class LockClient(Client):
 
 
 class LockServers(Members):
-    program, client_class = __file__, LockClient
+    program, kind, client_class = __file__, Lock, LockClient
 
 
 def request(context):

@@ -10,7 +10,7 @@ import sys
 from dataclasses import replace
 
 import gong
-from server import member_options, serve
+from server import open_member, serve
 
 
 class Seats:
@@ -29,7 +29,7 @@ class Seats:
 
 
 async def main():
-    async with gong.open_replicated(Seats, **member_options()) as replica:
+    async with open_member(Seats) as replica:
         await serve(replica)
 
 
@@ -53,7 +53,7 @@ class SeatsClient(Client):
 
 
 class BoxOffices(Members):
-    program, client_class = __file__, SeatsClient
+    program, kind, client_class = __file__, Seats, SeatsClient
 
 
 def read(context):
@@ -67,7 +67,7 @@ def update(context):
     return gong.Request("cancel", value=seat)
 
 
-# One client of each member only reads, so that it goes on while updates are stuck.
+# Three clients only read, so that they go on while updates are stuck.
 load = reserve((3, read), rest=update)
 final = [gong.Request("holder", value=seat) for seat in "ABCD"]
 search = gong.Test(

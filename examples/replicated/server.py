@@ -1,24 +1,64 @@
-"""Let a test's clients call a member's object, with a line of JSON for each request and response."""
+"""Run a member for a test, whose clients send a line of JSON for each request and get one back."""
 
 import asyncio
 import json
 import os
-from contextlib import closing, suppress
+from contextlib import asynccontextmanager, closing, suppress
 
 import gong
+from gong.node.errors import Removed
 from gong.node.replicated import Snapshots, Timing
 
+TIMEOUT_S = 3
 
-def member_options():
-    return {
-        "members": dict(enumerate(os.environ["MEMBERS"].split(","), start=1)),
-        "me": int(os.environ["ME"]),
-        "directory": os.environ["DATA"],
-        "snapshots": Snapshots(slots=10, slots_kept=2),  # so that a short test has many
+
+def second_release(kind):
+    """Add an attribute and a method. The members of the first release have neither."""
+
+    class Upgraded(kind):
+        def __init__(self):
+            super().__init__()
+            self.upgraded = {}
+
+        def note_upgrade(self, member):
+            self.upgraded[member] = True
+
+    return Upgraded
+
+
+async def use_second_release(kind, replica, address):
+    """Call the new method at once, also as a client. That is rejected until all members have it."""
+    async with gong.connect_replicated(kind, [address], timeout_s=TIMEOUT_S) as client:
+        for caller in (client, replica) if replica.me % 2 else (replica, client):
+            while True:
+                with suppress(gong.Rejected, gong.Indeterminate):
+                    await caller.object.note_upgrade(replica.me)
+                    break
+                await asyncio.sleep(1)
+
+
+@asynccontextmanager
+async def open_member(kind):
+    """Run the member that the environment describes, until it is removed."""
+    me, members = int(os.environ["ME"]), dict(json.loads(os.environ["MEMBERS"]))
+    is_upgraded = os.environ["RELEASE"] == "2"
+    kind = second_release(kind) if is_upgraded else kind
+    opening = gong.open_replicated(
+        kind,
+        members,
+        me=me,
+        directory=os.environ["DATA"],
+        join=os.environ.get("JOIN"),
+        snapshots=Snapshots(slots=10, slots_kept=2),  # so that a short test has many
         # Fewer ticks make a search cheaper.
-        "timing": Timing(tick_ms=100, heartbeat_ticks=1, election_timeout_ticks=5),
-        "timeout_s": 3,
-    }
+        timing=Timing(tick_ms=100, heartbeat_ticks=1, election_timeout_ticks=5),
+        timeout_s=TIMEOUT_S,
+    )
+    with suppress(Removed):
+        async with opening as replica, asyncio.TaskGroup() as tasks:
+            if is_upgraded:
+                tasks.create_task(use_second_release(kind, replica, members[me]))
+            yield replica
 
 
 async def serve(replica):
@@ -26,8 +66,10 @@ async def serve(replica):
         if method == "leads":
             return {"result": replica.leader == replica.me}
         try:
+            if method == "remove_member":
+                return {"result": await replica.remove_member(*arguments)}
             return {"result": await replica.call(method, *arguments)}
-        except (gong.Rejected, gong.Indeterminate) as error:
+        except (gong.Rejected, gong.Indeterminate, Removed) as error:
             return {"error": str(error), "definite": isinstance(error, gong.Rejected)}
 
     async def converse(reader, writer):

@@ -5,7 +5,7 @@
     curl -X PUT 'localhost:8001/seats/1A?name=Ann'
     curl localhost:8002/seats/1A
 
-Each process is one member, so do not use uvicorn's `--workers`.
+Each process is one member, so do not use uvicorn's `--workers`. For that, see workers.py.
 """
 
 import os
