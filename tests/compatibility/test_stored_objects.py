@@ -24,3 +24,12 @@ async def test_an_object_keeps_the_values_of_its_snapshot_and_its_log(sample):
     state.execute(state.missing(Shelf()))
     state.execute(calls.encode("put", ("snapshot", values()), {}))
     assert state.capture() in snapshot
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("name", ["saved.gong", "rescued.gong"])
+@with_samples("rescued.gong")
+async def test_an_object_is_restored_from_a_backup(sample, name):
+    async with open_group(Shelf, sample / "new", count=1, restore=sample / name) as group:
+        for key in ("snapshot", "log"):
+            assert repr(await group[1].object.get(key)) == repr(values())

@@ -183,6 +183,14 @@ def shards(release):
     shutil.rmtree(release.folder / "runs")
 
 
+def object_backups(release):
+    replicated_object(release)
+    release.gong("admin rescue rescued.gong --directory=object --id=1")
+    [port] = free_ports(1, Random())
+    release.run("python", str(PROJECT / "object_backup.py"), f"127.0.0.1:{port}")
+    shutil.rmtree(release.folder / "object")
+
+
 def remembered_model(release):
     shutil.copy(PROJECT / "own_model.py", release.folder)
     release.variables["XDG_STATE_HOME"] = str(release.folder)
@@ -201,6 +209,7 @@ SAMPLES = {
         each.__name__: each
         for each in (client_protocol, remembered_model, facts, shards, replicated_object)
     },
+    "object_backups": object_backups,
 }
 
 
