@@ -52,14 +52,16 @@ async def test_processes_join_one_member_at_the_same_time_and_outlive_it(tmp_pat
         assert await group[1].object.all() == ["a", "b"]
 
 
-async def test_a_joined_member_recovers_from_a_lost_disk_before_it_votes(tmp_path, caplog):
-    async with open_group(Notes, tmp_path, count=2) as group:
-        await group.join(3, through=1)
+@pytest.mark.parametrize("me", [1, 3], ids=["founder", "joiner"])
+async def test_a_member_that_lost_its_disk_recovers_with_its_first_arguments(tmp_path, caplog, me):
+    async with open_group(Notes, tmp_path, count=1) as group:
+        for other in (2, 3):
+            await group.join(other, through=1)
         await group[3].object.add("a")
-        await group.crash(3)
-        shutil.rmtree(tmp_path / "replica-3")
-        await group.join(3, through=2)
-        assert await group[3].object.all() == ["a"]
+        await group.crash(me)
+        shutil.rmtree(tmp_path / f"replica-{me}")
+        await group.start(me, members={me: group.addresses[me]}, join=me > 1 and group.addresses[1])
+        assert await group[me].object.all() == ["a"]
     assert "it will recover its state from the other replicas before it votes" in caplog.text
 
 
