@@ -73,16 +73,16 @@ class Members(gong.System):
 
     def environment(self, node):
         members = [(each.number, each.address("member")) for each in node.all]
-        joining = {}
+        variables = {"RELEASE": node.version}
         if node.number in self.new_ids:
             members = [(self.id_of(node), node.address("member"))]
-            joining = {"JOIN": node.others[0].address("member")}
-        return joining | {
+            # The others may have used the second release's method while this node was away.
+            variables = {"RELEASE": "2", "JOIN": node.others[0].address("member")}
+        return variables | {
             "MEMBERS": json.dumps(members),
             "ME": str(self.id_of(node)),
             "DATA": str(node.data),
             "LISTEN": node.address(),
-            "RELEASE": node.version,
         }
 
     def client(self, node):
