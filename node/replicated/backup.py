@@ -106,6 +106,7 @@ def _initial_snapshot(calls: Calls, backup: ObjectBackup) -> bytes:
         machine.restore(decoded)
     for commands in backup.slots:
         machine.execute_slot(machine.executed_upto + 1, commands)
+    state.offers.forget()
     return snapshot_of(INITIAL_SLOT, machine.copy_application())
 
 

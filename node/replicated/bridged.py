@@ -52,6 +52,7 @@ class BlockingMember(_MemberProxy, Blocking, Generic[T]):
     me: int
     leader: int | None
     version: int
+    alarm: str | None
     object: T
     call: Callable[..., Any]
     backup = blocking_form(Member.backup)

@@ -96,6 +96,11 @@ class Member(Callee):
         """The number of updates that this member has executed since the object was created."""
         return self._host.state.version
 
+    @property
+    def alarm(self) -> str | None:
+        """Why the object cannot be saved, as long as it holds a value that cannot be encoded."""
+        return self._host.state.alarm or None
+
     async def backup(self, path: str | Path, *, overwrite: bool = False) -> None:
         """Save the object to a file, with every update that was acknowledged before this call.
 

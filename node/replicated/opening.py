@@ -1,8 +1,8 @@
 """Check the arguments of `open_replicated`, and run the member's replica during its block."""
 
 import inspect
-from collections.abc import AsyncIterator, Callable, Iterable, Mapping
-from contextlib import asynccontextmanager
+from collections.abc import AsyncIterator, Callable, Iterable, Iterator, Mapping
+from contextlib import asynccontextmanager, contextmanager
 from functools import cache, partial
 from pathlib import Path
 from random import Random
@@ -162,7 +162,11 @@ class _Running:
 
     async def run(self, task_status: trio.TaskStatus[None]) -> None:
         try:
-            with with_repair_advice(self._config, self._me), bare_errors(NodeError, MemoryError):
+            with (
+                with_repair_advice(self._config, self._me),
+                self._as_removal(),
+                bare_errors(NodeError, MemoryError),
+            ):
                 async with trio.open_nursery() as timers:
                     timers.start_soon(self._host.run)
                     await self._serve(cache(task_status.started))
@@ -187,6 +191,17 @@ class _Running:
         finally:
             self._host.close()
             self._outcomes.close()
+
+    @contextmanager
+    def _as_removal(self) -> Iterator[None]:
+        """The slots after a member's removal may have calls that only the others can execute."""
+        try:
+            yield
+        except ClassMismatch:
+            configuration = self._host.machine.configuration
+            if configuration is None or self._me not in configuration.removed:
+                raise
+            raise Removed(f"member {self._me} was removed from the cluster") from None
 
     async def _serve(self, started: Callable[[], None]) -> None:
         config, me, disk, identity = self._config, self._me, OsDisk(), None

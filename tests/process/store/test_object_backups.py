@@ -107,6 +107,30 @@ async def test_a_member_that_lags_saves_nothing_old(tmp_path, monkeypatch):
         assert not list(tmp_path.glob("file*"))
 
 
+async def test_an_object_that_cannot_be_encoded_is_not_saved_and_goes_on_serving(tmp_path):
+    class Careless(Notes):
+        def keep(self):
+            self.notes.append(lambda: None)
+
+        def drop(self):
+            self.notes.pop()
+
+    file = tmp_path / "file.gong"
+    async with open_group(Careless, tmp_path, count=1) as group:
+        await group[1].object.keep()
+        with pytest.raises(gong.NotEncodable, match=r"self.notes\[0\]"):
+            await group[1].backup(file)
+        assert "self.notes[0]" in group[1].alarm
+        done = await run_gong(
+            "admin", "backup", file, "--timeout=3", "--endpoints", group.addresses[1]
+        )
+        assert (done.code, "self.notes[0]" in done.err) == (1, True), done
+        assert not list(tmp_path.glob("file*"))
+        await group[1].object.drop()
+        await group[1].backup(file)
+        assert group[1].alarm is None
+
+
 async def test_a_large_object_is_restored_once_and_survives_restarts_and_lost_disks(tmp_path):
     large = [bytes([number]) * 900_000 for number in range(3)]
     file = await saved(tmp_path, "monday.gong", *large)

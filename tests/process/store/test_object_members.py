@@ -8,6 +8,8 @@ import trio
 
 import gong
 from gong.harness.cluster.network.ports import free_ports
+from gong.node.core.interface import Received
+from gong.node.core.multipaxos.messages import Learn
 from gong.node.errors import ConfigError, Removed
 from gong.node.replicated import Timing, membership
 from tests.support.node.objects import OFTEN, Notes, open_group, until
@@ -89,6 +91,26 @@ async def test_a_member_that_removes_itself_keeps_its_block(tmp_path, who):
             await group[me].object.add("a")
         assert await group[me % 3 + 1].object.add("b") == 1
         assert not group.errors
+
+
+async def test_an_old_member_is_told_of_its_removal_and_not_of_the_calls_after_it(tmp_path):
+    class Newer(Notes):
+        def clear(self):
+            self.notes.clear()
+
+    async with open_group(Newer, tmp_path) as group:
+        leader, old = group[await group.leader()], await group.follower()
+        await group.crash(old)
+        await group.start(old, Notes)
+        await group[old].object.add("a")
+        await group.crash(old)
+        await leader.remove_member(old)
+        await leader.object.clear()
+        # The slots arrive together, as they do if the link is slow.
+        entries = leader._host._core.log.entries(1, leader._host.machine.executed_upto)
+        await group.start(old, Notes)
+        group[old]._host.replica.inbox.post(Received(leader.me, Learn(tuple(entries), 0)))
+        assert type(await until(lambda: group.errors.get(old))) is Removed
 
 
 async def test_a_removal_that_would_stop_the_object_is_rejected(tmp_path):
