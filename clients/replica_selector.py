@@ -32,6 +32,12 @@ class ReplicaSelector:
         if leads:
             self._next = self._replicas.index(replica)
 
+    def keep_only(self, replicas: Sequence[Address]) -> None:
+        """Replace the known replicas. The current one stays current if it is among them."""
+        current, self._replicas = self.current, list(dict.fromkeys(replicas))
+        if current in self._replicas:
+            self._next = self._replicas.index(current)
+
     def note(self, address: Address, *, since: float, is_reached: bool) -> None:
         """Record the result of a connection attempt that began at `since`."""
         self._reach.note(address, since=since, is_reached=is_reached)

@@ -50,7 +50,9 @@ class _Connection(Client):
                 f"the cluster {found.cluster!r} is a key-value store, not a replicated object;"
                 " use gong.open_client"
             )
+        [given] = self._addresses
         super()._use(found)
+        self._connections.start_soon(self._shards[0].follow_members, given)
 
     async def perform(self, body: bytes, *, is_read: bool) -> bytes:
         if self._is_closed:

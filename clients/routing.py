@@ -4,13 +4,21 @@ All of a client's requests share one connection at a time, to the replica that i
 """
 
 from collections.abc import Sequence
+from contextlib import suppress
 from random import Random
 from typing import Final
 
 import trio
 
 from gong.clients.cluster_pin import ClusterPin
-from gong.clients.connection import CannotConnect, ReplicaConnection, connect, locate
+from gong.clients.connection import (
+    CannotConnect,
+    ConnectionLost,
+    ReplicaConnection,
+    connect,
+    locate,
+)
+from gong.clients.layout import ANSWER_TIMEOUT_S
 from gong.clients.replica_selector import ReplicaSelector
 from gong.clients.trust import Trust
 from gong.node.types import Address
@@ -21,6 +29,8 @@ BACK_OFF_S: Final = 0.02
 """The pause after a failed attempt. It is a fraction of an election, so that little time is lost."""
 OVERLOAD_BACK_OFF_S_MAX: Final = 1.0
 """The longest pause after an overload. The pause doubles from `BACK_OFF_S` up to this."""
+FOLLOW_MEMBERS_S: Final = 1.0
+"""How often `follow_members` asks. That costs one small request on the open connection."""
 
 
 class Router:
@@ -103,6 +113,28 @@ class Router:
         longest = min(BACK_OFF_S * 2.0 ** min(overloads, 10), OVERLOAD_BACK_OFF_S_MAX)
         pause = longest * (0.5 + self._random.random())
         await trio.sleep_until(min(trio.current_time() + pause, deadline))
+
+    async def follow_members(self, given: Sequence[Address]) -> None:
+        """Keep the known replicas current until cancelled, so that all of them may be replaced.
+
+        The `given` addresses are kept, because they may be the only way to a replica.
+        """
+        configured_in = 0
+        while True:
+            await trio.sleep(FOLLOW_MEMBERS_S)
+            try:
+                connection = await self.connection()
+            except CannotConnect:
+                continue  # the next attempt goes to another replica
+            status = None
+            with trio.move_on_after(ANSWER_TIMEOUT_S), suppress(ConnectionLost, CannotConnect):
+                status = await connection.ask_status()
+            if status is None or status.leader is None:
+                self.leave(connection)
+            elif status.members and status.configured_in >= configured_in:
+                configured_in = status.configured_in
+                members = [Address.parse(info.client_address) for info in status.members]
+                self._selector.keep_only([*members, *given])
 
     async def _ask_master(self) -> None:
         """Refresh the replicas from the master. If it is absent or down, keep the known ones."""

@@ -18,7 +18,7 @@ An `mdl` shard is used in the same way. Each request is a dispatch without a pre
 the calls of different tasks neither wait for each other nor fail together.
 """
 
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from random import Random
 from typing import Final
 
@@ -118,6 +118,10 @@ class ShardClient:
         """The number of attempts after the first, summed over all requests."""
         self.responder: Address | None = None
         """The replica that sent the most recent result."""
+
+    async def follow_members(self, given: Sequence[Address]) -> None:
+        """See `Router.follow_members`."""
+        await self._router.follow_members(given)
 
     async def execute(self, body: bytes, deadline: float) -> bytes:
         """Execute one command exactly once and return its result, retrying until `deadline`.

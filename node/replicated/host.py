@@ -1,7 +1,7 @@
 """Connect one member's object, calls and leadership to its replica."""
 
 import math
-from collections.abc import Callable
+from collections.abc import Awaitable, Callable
 from functools import partial
 from random import Random
 from typing import Any, Final
@@ -21,7 +21,7 @@ from gong.node.replicated.state import ObjectState
 from gong.node.runtime.logs import Sparingly, logger
 from gong.node.runtime.replica import Replica
 from gong.node.settings import Timing
-from gong.node.types import Role
+from gong.node.types import ReplicaId, Role
 
 _log = logger("object")
 
@@ -68,6 +68,7 @@ class Host:
         """The ballot with which this member leads, as one number."""
         self.on_deposed: list[Callable[[], None]] = []
         """Called, and cleared, when `token` changes."""
+        self.remove_member: Callable[[ReplicaId], Awaitable[None]] | None = None
         self.executions: Final = trio.lowlevel.ParkingLot()
         self.elections: Final = trio.lowlevel.ParkingLot()
 

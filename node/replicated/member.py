@@ -12,7 +12,6 @@ from gong.node.outcomes import Rejected
 from gong.node.replicated.backup import save
 from gong.node.replicated.calls import Calls
 from gong.node.replicated.host import Host
-from gong.node.replicated.membership import Membership
 from gong.node.types import ReplicaId
 
 
@@ -80,9 +79,9 @@ class Callee:
 class Member(Callee):
     """One member of a replicated object. Use `open_replicated` to create it."""
 
-    def __init__(self, host: Host, me: int, membership: Membership) -> None:
+    def __init__(self, host: Host, me: int) -> None:
         super().__init__(host.calls, host.perform)
-        self._host, self._membership = host, membership
+        self._host = host
         self.me = me
         """The id of this member."""
 
@@ -127,7 +126,8 @@ class Member(Callee):
         """
         if not isinstance(member, int):
             raise TypeError(f"expected the id of a member, found {member!r:.80}")
-        await self._membership.remove(ReplicaId(member))
+        assert self._host.remove_member is not None
+        await self._host.remove_member(ReplicaId(member))
 
     async def changed(self, after: int | None = None) -> int:
         """Wait until `version` exceeds `after`, by default its current value, and return it."""

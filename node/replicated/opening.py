@@ -105,6 +105,7 @@ async def open_replicated(
     host = Host(calls, _initial(calls), random, timing, timeout_s)
     host.machine.screen = partial(screen, host)
     membership = Membership(host, config, ReplicaId(me), timeout_s)
+    host.remove_member = membership.remove
     start = _first_start(join, restore)
     running = _Running(host, membership, config, ReplicaId(me), random, start=start)
     error = None
@@ -112,7 +113,7 @@ async def open_replicated(
         async with trio.open_nursery() as tasks:
             await tasks.start(running.run)
             try:
-                yield Member(host, me, membership)
+                yield Member(host, me)
             except Exception as raised:
                 error = raised  # it is raised as it is, after the lead has been handed over
             finally:

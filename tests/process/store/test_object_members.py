@@ -21,13 +21,18 @@ def members_of(member):
     return member._host.replica.configuration.members
 
 
+def known_to(client):
+    return set(map(str, client._connection._shards[0]._router._selector._replicas))
+
+
 async def test_all_members_are_replaced_and_restart_with_what_they_first_knew(tmp_path):
-    async with open_group(Notes, tmp_path, snapshots=OFTEN) as group, group.connect() as client:
+    async with open_group(Notes, tmp_path, snapshots=OFTEN) as group, group.connect(1) as client:
         for note in range(20):
             await client.object.add(note)
         for old, new in ((1, 4), (2, 5), (3, 6)):
             await group.join(new, through=old)
             assert new in members_of(group[new])
+            await until(lambda: group.addresses[new] in known_to(client))  # noqa: B023
             await group[new].remove_member(old)
             assert type(await until(lambda: group.errors.get(old))) is Removed  # noqa: B023
             await client.object.add(new)
@@ -38,6 +43,7 @@ async def test_all_members_are_replaced_and_restart_with_what_they_first_knew(tm
             assert await caller.object.all() == [*range(20), 4, 5, 6]
         await group[4].remove_member(1)
         assert members_of(group[4]) == (4, 5, 6)
+        await until(lambda: known_to(client) == {group.addresses[me] for me in (1, 4, 5, 6)})
 
 
 async def test_processes_join_one_member_at_the_same_time_and_outlive_it(tmp_path):
@@ -121,7 +127,7 @@ async def test_a_removal_that_would_stop_the_object_is_rejected(tmp_path):
         with pytest.raises(gong.Rejected, match="it is not a member; the members are 1, 2, 3"):
             await leader.remove_member(9)
         with pytest.MonkeyPatch.context() as impatient:
-            impatient.setattr(leader._membership, "_timeout_s", 1.5)
+            impatient.setattr(leader._host.remove_member.__self__, "_timeout_s", 1.5)
             with pytest.raises(gong.Rejected, match="only 1 of the other members"):
                 await leader.remove_member(alive)
         await leader.remove_member(dead)

@@ -82,7 +82,7 @@ def test_describe_reports_each_shard_without_a_cluster(
     [
         (b"", "is empty"),
         (b"gong-snapshot\n\x00\x01", "is not a gong backup: it begins with b'gong-snapshot"),
-        (b'{"gong-backup":2}\n', "is a backup in format version 2, but this gong reads only"),
+        (b'{"gong-backup":3}\n', "is a backup in format version 3, but this gong reads only"),
         (b'{"gong-backup":1}\n', "is damaged in its first line"),
         (b'{"gong-backup":\n', "is damaged in its first line"),
     ],
