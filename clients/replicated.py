@@ -10,7 +10,7 @@ from contextlib import AbstractAsyncContextManager, asynccontextmanager
 from functools import partial, wraps
 from pathlib import Path
 from random import Random
-from typing import Any, Concatenate, Generic, ParamSpec, TypeVar
+from typing import Any, Concatenate, Final, Generic, ParamSpec, TypeVar
 
 import trio
 
@@ -35,6 +35,9 @@ T = TypeVar("T")
 
 __all__ = ["BlockingObjectClient", "ObjectClient", "connect_replicated"]
 
+_RETRY_MARGIN_S: Final = 0.5
+"""Enough for a response from a busy member."""
+
 
 class _Connection(Client):
     """A client that sends nothing to a key-value store, which would take any bytes into its log."""
@@ -52,7 +55,10 @@ class _Connection(Client):
             )
         [given] = self._addresses
         super()._use(found)
-        self._connections.start_soon(self._shards[0].follow_members, given)
+        [shard] = self._shards
+        # During a deployment, a call of a new method is refused for all of its time.
+        shard.retry_margin_s = min(self._timeout_s / 4, _RETRY_MARGIN_S)
+        self._connections.start_soon(shard.follow_members, given)
 
     async def perform(self, body: bytes, *, is_read: bool) -> bytes:
         if self._is_closed:

@@ -116,6 +116,11 @@ class ShardClient:
         self._attempt_timeout = AttemptTimeout()
         self.retries = 0
         """The number of attempts after the first, summed over all requests."""
+        self.retry_margin_s = 0.0
+        """A command that was certainly not executed is not retried with less time left than this.
+
+        If the deadline cut that attempt short, Rejected would become Indeterminate.
+        """
         self.responder: Address | None = None
         """The replica that sent the most recent result."""
 
@@ -262,6 +267,9 @@ class ShardClient:
                         raise _SessionEnded(last_problem)
                     break
             await self._router.back_off(overloads, deadline)
+            is_certain = type(request) is Request and not may_be_executed
+            if is_certain and deadline - trio.current_time() < self.retry_margin_s:
+                break
         problem = f"{last_problem} (attempts: {attempts})"
         raise Indeterminate(problem) if may_be_executed else rejection_for(overload)(problem)
 

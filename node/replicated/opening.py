@@ -103,23 +103,10 @@ async def open_replicated(
     _check(config, timeout_s)
     calls, random = Calls(kind, types), Random()  # system-seeded, so that incarnations differ
     host = Host(calls, _initial(calls), random, timing, timeout_s)
-    host.machine.screen = partial(screen, host)
-    membership = Membership(host, config, ReplicaId(me), timeout_s)
-    host.remove_member = membership.remove
     start = _first_start(join, restore)
-    running = _Running(host, membership, config, ReplicaId(me), random, start=start)
-    error = None
-    with bare_errors(NodeError, MemoryError):
-        async with trio.open_nursery() as tasks:
-            await tasks.start(running.run)
-            try:
-                yield Member(host, me)
-            except Exception as raised:
-                error = raised  # it is raised as it is, after the lead has been handed over
-            finally:
-                running.stop()
-    if error is not None:
-        raise error
+    running = _Running(host, config, ReplicaId(me), random, start=start, timeout_s=timeout_s)
+    async with running.open():
+        yield Member(host, me)
 
 
 class _FirstStart(NamedTuple):
@@ -144,17 +131,36 @@ class _Running:
     def __init__(
         self,
         host: Host,
-        membership: Membership,
         config: ClusterConfig,
         me: ReplicaId,
         random: Random,
         *,
         start: _FirstStart,
+        timeout_s: float,
     ) -> None:
         self._host, self._config, self._me = host, config, me
-        self._membership, self._random, self._start = membership, random, start
+        self._random, self._start = random, start
+        self._membership = Membership(host, config, me, timeout_s)
+        host.remove_member = self._membership.remove
+        host.machine.screen = partial(screen, host)
         self._asking, self._told_to_stop = trio.CancelScope(), trio.Event()
         self._outcomes = OutcomesFile(OsDisk(), config.journal_path(me).parent)
+
+    @asynccontextmanager
+    async def open(self) -> AsyncIterator[None]:
+        """Run the replica during a block."""
+        error = None
+        with bare_errors(NodeError, MemoryError):
+            async with trio.open_nursery() as tasks:
+                await tasks.start(self.run)
+                try:
+                    yield
+                except Exception as raised:
+                    error = raised  # it is raised as it is, after the lead has been handed over
+                finally:
+                    self.stop()
+        if error is not None:
+            raise error
 
     def stop(self) -> None:
         self._host.close()

@@ -165,14 +165,14 @@ async def test_what_the_members_cannot_execute_stays_out_of_the_log(tmp_path):
         async with group.connect(kind=Mistaken, timeout_s=1) as client:
             with pytest.raises(gong.Rejected, match=r"read.only"):
                 await client.object.add("behind the log's back")
-        async with gong.open_client(address, timeout_s=1) as raw:
-            with pytest.raises(gong.Rejected, match="replicates a Python object"):
-                await KvClient(raw).put("a", "b")
-            for body in (b"", Calls(Notes).encode(CREATE, (Notes(),), {})):
+        async with gong.open_client(address, timeout_s=1) as store:
+            with pytest.raises(gong.ClientError, match="replicates a Python object"):
+                await KvClient(store).put("a", "b")
+        async with group.connect(timeout_s=1) as client:
+            create = Calls(Notes).encode(CREATE, (Notes(),), {})
+            for body, is_read in ((b"", False), (create, False), (b"2", True)):
                 with pytest.raises(gong.Rejected):
-                    await raw.execute(body)
-            with pytest.raises(gong.Rejected):
-                await raw.query(b"2")
+                    await client._connection.perform(body, is_read=is_read)
         assert [await member.object.all() for member in group.values()] == [["kept"]] * 3
 
 

@@ -470,3 +470,24 @@ async def test_a_connection_that_is_ready_after_the_deadline_is_not_used(
         with pytest.raises(Rejected, match=r"^no connection in time \(attempts: 1\)$"):
             await client.execute(b"second")
     assert replica.numbers == [0, 1]
+
+
+@pytest.mark.parametrize(("margin_s", "error"), [(0, Indeterminate), (0.25, Rejected)])
+async def test_a_margin_keeps_the_deadline_from_cutting_a_refusal_short(
+    network, autojump_clock, margin_s, error
+):
+    class Slow(ScriptedReplica):
+        async def handle(self, talker):
+            say = talker.say
+
+            async def say_late(answer):
+                await trio.sleep(0.2)
+                await say(answer)
+
+            talker.say = say_late
+            await super().handle(talker)
+
+    async with client_of(network, a=Slow(*opening(refuse))) as client:
+        client._shards[0].retry_margin_s = margin_s
+        with pytest.raises(error):
+            await client.execute(b"refused")
