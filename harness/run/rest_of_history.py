@@ -110,7 +110,8 @@ class RestOfHistory:
         """Return the verdict, and the history to which its indices refer."""
         history = History(
             operations=[structs.replace(each, index=index) for index, each in enumerate(part)],
-            annotations=self.history.annotations,
+            # Given the faults, an explanation may prefer an earlier violation that has no name.
+            annotations=[each for each in self.history.annotations if each.f == "heal"],
             header=self.history.header,
         )
         if not any(each.outcome is Outcome.OK for each in part):

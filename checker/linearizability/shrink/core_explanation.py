@@ -65,8 +65,8 @@ def explain_core(
     is_engines = found.rule != "search" and (
         Rule.ELEMENTS in rules or set(found.operations) <= {*core.operations, *begun}
     )
-    if is_engines or (is_partial and found.operation == core.counterexample.operation):
-        assert found.details is not None
+    is_explained = is_engines or (is_partial and found.operation == core.counterexample.operation)
+    if is_explained and found.details is not None:  # the check of a prefix gives only a hint
         return found.details
     originals = {operation.index: operation for operation in part}
     # The core of a user's model often keeps bystanders, which would only distract from a known cause.

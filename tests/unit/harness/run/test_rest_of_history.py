@@ -169,3 +169,28 @@ def test_an_operation_that_the_verdict_has_not_seen_leaves_the_run_undecided(tmp
     for seen, outcome in (operations, "passed"), (operations[:2], "undecided"):
         verdict = gong.check(History(operations=seen), gong.find_model("kv"))
         assert judge(run, directory, observed(asked=()), by_model=verdict).outcome == outcome
+
+
+def test_an_earlier_violation_among_appends_is_explained(tmp_path):
+    """The check of a prefix returns a counterexample that has no explanation of its own."""
+
+    def write(recorder):
+        store = Store(recorder, Random(1))
+
+        def kill(number):
+            recorder.annotate("nemesis", "kill", {"node": "n1", "starts": number})
+            recorder.annotate("nemesis", "restart", {"node": "n1", "ends": number})
+
+        for f, value in ("append", "1;"), ("append", "2;"), ("put", "3;"):
+            store.alone(f, "a", value)
+        kill(1)
+        store.alone("get", "a", "1;")
+        store.alone("get", "a", "1;")
+        for call in [recorder.invoke(n, "put", f"{n};", key="a") for n in (4, 5)]:
+            recorder.ok(call, call.value)
+        kill(2)
+        for f, value in ("get", "1;"), ("put", "6;"), ("get", "6;"):
+            store.alone(f, "a", value)
+
+    result = judge(*recorded(tmp_path, write), observed(asked=()))
+    assert '"1;"' in result.counterexample.explanation
