@@ -27,10 +27,12 @@ Argument = tuple[str | None, Role, Any]
 
 
 class PythonCall(Struct, frozen=True, kw_only=True, omit_defaults=True):
-    """In a file, the invocation has the arguments, and the response has the other fields."""
+    """In a file, the invocation has the first two fields, and the response has the others."""
 
     arguments: tuple[Argument, ...] | None = None
     """In the order of the method's parameters. If this is None, `value` says all there is to know."""
+    is_instance: bool = False
+    """Whether the object is an instance of the class that is the model."""
     raised: str | None = None
     """The name of the class of the exception that ended the call."""
     stays_unknown: bool = False
@@ -45,18 +47,20 @@ def joined(invoked: PythonCall | None, ended: PythonCall | None) -> PythonCall |
     """Combine the records of an invocation and its response."""
     if invoked is None or ended is None:
         return invoked or ended
-    return structs.replace(ended, arguments=invoked.arguments)
+    return structs.replace(ended, arguments=invoked.arguments, is_instance=invoked.is_instance)
 
 
 def of_response(call: PythonCall | None) -> PythonCall | None:
     """Return the part of a record that belongs to the response."""
-    ended = call and structs.replace(call, arguments=None)
+    ended = call and structs.replace(call, arguments=None, is_instance=False)
     return None if ended == PythonCall() else ended
 
 
 def of_invocation(call: PythonCall | None) -> PythonCall | None:
     """Return the part of a record that belongs to the invocation."""
-    return None if call is None or call.arguments is None else PythonCall(arguments=call.arguments)
+    if call is None or call.arguments is None:
+        return None
+    return PythonCall(arguments=call.arguments, is_instance=call.is_instance)
 
 
 def is_interruption(error: BaseException) -> bool:

@@ -51,13 +51,17 @@ def questioned(
 
 
 def _unchecked_results(operations: Sequence[Operation], model: ClassModel) -> Iterator[str]:
-    """Any acknowledgement matches a method without a result. One that comes and goes says more."""
+    """Any acknowledgement matches a method without a result.
+
+    It may say more if it comes and goes, or comes from an instance of the model's own class.
+    """
+    are_instances = all(o.pycall and o.pycall.is_instance for o in operations)
     returned: dict[str, Counter[bool]] = {}
     for o in operations:
         if o.outcome is Outcome.OK and not model.returns(o.f) and model.action(o).output is None:
             returned.setdefault(o.f, Counter())[o.output is not None] += 1
     for f, counts in returned.items():
-        if counts[True] and counts[False]:
+        if counts[True] and (counts[False] or are_instances):
             yield (
                 f"{f} returned a value in {counts[True]} of {counts.total()} calls, which was not "
                 f"checked, because {model.name}.{f} returns nothing"

@@ -240,8 +240,11 @@ def _method_calls(
     """Record as `gong.record` does for a class. There are keys only if every method has one."""
     keys = {name: _key_parameter(getattr(client, name), f, model) for name, f in names.items()}
     has_keys = all(keys.values()) and not _ARGUMENTS.keys().isdisjoint(names.values())
+    is_instance = model.kind in type(client).__mro__
     return {
-        name: MethodCall(f, key=keys[name] if has_keys else None, refuses=refuses)
+        name: MethodCall(
+            f, key=keys[name] if has_keys else None, refuses=refuses, is_instance=is_instance
+        )
         for name, f in names.items()
     }
 

@@ -70,7 +70,9 @@ class Signature:
                 given.append((name, "name" if name in kwargs else "position", bound[name]))
         return given
 
-    def python_call(self, given: Sequence[Given], *, is_for_class: bool) -> PythonCall | None:
+    def python_call(
+        self, given: Sequence[Given], *, is_for_class: bool, is_instance: bool
+    ) -> PythonCall | None:
         """Return the record of the arguments. Unless the model is a class, plain ones need none."""
         if not is_for_class and all(map(self._is_plain, given)):
             return None
@@ -78,7 +80,8 @@ class Signature:
             arguments=tuple(
                 (name, role, encoded(value, is_copied=is_for_class and role != "default"))
                 for name, role, value in given
-            )
+            ),
+            is_instance=is_instance,
         )
 
     def _is_plain(self, given: Given) -> bool:

@@ -84,6 +84,9 @@ class Call(Struct, frozen=True):
 class MethodCall(Call, frozen=True):
     """A `Call` whose operation is a method of the class that is the model."""
 
+    is_instance: bool = False
+    """Whether the recorded object is an instance of that class."""
+
 
 class _Entry(StampSlot):
     """One recorded call. Only its own thread writes to it, and `end` is assigned atomically."""
@@ -156,7 +159,9 @@ def record(
             raise TypeError(
                 f"{type(target).__name__} has none of the methods of {methods.__name__}"
             )
-        recording = Recording(target, {name: MethodCall(name) for name in names}, clock=clock)
+        is_instance = methods in type(target).__mro__
+        calls = {name: MethodCall(name, is_instance=is_instance) for name in names}
+        recording = Recording(target, calls, clock=clock)
         recording._watch(methods)  # noqa: SLF001 - in this module
         return recording
     return Recording(target, methods, clock=clock)
@@ -365,7 +370,10 @@ class Recording(Generic[T]):
         if call.value is None:
             values = listed(given)
             value = values[0] if len(values) == 1 else values or None
-            pycall = signature.python_call(given, is_for_class=is_for_class)
+            is_instance = isinstance(call, MethodCall) and call.is_instance
+            pycall = signature.python_call(
+                given, is_for_class=is_for_class, is_instance=is_instance
+            )
         else:
             value, pycall = call.value(*args, **kwargs), None
         value = PlainData(is_for_class=is_for_class).of(value)

@@ -154,7 +154,9 @@ def with_other_result(operation):
     output = operation.output
     if isinstance(output, list):
         return replace(operation, output=[*output, 77])
-    return replace(operation, output=None if output is not None else 77)
+    if isinstance(output, bool) or output is None:  # true is also how clients acknowledge a call
+        return replace(operation, output=not output)
+    return replace(operation, output=output + 1 if isinstance(output, int) else None)
 
 
 @pytest.mark.filterwarnings("ignore::DeprecationWarning")

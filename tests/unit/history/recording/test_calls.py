@@ -301,7 +301,7 @@ def test_an_exception_ends_its_operation(check):
 
 
 def test_an_acknowledgement_that_comes_and_goes_is_not_passed_in_silence():
-    class Moody(Cache):
+    class Moody:
         def put(self, key, value, timeout=0):
             return value or None
 
