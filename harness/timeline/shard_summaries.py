@@ -29,7 +29,7 @@ class ShardSummary:
     """What is known about one shard. Without the shards of the keys, that is only its leaders."""
 
     leaders: Sequence[str]
-    """The nodes that led it, in order."""
+    """The nodes that led it since the first request, in order."""
     recoveries: Sequence[ShardRecovery]
     longest_unavailable_s: Mapping[str, float]
     """The longest outage of its "reads" and of its "writes"."""
@@ -45,6 +45,8 @@ def shard_summaries(figures: Figures) -> dict[str, ShardSummary]:
     """Return a summary of each shard, or nothing if the history does not have several."""
     leaders: dict[str, list[Leader]] = {}
     for leader in figures.timeline.leaders:
+        if leader.time < figures.load.start:
+            leaders[leader.shard] = []  # the changes during the start of the cluster do not count
         leaders.setdefault(leader.shard, []).append(leader)
     if len(leaders) < 2:
         leaders.clear()

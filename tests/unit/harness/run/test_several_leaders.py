@@ -46,7 +46,7 @@ def run(tmp_path, monkeypatch):
         options = RunOptions(
             **defaults | given,
             replicas=system.truth.nodes,
-            clients=3,
+            clients=8,
             keys=shards,
             seed=1,
             out=tmp_path,
