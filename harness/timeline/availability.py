@@ -21,7 +21,7 @@ from typing import Any, Final, NamedTuple, TypeAlias, TypeVar
 from gong.harness.timeline.access import TXN, Access, Accesses
 from gong.harness.timeline.answers import Refusal, refusal_test
 from gong.harness.timeline.load import Load
-from gong.harness.timeline.lone_failures import LoneFailures, clients_of
+from gong.harness.timeline.lone_failures import LoneFailures, Sources, clients_of
 from gong.harness.timeline.recoveries import Aftermath, aftermaths_of, recoveries_of, requests_met
 from gong.harness.timeline.shards import shards_of
 from gong.harness.timeline.successes import column_of, names_of, operations_at
@@ -350,12 +350,15 @@ class Service:
         return [None if key is None else repr(key) for key in keys]
 
     @cached_property
-    def _clients(self) -> dict[int, Hashable] | list[Hashable]:
-        """The client of each request, by its position in the history."""
+    def _sources(self) -> Sources:
         history, timings = self.timeline.history, self.timings
+        if None not in self.nodes:
+            return self.nodes
         processes = self.in_order(column_of(history, "process"))
         unknown = timings.has(Outcome.UNKNOWN)
-        found = clients_of(processes, unknown, history.header.get("concurrency"))
+        clients = clients_of(processes, unknown, history.header.get("concurrency"))
+        pairs = zip(self.in_order(self.nodes), clients, strict=True)
+        found = [client if node is None else node for node, client in pairs]
         is_sorted = isinstance(self.timeline.timings.positions, range)
         return found if is_sorted else dict(zip(timings.positions, found, strict=True))
 
@@ -388,7 +391,7 @@ class Service:
             return []
         if not (waits := waits_of(timings, threshold_s=self.threshold_s, end=self.load.end)):
             return []
-        lone = LoneFailures(timings, self.nodes, self._clients)
+        lone = LoneFailures(timings, self._sources)
         return [*lone.without(waits, self.threshold_s * NS_PER_S)]
 
     def _outages(self, waits: Sequence[Wait]) -> Unavailability:

@@ -10,11 +10,15 @@ that names no nodes, each client stands for its node, as it does in Jepsen.
 from bisect import bisect_left, bisect_right
 from collections import defaultdict
 from collections.abc import Hashable, Iterator, Mapping, Sequence
-from itertools import accumulate, compress
+from itertools import compress
 from math import inf
+from typing import TypeAlias
 
 from gong.history import Outcome
 from gong.history.analysis import Timings, Wait
+
+Sources: TypeAlias = Sequence[Hashable] | Mapping[int, Hashable]
+"""The node of each operation, or else its client, by its position in the history."""
 
 
 def clients_of(
@@ -44,23 +48,12 @@ def clients_of(
 class LoneFailures:
     """Shortens or drops the waits of some operations."""
 
-    def __init__(
-        self,
-        timings: Timings,
-        nodes: Sequence[Hashable],
-        clients: Sequence[Hashable] | Mapping[int, Hashable],
-    ) -> None:
-        """`nodes` and `clients` are indexed by the operations' positions in the history."""
+    def __init__(self, timings: Timings, sources: Sources) -> None:
         self._timings = timings
-        self._sources = [
-            clients[position] if nodes[position] is None else nodes[position]
-            for position in timings.positions
-        ]
-        self._is_ok = is_ok = timings.has(Outcome.OK)
-        self._ok_calls = [*compress(timings.calls, is_ok)]
-        returns = [*compress(timings.returns, is_ok)]
-        self._earliest_return = [*accumulate(reversed(returns), min, initial=inf)][::-1]
-        """For each success, the earliest return of it and of all that were called later."""
+        self._sources = [*map(sources.__getitem__, timings.positions)]
+        self._is_ok = timings.has(Outcome.OK)
+        self._ok_calls = [*compress(timings.calls, self._is_ok)]
+        self._ok_returns = [*compress(timings.returns, self._is_ok)]
         self._places = defaultdict[Hashable, list[int]](list)
         for place, source in enumerate(self._sources):
             self._places[source].append(place)
@@ -113,8 +106,20 @@ class LoneFailures:
     def _is_alone(self, place: int, until: float) -> bool:
         """Return whether, by `until`, another request was served while this one's node was not."""
         start, end = self._streak(place)
-        served = self._earliest_return[bisect_right(self._ok_calls, start)]
+        served = self._earliest_return(start)
         return served < end and served <= until
+
+    def _earliest_return(self, start: float) -> float:
+        """Return when the first request succeeded that was called after `start`.
+
+        This looks only at requests that are in flight together, so it does not grow with the history.
+        """
+        calls, earliest = self._ok_calls, inf
+        for number in range(bisect_right(calls, start), len(calls)):
+            if calls[number] >= earliest:
+                break
+            earliest = min(earliest, self._ok_returns[number])
+        return earliest
 
     def _streak(self, place: int) -> tuple[float, float]:
         """Return the period of a success, or that of all the consecutive failures of a node."""

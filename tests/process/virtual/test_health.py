@@ -59,6 +59,8 @@ while True:
         key, _, value = client.recv(100).decode().partition(" ")
         if value and HOW == "read-only" and starts > 1:
             continue
+        if value and HOW == "one-key-read-only" and starts > 1 and key.endswith("k1"):
+            continue
         if value:
             values[key] = value
             print(key, value, file=log, flush=True)
@@ -128,8 +130,9 @@ def found(result, level):
     ]
 
 
-def test_a_store_that_stays_read_only_fails(run):
-    result = run("read-only", VIRTUAL, "--faults=kill", "--time-limit=12", "--fault-interval=3")
+@pytest.mark.parametrize("how", ["read-only", "one-key-read-only"])
+def test_a_store_that_stays_read_only_fails(run, how):
+    result = run(how, VIRTUAL, "--faults=kill", "--time-limit=12", "--fault-interval=3")
     assert result["faults"]["kill"] > 1
     assert (result["verdict"], found(result, "failure")) == (
         "linearizable",
