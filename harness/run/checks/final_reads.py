@@ -4,7 +4,7 @@ A model does not object to a read that fails, and a weak guarantee does not obje
 run repeats its final reads while `losses_in` finds something, so a replica that only lags has caught up.
 """
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 from enum import Enum, auto
 from typing import Final, NamedTuple
@@ -17,6 +17,7 @@ from gong.checker.values import show
 from gong.harness.formatting.plurals import count_of, times
 from gong.harness.planning.options import RunOptions
 from gong.harness.run.checks.findings import UNLESS_FAILED, EndedRun, Finding, Level
+from gong.harness.run.checks.refusals import predictions_of
 from gong.harness.run.observations import FinalReads
 from gong.harness.run.result import FindingKind
 from gong.harness.timeline.access import Access, Accesses
@@ -58,7 +59,8 @@ def check_final_reads(run: EndedRun) -> Iterator[Finding]:
     # In pytest, only the history says which guarantee the load has asked for.
     guarantee = run.options.consistency or run.history.header.get("consistency")
     options = replace(run.options, consistency=guarantee)
-    for extent, subject, text in losses_in(run.history, reads, model, options):
+    history = _without(run.history, predicted_reads(run))
+    for extent, subject, text in losses_in(history, reads, model, options):
         kind = FindingKind.LOST_DATA
         if extent is not Extent.UNKNOWN and run.options.expect_losses:
             yield Finding(Level.NOTE, f"As the test expects, {text}.", kind=kind, subject=subject)
@@ -72,6 +74,32 @@ def check_final_reads(run: EndedRun) -> Iterator[Finding]:
             )
         else:
             yield Finding(Level.WARNING, text, kind=kind, subject=subject)
+
+
+def predicted_reads(run: EndedRun) -> dict[str, bool]:
+    """Return for each final read whose last attempt got an error whether the model has that error too."""
+    reads = run.observed.final_reads
+    if reads is None or not reads.has_failures:
+        return {}
+    if (predictions := predictions_of(run.test.own_workload, run.history, run.verdict)) is None:
+        return {}
+    finals = (each for each in run.history.operations if each.call_time >= reads.began)
+    # The time limit of the final reads may have left the last attempt without a response.
+    last = {_request_of(each): each for each in finals if each.return_time is not None}
+    failed = {request: each for request, each in last.items() if each.outcome is not Outcome.OK}
+    return {request: predictions.refuses_alike(each) for request, each in failed.items()}
+
+
+def _without(history: History, is_predicted: Mapping[str, bool]) -> History:
+    """Leave out the attempts of the reads whose errors are the right responses."""
+    if not any(is_predicted.values()):
+        return history
+    kept = [each for each in history.operations if not is_predicted.get(_request_of(each))]
+    return replace(history, operations=kept, columns=None)
+
+
+def _request_of(operation: Operation) -> str:
+    return repr((operation.f, operation.key, operation.value))
 
 
 def _unread(operations: Sequence[Operation]) -> Iterator[Finding]:
@@ -135,7 +163,7 @@ def _unreadable(
     attempts: dict[str, list[Operation]] = {}
     for each in finals:
         if each.f != "acquire":  # it may wait for a lock whose holder has crashed
-            attempts.setdefault(repr((each.f, each.key, each.value)), []).append(each)
+            attempts.setdefault(_request_of(each), []).append(each)
     found: dict[Extent, list[list[Operation]]] = {}
     for tries in attempts.values():
         served = {each.node for each in tries if each.outcome is Outcome.OK}

@@ -67,43 +67,44 @@ class Predictions:
 
     def refuses(self, operation: Operation) -> bool:
         """Return whether the model may refuse a failed operation of the history."""
-        return self._may_refuse(operation, until=operation.return_time or inf)
+        return self._may_refuse(operation)
+
+    def refuses_alike(self, operation: Operation) -> bool:
+        """Return whether it may do so with an exception that has the name of the operation's error."""
+        return self._may_refuse(operation, by_name=True)
 
     def refuses_finally(self, request: Request, error: str, served: Sequence[Request]) -> bool:
         """Return whether the model may refuse a request after the history and the `served` probes."""
         # Its own earlier attempt may have taken effect, so that the repetition is a duplicate.
         later = [_operation_of(each) for each in (*served, request)]
-        return self._may_refuse(_operation_of(request, error), until=inf, later=later)
+        return self._may_refuse(_operation_of(request, error), later=later)
 
     def is_predicted(self, operation: Operation) -> bool:
-        """Return whether a failure has the name of an exception with which the model refuses it.
-
-        The first and the last failure with that name stand for all.
-        """
+        """Return `refuses_alike` for many failures. The first and the last with one name stand for all."""
         group = _group_of(operation)
         if group not in self._is_predicted:
             same = [each for each in self._operations if _group_of(each) == group]
-            self._is_predicted[group] = any(
-                self._may_refuse(each, until=each.return_time or inf, by_name=True)
-                for each in (same[0], same[-1])
-            )
+            self._is_predicted[group] = self.refuses_alike(same[0]) and self.refuses_alike(same[-1])
         return self._is_predicted[group]
 
     def _may_refuse(
         self,
         operation: Operation,
         *,
-        until: float,
         later: Sequence[Operation] = (),
         by_name: bool = False,
     ) -> bool:
         try:
             part, name = self._model.partition(operation), _group_of(operation)[1]
             placed, pending = self._parts[part]
-            later = [each for each in later if self._model.partition(each) == part]
-            state = self._model.initial
-            for each in placed:
-                state = self._after(state, each) if each.call_time <= until else state
+            until = operation.return_time or inf
+            state, concurrent = self._model.initial, list[Operation]()
+            for each in (each for each in placed if each.call_time <= until):
+                if concurrent or (each.return_time or each.call_time) >= operation.call_time:
+                    concurrent.append(each)
+                else:
+                    state = self._after(state, each)
+            later = [*concurrent, *(each for each in later if self._model.partition(each) == part)]
             known = (self._refusal(each, operation) for each in self._states(state, later))
             if not by_name and any(each is not None for each in known):
                 return True
@@ -156,5 +157,5 @@ def _operation_of(request: Request, error: str | None = None) -> Operation:
         error=error,
         call=0,
         return_=None,
-        call_time=0,
+        call_time=inf,
     )

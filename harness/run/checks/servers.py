@@ -3,6 +3,7 @@
 from collections.abc import Iterator
 from typing import Final
 
+from gong.harness.run.checks.final_reads import predicted_reads
 from gong.harness.run.checks.findings import IF_FAILED, EndedRun, Finding, Level, findings
 from gong.harness.run.checks.refusals import has_own_operations, predictions_of
 from gong.harness.run.result import FindingKind
@@ -39,7 +40,7 @@ def check_completion(run: EndedRun) -> Iterator[Finding]:
 def check_servers(run: EndedRun) -> Iterator[Finding]:
     """The system must recover after healing, and no server may exit unexpectedly."""
     if run.observed.stuck is not None:
-        yield Finding(Level.FAILURE, f"stuck: {run.observed.stuck}", kind=FindingKind.STUCK)
+        yield _stuck(run)
     exits = dict.fromkeys(run.observed.unexpected_ends)
     statuses = {each.text: f"status {each.status}" for each in run.observed.last_words.exits}
     for text in exits:
@@ -50,6 +51,18 @@ def check_servers(run: EndedRun) -> Iterator[Finding]:
             kind=FindingKind.SERVER_EXITED,
             subject=statuses.get(text, ""),
         )
+
+
+def _stuck(run: EndedRun) -> Finding:
+    """The final reads end a run if most of them fail, even if the model says that they must."""
+    is_predicted = predicted_reads(run)
+    if is_predicted and all(is_predicted.values()):
+        text = (
+            f"{run.observed.stuck}. The model refuses these reads too, so they do not show whether "
+            "the system has recovered; choose final reads that succeed"
+        )
+        return Finding(Level.INCONCLUSIVE, text, kind=FindingKind.CUT_SHORT)
+    return Finding(Level.FAILURE, f"stuck: {run.observed.stuck}", kind=FindingKind.STUCK)
 
 
 def check_outages(run: EndedRun) -> Iterator[Finding]:
