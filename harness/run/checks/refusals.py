@@ -51,7 +51,7 @@ class Predictions:
         else:  # the order of the responses is the best guess
             completed = (each for each in operations if each.outcome is Outcome.OK)
             self._order = [*map(_unknown, sorted(completed, key=lambda each: each.return_ or 0))]
-        self._is_predicted: dict[tuple[str, str], bool] = {}
+        self._is_predicted: dict[tuple[str, tuple[str, ...]], bool] = {}
 
     @cached_property
     def _parts(self) -> defaultdict[Hashable, tuple[list[Operation], list[Operation]]]:
@@ -95,7 +95,7 @@ class Predictions:
         by_name: bool = False,
     ) -> bool:
         try:
-            part, name = self._model.partition(operation), _group_of(operation)[1]
+            part, names = self._model.partition(operation), _group_of(operation)[1]
             placed, pending = self._parts[part]
             until = operation.return_time or inf
             state, concurrent = self._model.initial, list[Operation]()
@@ -112,7 +112,7 @@ class Predictions:
             # system have probably had no effect, so here its error must also be the model's.
             possible = chain(later, (each for each in pending if each.call_time <= until))
             refusals = (self._refusal(each, operation) for each in self._states(state, possible))
-            return bool(name) and name in refusals
+            return bool(names) and any(each in names for each in refusals)
         except CheckerError:  # a model with a bug, which its check reports, is no reason to accuse
             return not by_name
 
@@ -137,9 +137,13 @@ class Predictions:
         return "" if is_write and self._after(state, _unknown(operation)) == state else None
 
 
-def _group_of(operation: Operation) -> tuple[str, str]:
-    """Return the names of an operation and of its exception, which clients record as `Name: text`."""
-    return operation.f, str(operation.error or "").partition(":")[0]
+def _group_of(operation: Operation) -> tuple[str, tuple[str, ...]]:
+    """Return the names of an operation and of its exceptions.
+
+    Clients record `Name: text`. The text of a wrapper, such as `RemoteError`, begins with another name.
+    """
+    parts = (part.strip() for part in str(operation.error or "").split(":")[:2])
+    return operation.f, tuple(part for part in parts if part.isidentifier() and part[0].isupper())
 
 
 def _unknown(operation: Operation) -> Operation:

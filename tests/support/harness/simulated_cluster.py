@@ -187,7 +187,7 @@ class Cluster:
         if self._random.random() < truth.conflicts:
             return _TOOK_S, Fail, "conflict"
         if truth.shop and not self._left[request.key]:
-            return _TOOK_S, Info, "SoldOutError: none left"
+            return _TOOK_S, Info, "RemoteError: SoldOutError: none left"
         self._left[request.key] -= bool(truth.shop)
         return _TOOK_S, Ok, request.value
 
