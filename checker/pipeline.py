@@ -604,7 +604,7 @@ def shrink(decision: Verdict | Unshrunk, options: Options) -> Verdict:
     if excerpt is not None:
         verdict = cut_down_within(meter, excerpt.operations, verdict, model, excerpt.steps)
         verdict = with_later_results(task, excerpt.operations, verdict)
-    if options.shrink and not verdict.counterexample.core:
+    if options.shrink and (verdict.counterexample.is_brief or not verdict.counterexample.core):
         verdict = cut_down_within(meter, _scope(task, found), verdict, model)
     if options.shrink:
         verdict = with_latest_write(task, verdict)

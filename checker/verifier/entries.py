@@ -65,7 +65,7 @@ def refute(
     except Escape:
         raise UnsoundError("the layout does not fit the initial object") from None
     entries = _Entries(watcher, most)
-    moments = [(one.call, True, one) for one in items]
+    moments: list[tuple[float, bool, Item]] = [(one.call, True, one) for one in items]
     moments += [(one.end, False, one) for _, _, one in moments if one.end != inf]
     for _, is_call, item in sorted(moments, key=lambda moment: moment[0]):
         if is_call:

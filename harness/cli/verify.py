@@ -42,6 +42,9 @@ Exit status: 0 the certificate proves its verdict, 1 it does not, 2 the limit
 of --configurations was reached, 254 invalid arguments or input.
 """
 
+_LISTED_MAX: Final = 50
+"""A larger core is counted, and not listed."""
+
 
 @click.command("verify", epilog=_EPILOG)
 @click.argument("file", type=HistoryFile())
@@ -144,6 +147,11 @@ def _in_words(certificate: Certificate, model: str) -> str:
     match certificate.evidence:
         case OrderEvidence():
             return f"{claim}; the order of its operations was replayed and respects real time"
+        case CoreEvidence(operations=operations) if len(operations) > _LISTED_MAX:
+            return (
+                f"NOT {claim}; no order explains the {len(operations):,} operations of the "
+                "certificate's core, and every step that reduces the history to them is sound"
+            )
         case CoreEvidence(operations=operations):
             return (
                 f"NOT {claim}; no order explains the operations {', '.join(map(str, operations))} "

@@ -111,6 +111,13 @@ def test_a_recorded_call_keeps_its_types_and_its_exception(sample, capsys):
         assert checked.code == 0, name
 
 
+@with_samples("entries.proof")
+def test_a_certificate_about_the_entries_of_a_class_is_verified(sample, capsys):
+    assert '"rule": "entries"' in Path("entries.proof").read_text()
+    model = "--model=separate_entries.py:Store"
+    assert caller(capsys)("verify", "entries.jsonl", "entries.proof", model).code == 0
+
+
 @with_samples("shards.jsonl")
 def test_a_history_has_the_shards_of_its_keys_and_their_leaders(sample):
     history = load("shards.jsonl")

@@ -177,6 +177,20 @@ def recorded_calls(release):
     release.run("python", shutil.copy(PROJECT / "recorded_calls.py", release.folder))
 
 
+def entries(release):
+    """Sixteen puts overlap, which is too many for a search of the whole object."""
+    shutil.copy(PROJECT / "separate_entries.py", release.folder)
+    rows = [
+        {"process": n, "f": "put", "value": [f"k{n}", n], "call": n, "return": 16 + n}
+        for n in range(16)
+    ]
+    rows.append({"process": 0, "f": "count", "output": 16, "call": 32, "return": 33})
+    rows.append({"process": 0, "f": "get", "value": "k3", "output": 4, "call": 34, "return": 35})
+    (release.folder / "entries.jsonl").write_text("".join(f"{json.dumps(row)}\n" for row in rows))
+    options = "--model=separate_entries.py:Store --certificate=entries.proof"
+    release.gong(f"check entries.jsonl {options}", 1)
+
+
 def shards(release):
     release.gong("run --system=redis-cluster --faults=none --rate=40 --time-limit=2 --seed=1")
     shutil.copy(release.folder / "runs/latest/history.jsonl", release.folder / "shards.jsonl")
@@ -203,6 +217,7 @@ SAMPLES = {
         for name in ("multipaxos", "mdl", "epaxos", "spaxos")
     },
     "recorded_calls": recorded_calls,
+    "entries": entries,
     "cluster_backup": partial(cluster, protocol="multipaxos", has_snapshots=False, has_backup=True),
     **{each.__name__: each for each in (run, transactions, suite, search, shrunk, containers)},
     **{

@@ -67,7 +67,8 @@ def explained(sweep: Sweep, stuck: Stuck, operations: Sequence[Operation]) -> Co
         Step(rule=Rule.ENTRIES, layout=sweep.watcher.layout, operations=ignored),
     )
     called = {one.index for one in operations if one.call < (culprit.return_ or 0)}
-    return replace(found, rule=RULE, steps=steps, core=tuple(sorted(called.difference(ignored))))
+    core = tuple(sorted(called.difference(ignored)))
+    return replace(found, rule=RULE, steps=steps, core=core, is_brief=missed is None)
 
 
 def _matters(sweep: Sweep, place: Place) -> bool:

@@ -56,8 +56,11 @@ def choose(
         if pattern is None:
             break
         tried.add(pattern)
-        if pattern not in forbidden:
-            trial = _refined(trial, pattern, sample) or trial
+        if pattern not in forbidden and (better := _refined(trial, pattern, sample)) is not None:
+            trial = better
+            layout = trial.watcher.layout
+            if pattern in layout.tallied:  # a call that adds to it may now count as a read
+                tried = {*layout.split, *layout.tallied, *layout.unread}
     return best.watcher if best is not None and _is_faithful(best) else None
 
 
@@ -68,7 +71,7 @@ def _is_faithful(trial: _Trial) -> bool:
 
 
 def _sample(actions: Sequence[Action]) -> list[Action]:
-    counts, found = Counter[str](), []
+    counts, found = Counter[str](), list[Action]()
     for action in actions:
         counts[action.f] += 1
         if len(found) < _FIRST or counts[action.f] <= _PER_METHOD:

@@ -167,8 +167,7 @@ class OrderSearch:
         spend(_STEP_WORK + len(state.data) // 10 + 10 * (len(self._path) - start))
         value = restored(state)
         for step in self._path[start:]:
-            if step.call not in self._sweep.ignored:
-                model.call(value, step.call.behaviour.action)
+            model.call(value, step.call.behaviour.action)
         if start < len(self._path):
             self._path[-1].after = snapshot(value)
         if is_match(model.call(value, action), action.output):

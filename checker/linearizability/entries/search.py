@@ -14,6 +14,7 @@ from gong.checker.linearizability.entries.calls import (
     events_of,
 )
 from gong.checker.linearizability.entries.explanation import RULE, explained
+from gong.checker.linearizability.entries.hints import hints_of
 from gong.checker.linearizability.entries.layouts import choose
 from gong.checker.linearizability.entries.order import OrderSearch
 from gong.checker.linearizability.entries.sweep import Stuck, Sweep, TooManyError
@@ -26,9 +27,12 @@ from gong.checker.models.watching.watcher import Watcher
 from gong.checker.support.shrink_steps import Pattern
 from gong.history import Operation, Outcome
 
-_PATIENCE: Final = 30
-"""An operation with unknown outcome mostly takes effect soon or never. The first attempt lets it take effect only
-before this many further returns, which is much cheaper, but cannot prove a violation."""
+_ATTEMPTS: Final = ((30, 5_000), (None, 50_000))
+"""The patience of each attempt (see `events_of`), and the most possibilities in its sweep.
+
+An operation with unknown outcome mostly takes effect soon or never. The first attempt assumes that, which is much
+cheaper, but cannot prove a violation.
+"""
 
 _STUCK_WORK: Final = 2_000_000
 """The search for an order gives up after this much work without progress."""
@@ -43,6 +47,8 @@ class EntrySearch:
         """Operations that have the same number in `classes` are interchangeable."""
         self._model, self._part = model, part
         self._classes = range(len(part)) if classes is None else classes
+        self.breadth = 0
+        """The number of entries that a sample of the calls has accessed."""
         self.progress = 0
         """The number of events that all passes through the history have got past together."""
 
@@ -56,6 +62,8 @@ class EntrySearch:
         # The other searches report what is wrong with the class.
         with suppress(TooManyError, NotDeterministicError, StepError, UncopyableError):
             while (watcher := choose(self._model, actions, forbidden)) is not None:
+                self.breadth = len(watcher.patterns.keys() - watcher.fixed.keys())
+                yield None
                 try:
                     yield from self._with(watcher)
                 except Escape as why:
@@ -70,12 +78,13 @@ class EntrySearch:
             if number not in behaviours:
                 behaviours[number] = Behaviour(watcher, self._model.action(operation))
             calls.append(Call(operation, behaviours[number], operation.outcome is not Outcome.OK))
-        for patience in (_PATIENCE, None):
-            events, sweep = events_of(calls, patience), Sweep(watcher)
+        for patience, most in _ATTEMPTS:
+            events, sweep = events_of(calls, patience), Sweep(watcher, most)
             stuck, passed = yield from self._swept(sweep, events)
             is_exact = not any(event.ended.is_optional for event in passed)
             if stuck is None:
-                order = yield from self._ordered(sweep, events)
+                order = yield from self._with_hints(sweep, events, most)
+                order = order or (yield from self._ordered(sweep, events))
                 if order is not None:
                     yield Accepted(order)
                     return
@@ -83,6 +92,15 @@ class EntrySearch:
                 yield Refuted(explained(sweep, stuck, self._part), RULE, None)
             if is_exact:
                 return
+
+    def _with_hints(
+        self, sweep: Sweep, events: list[Event], most: int
+    ) -> Generator[None, None, list[int] | None]:
+        hints = hints_of(sweep, events)
+        if not any(hints.values()):
+            return None
+        stuck, _ = yield from self._swept(hinted := Sweep(sweep.watcher, most, hints), events)
+        return None if stuck is not None else (yield from self._ordered(hinted, events))
 
     def _swept(
         self, sweep: Sweep, events: list[Event]

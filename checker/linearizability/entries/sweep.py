@@ -21,9 +21,6 @@ from gong.checker.linearizability.entries.calls import ANY, Call, Event, Outcome
 from gong.checker.models.watching.entries import ABSENT, Content, Escape, Place
 from gong.checker.models.watching.watcher import Watcher
 
-_POSSIBILITIES_MAX: Final = 5_000
-"""The most configurations of one entry, and the most combinations of contents for one call."""
-
 _ATTEMPTS_MAX: Final = 40
 """How often one event may try a call. Two calls that compute each other's entries could go on for ever."""
 
@@ -39,6 +36,9 @@ Node = tuple[Content, int]
 Edges = tuple[int, list[tuple[int, bool, Content]]]
 """From one content: the bits of the calls that can leave it as it is, and each change, with the call's bit and
 whether that call is optional."""
+
+Hints = dict[Call, dict[Place, Content]]
+"""The contents that some reads are assumed to have found. A sweep with hints proves nothing."""
 
 
 class TooManyError(Exception):
@@ -123,7 +123,7 @@ class Entry:
         self.moves[call] = moves
         return True
 
-    def close(self) -> None:
+    def close(self, most: int) -> None:
         """Add the configurations that the pending calls lead to."""
         moves, known = self._current_moves(), dict[Content, Edges]()
         todo = deque((node, mask) for node, masks in self.handicaps.items() for mask in masks)
@@ -140,7 +140,7 @@ class Entry:
             elif not add_minimal(masks, mask):
                 continue
             count += 1
-            if count > _POSSIBILITIES_MAX:
+            if count > most:
                 raise TooManyError
             for bit, is_optional, after in edges[1]:
                 if is_optional:
@@ -185,7 +185,9 @@ class Stuck(Struct):
 class Sweep:
     """The configurations of all entries that calls have touched."""
 
-    def __init__(self, watcher: Watcher) -> None:
+    def __init__(self, watcher: Watcher, most: int, hints: Hints | None = None) -> None:
+        """`most` limits the configurations of one entry, and the combinations of contents for one call."""
+        self._most, self._hints = most, hints or {}
         self.watcher: Final = watcher
         self.entries: Final[dict[Place, Entry]] = {}
         self.touched: Final[dict[Call, dict[Place, Entry]]] = {}
@@ -213,7 +215,7 @@ class Sweep:
             if attempts[call] > _ATTEMPTS_MAX:
                 raise TooManyError
             for entry in self._try(call):
-                entry.close()
+                entry.close(self._most)
                 for reader, tried in entry.readers.items():
                     if reader not in todo and not entry.contents_for(reader).keys() <= tried.keys():
                         todo[reader] = None
@@ -227,6 +229,10 @@ class Sweep:
         """Try a call with all contents, and return the entries for which that is news."""
         if call in self.ignored:
             return []
+        if (hint := self._hints.get(call)) is not None:
+            self.ignored[call] = None
+            self._needed[call] = dict.fromkeys(hint)
+            return self._offer(call, {place: {one: {one: None}} for place, one in hint.items()})
         offered: dict[Place, list[Content]] = {}
 
         def contents(place: Place) -> list[Content]:
@@ -248,6 +254,9 @@ class Sweep:
             if outcome.effect.fits:
                 self._add(call, outcome, moves)
         spend(4 * count)
+        return self._offer(call, moves)
+
+    def _offer(self, call: Call, moves: dict[Place, Moves]) -> list[Entry]:
         entries = ((self._entry(call, place), table) for place, table in moves.items())
         return [entry for entry, table in entries if entry.offer(call, table)]
 
@@ -261,7 +270,7 @@ class Sweep:
             return True
         if escape is not None:
             raise Escape(escape)
-        if count > _POSSIBILITIES_MAX:
+        if count > self._most:
             raise TooManyError
         return False
 

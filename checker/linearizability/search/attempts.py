@@ -29,6 +29,7 @@ from gong.checker.linearizability.search.turns import (
     Slices,
     take_turns,
 )
+from gong.checker.linearizability.search.unwrapped import unwrapped_searches
 from gong.checker.linearizability.search.wing_gong import SearchStopped
 from gong.checker.models.source.rewriting import is_users
 from gong.checker.support.progress import suspect
@@ -62,7 +63,9 @@ def search_in_turns(exhaustive: ExhaustiveSearch) -> Result | SearchStopped:
         searches = _Searches(exhaustive)
         share = _LOOKING_AHEAD_SHARE if has_growth else 1
         entry = Entry(exhaustive, share, is_complete=True, abreast_share=_ABREAST_SHARE)
-        return take_turns([*searches.entries(entry), Entry(by_entries, 4)])
+        of_classes = [Entry(one, 2, debt=TURN) for one in unwrapped_searches(exhaustive)]
+        of_classes.append(Entry(by_entries, 4 if by_entries.is_promising else 1, debt=2 * TURN))
+        return take_turns([*searches.entries(entry), *of_classes])
     except LimitReached as why:
         return (
             searches.stopped(str(why)) if searches else SearchStopped(str(why), exhaustive.reached)

@@ -16,6 +16,9 @@ _HEAD_START: Final = 200_000
 _PER_EVENT: Final = 2_000
 """While the search needs no more work than this, the others do not start. Their preparations cost more."""
 
+_BREADTH_MIN: Final = 6
+"""An object with fewer entries usually has few states, or calls that touch most of them."""
+
 _EXPLAINING_WORK: Final = 50_000
 """The exhaustive search gets this much work to find the same violation, which it can shrink to a core."""
 
@@ -39,6 +42,11 @@ class ByEntries:
         """The progress of the search, which goes through the history several times."""
         return 0 if self._search is None else self._search.progress
 
+    @property
+    def is_promising(self) -> bool:
+        """Whether the calls are spread over many entries. That is known after the first slice."""
+        return self._search is not None and self._search.breadth >= _BREADTH_MIN
+
     def slices(self) -> Slices:
         """Continue the search."""
         return self._slices
@@ -50,7 +58,8 @@ class ByEntries:
         for found in self._slices:
             if found is not None:
                 return found
-            if meter.spent - start > _HEAD_START + _PER_EVENT * self.reached:
+            is_slow = meter.spent - start > _HEAD_START + _PER_EVENT * self.reached
+            if is_slow or not self.is_promising:
                 break
         return None
 

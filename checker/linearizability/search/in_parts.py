@@ -177,7 +177,7 @@ class InParts:
         finding = difference_in_part(culprit, states, problem.operations, projection.parts)
         shown = [one.operation for one in mentions_in(finding)]
         found = refuted("search", culprit.operation, shown, finding)
-        window = (
+        window: tuple[Step, ...] = (
             Step(rule=Rule.PART, parts=projection.parts),
             Step(rule=Rule.UNTIL, operation=culprit.operation.index),
         )

@@ -88,8 +88,14 @@ def cut_down_within(
             faulty = find_faulty_writes(part, model, culprit, check_meter.part(2))
         is_explained = faulty is not None and class_model(model) is not None
         work = _EXPLAINED_WORK_MAX if is_explained else SHRINKING_WORK_MAX
-        with limited(meter := check_meter.rest().allowing(work)):
-            verdict = _cut_down(part, verdict, model, meter, taken)
+        # No search of the whole object has finished for a proof by entries, so none could shrink it.
+        if any(step.rule is Rule.ENTRIES for step in verdict.counterexample.steps):
+            verdict = replace(
+                verdict, counterexample=replace(verdict.counterexample, is_brief=False)
+            )
+        else:
+            with limited(meter := check_meter.rest().allowing(work)):
+                verdict = _cut_down(part, verdict, model, meter, taken)
     if faulty is None:
         return verdict
     return replace(verdict, counterexample=with_faulty_writes(verdict.counterexample, faulty))

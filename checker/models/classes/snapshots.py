@@ -141,7 +141,8 @@ class _Writer:
         return [one if type(one) in _ATOMS else self._node(one, depth + 1) for one in values]
 
     def _node(self, value: Any, depth: int) -> Node:  # noqa: ANN401 - anything but an atom
-        kind, identity = type(value), id(value)
+        kind: type = type(value)
+        identity = id(value)
         if identity in self._numbers:
             return _SEEN, self._numbers[identity]
         if identity in self._in_trees:

@@ -118,7 +118,8 @@ def _definitions(source: str) -> dict[tuple[str, int], ast.FunctionDef | ast.Lam
         if isinstance(node, ast.Lambda):
             found["<lambda>", node.lineno] = node
         elif isinstance(node, ast.FunctionDef):
-            found[node.name, min(one.lineno for one in (node, *node.decorator_list))] = node
+            line = node.decorator_list[0].lineno if node.decorator_list else node.lineno
+            found[node.name, line] = node
     return found
 
 

@@ -105,7 +105,7 @@ def is_key(key: object) -> bool:
 
 def container_of(value: Any) -> Container | None:  # noqa: ANN401 - any object
     """Describe a value that can be split, or return None."""
-    kind = type(value)
+    kind: type = type(value)
     base = _base_of(kind)
     if base is object:
         names = tuple(_attributes(value))
@@ -149,10 +149,9 @@ def _is_intercepted(kind: type, name: str) -> bool:
 
 
 def _attributes(value: object) -> dict[str, Any]:
-    state = object.__getstate__(value)
-    if isinstance(state, tuple):
-        return (state[0] or {}) | state[1]
-    return state or {}  # type: ignore[return-value]
+    state: Any = object.__getstate__(value)
+    in_dictionary, in_slots = state if isinstance(state, tuple) else (state, {})
+    return {**(in_dictionary or {}), **in_slots}
 
 
 class Splitter:
@@ -163,6 +162,8 @@ class Splitter:
         self._tallied, self._unread = frozenset(layout.tallied), frozenset(layout.unread)
         self.constants: Final[dict[int, object]] = {}
         """The classes and functions to which any value has referred so far, by their identities."""
+        self.tallies: Final = {one[0] for one in self._tallied - self._unread if len(one) == 1}
+        """The tallied attributes of the object itself that have held only numbers and lists so far."""
 
     def entries_of(self, values: Iterable[tuple[Place, Pattern, object]]) -> dict[Place, Content]:
         """Return the entries at and below these places.
@@ -181,6 +182,8 @@ class Splitter:
             if pattern in self._tallied and type(value) in (int, float):
                 found[place] = NUMBER
                 continue
+            if len(pattern) == 1 and (pattern in self.split or type(value) not in (list, deque)):
+                self.tallies.discard(pattern[0])
             if type(value) in VERBATIM or type(value) is Mark:
                 found[place] = value
                 continue

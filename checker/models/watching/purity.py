@@ -9,8 +9,9 @@ classes in the object, and the factories of its dictionaries.
 import ast
 import builtins
 import copyreg
+import inspect
 from collections import Counter, OrderedDict, defaultdict, deque
-from collections.abc import Iterable
+from collections.abc import Container, Iterable
 from datetime import date, datetime, timedelta
 from decimal import Decimal
 from enum import Enum
@@ -52,10 +53,17 @@ _REFUSED: Final = (
 _CREATING: Final = ("__init__", "__post_init__", "__new__", "__annotate_func__", "__annotate__")
 
 
-def changes_nothing(kind: type, f: str, constants: Iterable[object]) -> bool:
-    """Whether the method changes no object whose snapshot refers only to these classes and functions."""
-    proof = _Proof([kind, *constants])
-    return proof.are_constants_passive() and proof.is_member_pure(f)
+def changes_nothing(
+    kind: type, f: str, constants: Iterable[object], tallies: Container[str] = ()
+) -> bool:
+    """Whether the method changes no object whose snapshot refers only to these classes and functions.
+
+    Its own statements may add to the attributes `tallies`, which always hold a number, a list or a deque.
+    """
+    proof, method = _Proof([kind, *constants]), inspect.getattr_static(kind, f, None)
+    if type(method) is not FunctionType:
+        return False
+    return proof.are_constants_passive() and proof.is_pure(method, tallies)
 
 
 class _Proof:
@@ -71,7 +79,7 @@ class _Proof:
         """Whether no code that might change the object can run without being named."""
         for one in self._constants:
             if isinstance(one, FunctionType) and one is not copyreg.__newobj__:  # type: ignore[attr-defined]
-                if not (self._has_factories and self._is_pure(one)):
+                if not (self._has_factories and self.is_pure(one)):
                     return False
             elif callable(one) and not isinstance(one, type | FunctionType):
                 return False  # such as `iter`, which restores an iterator
@@ -88,16 +96,18 @@ class _Proof:
             if type(code) is FunctionType:
                 # A dataclass or a named tuple has generated methods, which only read.
                 is_generated = code.__code__.co_filename == "<string>" or _is_library(code)
-                if not ((is_generated and name.startswith("__")) or self._is_pure(code)):
+                if not ((is_generated and name.startswith("__")) or self.is_pure(code)):
                     return False
             elif callable(code) or not (name.startswith("__") or type(code) in _DATA):
                 return False
         return True
 
-    def _is_pure(self, function: FunctionType) -> bool:
+    def is_pure(self, function: FunctionType, tallies: Container[str] | None = None) -> bool:
+        """Whether a function changes nothing, apart from the `tallies` of its first argument."""
         if function in self._assumed:
             return True  # any failure ends the whole proof
-        self._assumed.add(function)
+        if tallies is None:
+            self._assumed.add(function)
         tree = syntax_of(function)
         defaults = [*(function.__defaults__ or ()), *(function.__kwdefaults__ or {}).values()]
         if tree is None or function.__closure__ or any(map(callable, defaults)):
@@ -105,6 +115,9 @@ class _Proof:
         body = tree.body if isinstance(tree.body, list) else [tree.body]
         nodes = [node for statement in body for node in _walk(statement)]
         own = _own_containers(tree, nodes)
+        if tallies and tree.args.args and not _is_rebound(first := tree.args.args[0].arg, nodes):
+            kept = (_without_tally(statement, first, tallies) for statement in body)
+            nodes = [node for parts in kept for part in parts for node in _walk(part)]
         return all(self._is_allowed(node, function, own) for node in nodes)
 
     def _is_allowed(self, node: ast.AST, function: FunctionType, own: set[str]) -> bool:  # noqa: PLR0911 - a table of cases
@@ -131,6 +144,28 @@ class _Proof:
                 return not isinstance(node, _REFUSED)
 
 
+def _is_rebound(name: str, nodes: list[ast.AST]) -> bool:
+    return any(isinstance(n, ast.Name) and n.id == name and type(n.ctx) is ast.Store for n in nodes)
+
+
+def _without_tally(statement: ast.AST, first: str, tallies: Container[str]) -> list[ast.AST]:
+    """Return what is left to examine of `self.calls += 1` or `self.log.append(item)`."""
+    match statement:
+        case ast.AugAssign(
+            target=ast.Attribute(ast.Name(owner), name), op=ast.Add(), value=ast.Constant() as rest
+        ) | ast.Expr(
+            ast.Call(ast.Attribute(ast.Attribute(ast.Name(owner), name), "append"), [rest], [])
+        ) if owner == first and name in tallies and all(map(_is_scalar_syntax, ast.walk(rest))):
+            return [rest]
+        case _:
+            return [statement]
+
+
+def _is_scalar_syntax(node: ast.AST) -> bool:
+    """A call could create a value of a class that the proof has not examined."""
+    return not isinstance(node, ast.Lambda | ast.GeneratorExp | ast.Call)
+
+
 def _is_library(function: FunctionType) -> bool:
     return function.__globals__.get("__name__") in ("dataclasses", "reprlib", "collections")
 
@@ -155,6 +190,8 @@ def _own_containers(tree: ast.AST, nodes: list[ast.AST]) -> set[str]:
                 fresh.append(target)
             case ast.AugAssign(target=target):
                 fresh.append(target)
+            case _:
+                pass
     stored = [one for one in nodes if isinstance(one, ast.Name) and isinstance(one.ctx, ast.Store)]
     others = {one.id for one in stored if one not in fresh}
     parameters = {one.arg for one in ast.walk(tree) if isinstance(one, ast.arg)}

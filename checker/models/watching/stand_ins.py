@@ -255,7 +255,7 @@ def _watched_class(kind: type, names: tuple[str, ...]) -> type:
         "__module__": kind.__module__,
         "__qualname__": kind.__qualname__,
     }
-    return type(kind)(kind.__name__, (kind,), members)  # type: ignore[no-any-return]
+    return type(kind)(kind.__name__, (kind,), members)
 
 
 _COLLECTIONS: Final[dict[type, type]] = {dict: _Dict, set: _Set, list: _List}

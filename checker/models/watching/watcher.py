@@ -75,7 +75,7 @@ class Watcher:
         """The containers of the initial object. Replacing one is an escape."""
         self.patterns: Final[dict[Place, Pattern]] = {}
         """The pattern of each entry that a call has accessed."""
-        self._proofs: dict[tuple[str, int], bool] = {}
+        self._proofs: dict[tuple[str, int, int], bool] = {}
         if () not in self.fixed:
             raise Escape(())
 
@@ -93,16 +93,17 @@ class Watcher:
         return Effect(call.reads, writes, result, is_match(result, action.output))
 
     def is_read(self, action: Action) -> bool:
-        """Whether the call changes no object that consists of the kinds of value seen so far."""
+        """Whether the call changes only tallies, in any object with the kinds of value seen so far."""
         if self.model.is_observer(action):
             return True
-        constants = self.splitter.constants
+        constants, tallies = self.splitter.constants, self.splitter.tallies
         try:
             self.splitter.note(self.model.arguments_of(action), ())
         except Escape:
             return False
-        if (name := (action.f, len(constants))) not in self._proofs:
-            self._proofs[name] = changes_nothing(self.model.kind, action.f, constants.values())
+        if (name := (action.f, len(constants), len(tallies))) not in self._proofs:
+            kind = self.model.kind
+            self._proofs[name] = changes_nothing(kind, action.f, constants.values(), tallies)
         return self._proofs[name]
 
     def is_repeatable(
@@ -190,7 +191,8 @@ class _Call:
         if place in self._values:
             return self._values[place]
         self._watcher.patterns[place] = pattern
-        self.reads[place] = content = self._watcher.fixed.get(place) or self._read(place)
+        content: Content = self._watcher.fixed.get(place) or self._read(place)
+        self.reads[place] = content
         kind = type(content)
         if kind is Container:
             value = stand_in(class_for(content), Site(self, place, pattern, content))

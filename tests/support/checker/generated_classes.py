@@ -83,7 +83,7 @@ PIECES = {
         ["X.d[a] = b", "return X.d.get(a)", "X.n += 1", "X.d[a] = X.d.get(b)"],
         ["return X.n", "X = Inner()", "return len(X.d)", "X.d = {}"],
     ),
-    "0": (["X += a", "X -= 1", "X = a"], ["return X", "X = None", "return X is None", "X *= 2"]),
+    "0": (["X += a", "X += 1", "X = a"], ["return X", "X = None", "return X is None", "X *= 2"]),
     "[]": (["X.append(a)"], ["return len(X)", "return X.pop()", "X = []", "return X[-1:]"]),
 }  # fmt: skip
 """For each initial value of an attribute X: statements that use single entries, and others."""

@@ -65,7 +65,7 @@ def compare(seed):
 @pytest.mark.slow
 @pytest.mark.parametrize("patience", [1, 30])
 def test_verdicts_agree_with_brute_force_and_forged_proofs_are_rejected(patience, monkeypatch):
-    monkeypatch.setattr(search, "_PATIENCE", patience)
+    monkeypatch.setattr(search, "_ATTEMPTS", ((patience, 1000), (None, 1000)))
     counts = Counter(compare(seed) for seed in range(1000 * patience, 1000 * patience + 200))
     assert counts[True, True] > 40
     assert counts[False, True] > 3

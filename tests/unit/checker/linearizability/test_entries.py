@@ -7,8 +7,12 @@ from benchmarks import entry_classes
 from benchmarks.entries import history_of
 from gong import read_only
 from gong.checker import Budget, Linearizable, NotLinearizable, check, model_of
+from gong.checker.linearizability.entries.calls import Behaviour, Call, events_of
+from gong.checker.linearizability.entries.hints import hints_of
 from gong.checker.linearizability.entries.layouts import choose
 from gong.checker.linearizability.entries.search import EntrySearch
+from gong.checker.linearizability.entries.sweep import Sweep
+from gong.checker.models.watching.watcher import Watcher
 from gong.checker.support.shrink_steps import Layout, Rule, Step
 from gong.checker.verifier.certificate import CoreEvidence, certify, decode, write
 from gong.checker.verifier.verify import flaw_of_core, verify
@@ -56,6 +60,9 @@ class Store:
 
     def count(self):
         return len(self.values)
+
+    def everything(self):
+        return dict(self.values)
 
     def clear(self):
         self.values.clear()
@@ -118,6 +125,18 @@ def test_a_violation_names_the_entry_the_missed_write_and_the_expected_result():
 def test_a_read_of_everything_sees_the_order_of_the_plain_dictionary():
     assert searched(Store, one_by_one(*WRITES, ("names", None, ["a", "b"]))).order == [0, 1, 2, 3]
     assert searched(Store, one_by_one(*WRITES, ("names", None, ["b", "a"]))) is None
+
+
+def test_a_read_that_lists_the_entries_shows_which_of_two_writes_came_last():
+    history = one_by_one(*WRITES, ("everything", None, {"a": 1, "b": 2}))
+    history[0] = structs.replace(history[0], return_=4.5)
+    model = model_of(Store)
+    watcher = Watcher(model, SPLIT)
+    calls = [Call(one, Behaviour(watcher, model.action(one)), False) for one in history]
+    events, sweep = events_of(calls, None), Sweep(watcher, 100)
+    assert not any(sweep.advance(number, event) for number, event in enumerate(events))
+    assert hints_of(sweep, events)[calls[3]]["values", "a"] == 1
+    assert searched(Store, history).order[-2:] == [0, 3]
 
 
 def test_an_update_of_everything_is_neither_split_nor_deleted():

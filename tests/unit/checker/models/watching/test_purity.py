@@ -66,6 +66,15 @@ class Sample:
     def writes_by_unknown_function(self):
         setattr(self, "items", {})  # noqa: B010 - on purpose
 
+    def writes_tallies(self):
+        self.calls += 1
+        self.log.append(("size", self.calls))
+        return len(self.items)
+
+    def writes_tallies_of_another(self):
+        self.calls += 1
+        return self.following.writes_tallies_of_another()
+
     def writes_global(self):
         return ELSEWHERE[0](self.items)
 
@@ -80,3 +89,9 @@ def test_code_that_runs_implicitly_counts():
     assert not changes_nothing(Sample, "reads_sorted", [defaultdict])
     assert not changes_nothing(Sample, "reads_sum", [Part, iter])
     assert changes_nothing(Sample, "reads_sum", [Part, defaultdict, int])
+
+
+def test_a_method_may_add_to_the_tallies_of_its_own_object():
+    assert changes_nothing(Sample, "writes_tallies", [], {"calls", "log"})
+    assert not changes_nothing(Sample, "writes_tallies", [], {"calls"})
+    assert not changes_nothing(Sample, "writes_tallies_of_another", [], {"calls"})
