@@ -357,8 +357,14 @@ class Service:
         processes = self.in_order(column_of(history, "process"))
         unknown = timings.has(Outcome.UNKNOWN)
         clients = clients_of(processes, unknown, history.header.get("concurrency"))
-        pairs = zip(self.in_order(self.nodes), clients, strict=True)
-        found = [client if node is None else node for node, client in pairs]
+        pairs = [*zip(self.in_order(self.nodes), clients, strict=True)]
+        # A client that names nodes does not stand for one. Its errors without a node would otherwise
+        # form a single streak, which none of its successes ends. Each is a source of its own.
+        naming = {client for node, client in pairs if node is not None}
+        found = [
+            node if node is not None else (client, place) if client in naming else client
+            for place, (node, client) in enumerate(pairs)
+        ]
         is_sorted = isinstance(self.timeline.timings.positions, range)
         return found if is_sorted else dict(zip(timings.positions, found, strict=True))
 

@@ -107,6 +107,13 @@ def test_a_pass_names_the_shards_that_no_kill_has_hit(run):
     assert f"kill-leader on shard {1 - hit}" in [each.untested for each in result.findings]
 
 
+def test_a_later_outage_of_a_shard_counts_although_its_errors_name_no_node(run):
+    system = WithShardOf(Truth(replicas=PAIRS, names_shards=True))
+    result = run(system, time_limit_s=28, rate=40)
+    for shard in result.shards.values():
+        assert [2 <= each.recovery_s["writes"] < 3 for each in shard.recoveries] == [True, True]
+
+
 @pytest.mark.parametrize("is_search", [False, True])
 def test_only_a_search_kills_two_leaders_at_once(run, is_search):
     system = Truth(replicas=PAIRS, names_shards=True).system()
