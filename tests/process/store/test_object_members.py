@@ -5,14 +5,17 @@ from random import Random
 
 import pytest
 import trio
+import trustme
 
 import gong
 from gong.harness.cluster.network.ports import free_ports
 from gong.node.core.interface import Received
 from gong.node.core.multipaxos.messages import Learn
 from gong.node.errors import ConfigError, Removed
-from gong.node.replicated import Timing, membership
+from gong.node.replicated import Timing, Tls, membership
+from tests.support.node.certificates import issue
 from tests.support.node.objects import OFTEN, Notes, open_group, until
+from tests.support.processes import TIMEOUT_S
 
 pytestmark = pytest.mark.process
 
@@ -117,6 +120,27 @@ async def test_an_old_member_is_told_of_its_removal_and_not_of_the_calls_after_i
         await group.start(old, Notes)
         group[old]._host.replica.inbox.post(Received(leader.me, Learn(tuple(entries), 0)))
         assert type(await until(lambda: group.errors.get(old))) is Removed
+
+
+async def test_blocking_code_joins_saves_and_removes_under_tls(tmp_path):
+    authority = trustme.CA()
+    for me in (1, 2):
+        issue(authority, tmp_path, f"replica-{me}", f"replica-{me}.object")
+    files = {"certificate": "{server}.pem", "key": "{server}.key", "authority": "authority.pem"}
+    tls = Tls(**{name: tmp_path / file for name, file in files.items()})
+
+    def take_over(own, contact):
+        options = {"directory": tmp_path, "join": contact, "tls": tls, "timeout_s": TIMEOUT_S}
+        with gong.open_replicated(Notes, {2: own}, me=2, **options) as replica:
+            replica.backup(tmp_path / "file.gong")
+            replica.remove_member(1)
+            return replica.object.add("b")
+
+    async with open_group(Notes, tmp_path, count=1, tls=tls) as group:
+        await group[1].object.add("a")
+        group.add_addresses(2)
+        assert await trio.to_thread.run_sync(take_over, group.addresses[2], group.addresses[1]) == 2
+    assert (tmp_path / "file.gong").exists()
 
 
 async def test_a_removal_that_would_stop_the_object_is_rejected(tmp_path):
