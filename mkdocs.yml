@@ -81,16 +81,14 @@ nav:
       - running/json.md
       - running/virtual-time.md
       - running/search.md
-      - running/fixes.md
-      - running/requests.md
       - running/debugging.md
+      - running/requests.md
       - running/assertions.md
       - running/pytest.md
       - running/ci.md
       - running/suites.md
   - Faults:
       - faults/injecting.md
-      - faults/drills.md
       - faults/disk-faults.md
       - faults/clock-faults.md
       - faults/steps.md
@@ -111,6 +109,7 @@ nav:
       - commands.md
       - api.md
       - concepts.md
+      - running/limits.md
       - measurements.md
   - Internals:
       - architecture.md
@@ -123,6 +122,7 @@ nav:
           - internals/streaming.md
       - The harness:
           - internals/harness.md
+          - internals/drills.md
           - internals/stacks.md
           - internals/network-faults.md
           - internals/virtual-time.md

@@ -4,6 +4,10 @@ A branch repeats the run up to a moment, and then continues with another seed. T
 that fail rises with the moment, so a bisection finds where it reaches 1. One branch that does not
 fail proves that a moment is too early, so most moments need only a few. A branch that
 differs from the run before its moment is not counted, and the search stops if that is frequent.
+
+A branch keeps the timers that are set, the messages in flight and the generators that a server has
+already seeded. From its moment on, it has other orders of threads, other random bytes, other
+requests, and other choices in the faults that have not started.
 """
 
 import tempfile

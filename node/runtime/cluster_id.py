@@ -10,6 +10,10 @@ one of three states:
     blank          It is new in an existing cluster (a replaced disk, an added member). It copies
                    the id, or else the token, of the first peer of its shard that it meets.
 
+The hash is the first 64 bits of SHA-256. If a disk is replaced just when the id is computed, two
+replicas can see different tokens for it. Ids that share at least half of their tokens therefore
+count as one cluster, and all replicas keep the smaller id.
+
 Each shard has its own id. Where shards coordinate, a replica also remembers the id of each other
 shard. See `docs/store/operating.md`.
 """

@@ -19,7 +19,8 @@ id*, makes it durable, and asks them all:
 
 A majority of replies is not enough. Suppose that replicas 1 and 2 have served and 3 was never
 started. If 2 is wiped and 1 is down, then 2 and 3 are an empty majority, and would found a cluster
-without the data on 1.
+without the data on 1. etcd instead relies on a flag that declares the cluster new, which tends to
+stay in the unit file forever. Requiring all machines for the first start is a smaller price.
 
 A replica that has voted never becomes a founder. Suppose that it voted with an earlier directory,
 and that the vote counted in a quorum. As long as fewer than a majority of disks are lost, one

@@ -6,6 +6,8 @@ later request carries its number within the session. A repeated number gets the 
 first execution. A request for an unknown session gets `Expired` and is not executed, which makes it
 safe to evict the sessions that have been idle longest.
 
+If clients chose the names, a new session would be indistinguishable from an evicted one.
+
 Each request states up to which number the client has received its responses (`answered`). A session
 therefore stores only the results that may still be needed, and a client may have many requests in
 flight.

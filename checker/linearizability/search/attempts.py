@@ -3,6 +3,14 @@
 Guesses and the greedy search can only find an order. A violation comes from an exhaustive search, of the whole
 history or of a part of the state, that uses nothing but the model's declarations and what has been proved
 about it. `turns` has their interface.
+
+The guesses are the model's declarations, that it is a built-in collection under other names, and
+that each action changes the state by a fixed amount. The greedy search repairs a result that does
+not fit by moving a few operations, and one that it cannot repair is the suspect for a violation.
+For a class with one attribute, these searches take that attribute's value as the state.
+
+Most operations do not touch a part of the state, which makes its search short. In the long run, the
+exhaustive search has most turns, because only it is certain to end.
 """
 
 from collections.abc import Callable, Iterator

@@ -33,6 +33,10 @@ rest of the history that continues the configuration:
 
 Replacing `pending` with a count per class would be wrong: if one of two equal writes has been
 taken, it matters which of them responds first (see the tests).
+
+The search does not use sleep sets. They save moves but not memory, and they conflict with dominance.
+Moreover, operations that commute on the state do not commute here if a pending read can see the
+state between them.
 """
 
 from collections.abc import Iterator, Sequence

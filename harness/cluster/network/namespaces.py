@@ -6,6 +6,9 @@
 A node's address is 127.x.y.n in every namespace and, for clients, on the host's loopback. No
 namespace is named or mounted. However gong exits, both helper processes see their control socket
 close, and each namespace disappears with the last process in it.
+
+At the heal, the switch delivers the last packet that each connection sent into the cut. Otherwise
+TCP's backoff could double the length of the cut.
 """
 
 import json

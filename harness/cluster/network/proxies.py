@@ -4,6 +4,9 @@ Each route from a node, or from the clients, to a port of a node has its own pro
 proxy knows the source of a connection. Servers must therefore be configurable with the address of
 each peer, from `Node.way_to`. A connection made directly to a server's port on `127.0.0.1` bypasses
 the proxies.
+
+A proxy listens only while its server does. Otherwise every health check would succeed, and a client
+could not distinguish a refused connection from a lost response.
 """
 
 import select

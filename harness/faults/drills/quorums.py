@@ -100,7 +100,7 @@ _STYLES: Final = {
 
 
 class ThinQuorums(Drill):
-    """Lets each new leader reach no other node, one too few for a majority, or just enough."""
+    """Cuts the links of each new leader, so that it reaches at most a bare majority."""
 
     needs = (Need.REQUESTS, Ability.CUT, Ability.SLOW)
     nodes_min, variant_of, family, affects = 3, "partition", "partition", "traffic"

@@ -1,12 +1,32 @@
 """Recovery: decide an instance whose coordinator is silent.
 
-The hard question is whether the coordinator committed it on the fast path, which leaves no vote.
-That is possible only if nearly all reporting replicas added no conflicts (`decide`), and no
-conflicting instance rules it out (`Validate`). If the answer depends on other undecided instances,
-the recovery waits for them.
+A replica picks a ballot, and asks a quorum what it knows. Below, a fast quorum has n - e of the n
+replicas. There are five cases (`decide`):
+
+1. A replica knows the committed result. It reports the result, and recovery is complete.
+2. A replica has voted. The value with the highest ballot is proposed again, as in Paxos.
+3. The coordinator is among the reporting replicas. It has not committed the instance, or case 1
+   would apply, and it will not, because it has promised the new ballot. A no-op is therefore safe.
+   If the commands came from the coordinator's own clients, it proposes them again.
+4. Too few replicas agree with the coordinator's dependencies. After a fast commit, all but e of the
+   reporting replicas would agree. If fewer do, the instance becomes a no-op.
+5. Otherwise, the instance may have been committed on the fast path, which leaves no vote. The
+   reporting replicas are asked whether they know an instance that rules this out (`Validate`).
+
+A conflicting instance rules out a fast commit if neither of the two depends on the other.
+Validation has four outcomes:
+
+- There is no such instance, and the commands are proposed with the coordinator's dependencies.
+- Such an instance is committed, so the one in recovery becomes a no-op.
+- It is uncommitted, its coordinator did not report, and the instance in recovery has only the
+  minimum of support. That coordinator would then have been in the fast quorum, and would have
+  reported the conflict. The result is again a no-op.
+- Otherwise the recovery waits for the other instance. Two recoveries that wait for each other
+  compare their support. No replica can have supported both, so enough support for one makes the
+  other a no-op.
 
 This follows Ryabinin, Gotsman and Sutra, "Making democracy work: fixing and simplifying Egalitarian
-Paxos" (OPODIS 2025). docs/internals/epaxos.md derives each case.
+Paxos" (OPODIS 2025).
 """
 
 from collections.abc import Mapping

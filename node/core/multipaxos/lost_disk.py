@@ -11,12 +11,17 @@ takes these steps before it votes:
    the last slot of its log.
 4. It learns all slots up to that one, from the log or a snapshot, and resumes voting.
 
-In short, this is safe for two reasons (docs/internals/storage.md has the full argument). Any
-ballot that it promised earlier was first recorded by its candidate, which has now reported at least
-that ballot, so promising F keeps every old promise. And the quorum that elected the leader above F
-did not include this replica, so it shares a member with an intact disk with every quorum that
-counted a lost vote. That leader has therefore recovered every value chosen with a lost vote, and
-the slot of step 3 covers them all.
+Until then, it neither votes nor confirms a leader. This is safe for two reasons.
+
+Its lost promises are kept. The candidate of any ballot that it promised had recorded that ballot
+first, and has reported at least as much in step 1. A quorum of responses would not do, because that
+candidate may be the only member that knows the ballot. A forgotten ballot of its own is harmless
+too: if it had proposed anything in that ballot, a quorum would have promised and reported it.
+
+Its lost votes are recovered. The quorum that elected the leader above F did not include this
+replica, so it shares a member with an intact disk with every quorum that counted a lost vote or
+lease. That leader has therefore recovered every value chosen with a lost vote, and the slot of
+step 3 covers them all.
 
 "Paxos made live" (Chandra et al. 2007, section 5.1) lets such a replica vote once it has seen one
 instance begin and end. That is not sufficient when one promise covers the whole log: a candidate

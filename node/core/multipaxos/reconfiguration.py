@@ -18,6 +18,11 @@ So no slot ever needs two configurations, and the pipeline is empty during a cha
 that finds an accepted change recovers it like any other value, under the old members, and then
 continues with step 4.
 
+Other designs avoid the pause, at a price. If a change took effect some slots later, several
+configurations would be in force at once. If it took effect before it was chosen, as in Raft, it
+might have to be undone. Joint consensus needs two quorums. Changes are rare, so gong accepts a
+pause of two round trips instead.
+
 This follows Lamport, "Paxos made simple" (2001), section 3 ("the set of servers … as part of the
 state"), and Lamport, Malkhi and Zhou, "Reconfiguring a state machine" (2010), section 3.
 docs/internals/multipaxos.md has the argument.

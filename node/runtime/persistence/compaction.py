@@ -6,6 +6,9 @@
 
 The records after a snapshot are all those that were written while it was being saved. Their number
 grows with the state, so no vote may wait until they have been written again.
+
+Only after it has installed a peer's snapshot does a replica wait for the new journal, because the
+old one would have a gap.
 """
 
 from collections.abc import Sequence

@@ -3,6 +3,13 @@
 A scenario is plain data, so it can be printed, stored and shrunk. A shrunk scenario has fewer
 faults, lower rates, or fewer operations or replicas, and everything else happens as before. Times
 are in virtual nanoseconds, and probabilities are in parts per million.
+
+The n-th random number for a link or a disk depends only on the seed, its name and n. That is why one
+fault can be removed without disturbing the rest.
+
+Only a minority of the disks is ever damaged, because no protocol survives a majority that forgets
+its promises. A client's connection never duplicates a message, because the client could then see one
+request both rejected and accepted.
 """
 
 from enum import Enum, Flag

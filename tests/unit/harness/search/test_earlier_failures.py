@@ -170,7 +170,7 @@ def test_a_file_has_neither_the_paths_nor_the_secrets_of_a_log_line(search, runs
 )
 def test_the_file_of_the_manual_works_and_a_damaged_one_is_refused(search, old, new, code):
     Path("failures").mkdir()
-    (text,) = blocks(read("running/fixes.md"), "json")
+    (text,) = blocks(read("running/debugging.md"), "json")
     Path("failures/a.json").write_text(text.replace(old, new))
     done = search([failed()], *SEARCH, "--faults=kill")
     assert done.code == code
