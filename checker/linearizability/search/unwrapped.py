@@ -22,7 +22,7 @@ from gong.checker.linearizability.search.turns import Search, Slices
 from gong.checker.linearizability.search.wing_gong import SearchAccepted
 from gong.checker.model import ILLEGAL, Action, Model, State
 from gong.checker.models.classes.model import ClassModel, is_match
-from gong.checker.models.classes.snapshots import restored
+from gong.checker.models.classes.snapshots import is_plain, restored
 from gong.history import Operation
 
 _SAMPLING_WORK: Final = 1_000
@@ -42,7 +42,8 @@ class _Unwrapped(Model):
     name = "unwrapped"
 
     def __init__(self, model: ClassModel, attribute: str, value: object) -> None:
-        self._model, self._attribute, self._kind = model, attribute, type(value)
+        self._model, self._attribute = model, attribute
+        self._kind: type = type(value)
         self.initial = self._frozen(value)
 
     def _frozen(self, value: object) -> State:
@@ -86,7 +87,7 @@ class _Replayed:
 def unwrapped_searches(exhaustive: ExhaustiveSearch) -> list[Search]:
     """Return the search with guessed declarations and the additive one, or none for any other model."""
     own, native = exhaustive.problem.table.model, exhaustive.native
-    if not isinstance(own, ClassModel) or own.kind.__new__ is not object.__new__:
+    if not isinstance(own, ClassModel) or not is_plain(own.kind):
         return []
     attributes = list(getattr(restored(own.created), "__dict__", {}).items())
     if len(attributes) != 1 or type(attributes[0][1]) not in _FROZEN:

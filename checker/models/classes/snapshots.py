@@ -152,7 +152,7 @@ class _Writer:
             return (_TREE, value) if is_tree else self._container(value, depth)
         if kind in _FILLABLE and (kind in UNORDERED_TYPES or not getattr(value, "__dict__", None)):
             return self._filled(value, depth)
-        if depth <= _DEPTH_MAX and _is_plain(kind):
+        if depth <= _DEPTH_MAX and is_plain(kind):
             return self._instance(value, depth)
         if kind is type or identity in self._places:
             return _CONSTANT, self._constant(value)
@@ -248,8 +248,8 @@ class _Writer:
         call = self._nodes((make, *arguments), depth)
         self._numbers[id(value)] = len(self._numbers)
         (self._alive if isinstance(value, _IMMUTABLE) else self.mutable).append(value)
-        is_plain = items is pairs is setter is None and not hasattr(type(value), "__setstate__")
-        if depth > _DEPTH_MAX and is_plain and not _hashes_contents(value):
+        is_simple = items is pairs is setter is None and not hasattr(type(value), "__setstate__")
+        if depth > _DEPTH_MAX and is_simple and not _hashes_contents(value):
             self._later.append(state)
             return _LATER, call
         contents = state, items and tuple(items), pairs and tuple(pairs), setter
@@ -257,7 +257,7 @@ class _Writer:
 
 
 @lru_cache(maxsize=256)
-def _is_plain(kind: type) -> bool:
+def is_plain(kind: type) -> bool:
     """Whether `__reduce_ex__` would return nothing but the class and the dictionary of an instance."""
     names = ("__new__", "__reduce__", "__reduce_ex__", "__getstate__", "__getattribute__")
     hooks = ("__setstate__", "__getnewargs__", "__getnewargs_ex__")

@@ -236,12 +236,14 @@ def _children(
 def joined(entries: Mapping[Place, Content]) -> Any:  # noqa: ANN401 - the user's object
     """Return a plain object that has only these entries. A list has `ABSENT` in place of the others.
 
-    An entry is left out if its container is.
+    An entry is left out if its container is, or has no room for it.
     """
     made: dict[Place, Any] = {}
     for place in sorted(entries, key=len):
         content = entries[place]
-        if content is ABSENT or (place and place[:-1] not in made):
+        if content is ABSENT:
+            continue
+        if place and not (place[:-1] in made and _has_room(entries[place[:-1]], place[-1])):
             continue
         value = value_of(content)
         if type(content) is Container:
@@ -256,6 +258,10 @@ def joined(entries: Mapping[Place, Content]) -> Any:  # noqa: ANN401 - the user'
         else:
             parent[key] = value
     return made[()]
+
+
+def _has_room(container: Container, key: Hashable) -> bool:
+    return container.base is not list or (type(key) is int and 0 <= key < container.detail)
 
 
 def value_of(content: Content) -> object:

@@ -71,6 +71,10 @@ PIECES = {
         ["X[a][b] = a", "return X[a].get(b)", "return a in X", "return X.get(a, {}).pop(b, None)"],
         ["X.pop(a, None)", "X[a] = {b: b}", "X[a] = X[b]", "return len(X[a])", "return len(X)"],
     ),
+    "{0: [0, 0]}": (
+        ["X.setdefault(a, [0] * (b + 1))[b] += 1", "return X[a][b]", "return len(X[a])"],
+        ["return sorted(X.items())", "X[a] = [b]"],
+    ),
     "defaultdict(list)": (
         ["X[a].append(b)", "return X[a]", "return X[a].pop()", "X[b] = X.pop(a, [])"],
         ["X[a] = X[b]", "for v in X.values():\n  v += [a]", "return len(X) + len(X[a])"],
