@@ -56,6 +56,8 @@ def _of_unserved(case):
         return dict.fromkeys(("failed", "undecided", "passed"), ("hung requests",))
     # A test template sees that only through its own commands.
     signs = {"write": ("no recovery", "hung requests"), "read": ("stuck",)}
+    if (case.kind, case.behaviour, case.onset) == ("adapter", "fail", "restart"):
+        signs["key"] = "lost data", "stuck"  # the repeated write of the key fails too, but later
     kinds = signs.get(case.step, ("lost data", "stuck", "no recovery"))
     failure = {"failed": (*kinds, "broken invariant") if case.commands else kinds}
     is_useless = case.onset == "start" or case.step != "write"  # gong reads before the load too
