@@ -206,7 +206,7 @@ class Caller:
 
     def _announce(self) -> None:
         """Propose this member's offer, unless it is in the log or on its way there."""
-        due = self._state.offers.due()
+        due = self._state.offers.due(is_new_cluster=not self._state.exists)
         if self._post is None or due == self._announcement or not self.has_space():
             return
         self._announcement = due
@@ -216,6 +216,9 @@ class Caller:
     def _missing(self) -> bytes | None:
         """Return the call that creates or extends the object, if it is needed and can be sent."""
         self._set_up_obstacle, self._state.lacks_attributes = "", False
+        if not (self._state.exists or self._state.offers.is_switched):
+            self._set_up_obstacle = "the object has not been created yet"
+            return None  # this member's announcement comes first
         if (body := self._state.missing(self._initial)) is None:
             return None
         try:

@@ -164,7 +164,7 @@ class Shape:
 
     def rows(self, values: list[Any]) -> list[dict[str, Any]]:
         """Return `attributes` of each value, with loops that run in C. Do not change the rows."""
-        rows = list(map(vars, values)) if self.has_dict else [{}] * len(values)
+        rows: list[Any] = list(map(vars, values)) if self.has_dict else [{}] * len(values)
         if any(any(map(contains, rows, repeat(name))) for name in self.omitted):
             return list(map(self.attributes, values))
         if not self.slots:

@@ -8,6 +8,7 @@ The attributes also have hints, whose names are in angle brackets. The caller ma
 import builtins
 import reprlib
 import sys
+from collections.abc import Callable
 from contextlib import suppress
 from traceback import format_exception_only
 from typing import Any, Final
@@ -62,8 +63,8 @@ class Exceptions:
         if type(_rebuilt(kind, arguments, "")) is kind:
             return arguments, ""
         with suppress(Exception):  # the message below stands in for whatever fails here
-            make: Any
-            make, given = error.__reduce__()[:2]
+            reduced: Any = error.__reduce__()
+            make, given = reduced[:2]
             factory = "__call__" if make is kind else make.__name__
             arguments = list(map(self._encodable, given))
             if type(_rebuilt(kind, arguments, factory)) is kind:
@@ -145,16 +146,16 @@ def _rebuilt(kind: type[BaseException], arguments: list[Any], factory: str) -> B
 
     If that is impossible, the nearest base class stands in for it.
     """
-    error: BaseException
     if factory:
-        make = kind if factory == "__call__" else getattr(kind, factory)
-        error = make(*arguments)
-        return error
+        make: Callable[..., BaseException] = (
+            kind if factory == "__call__" else getattr(kind, factory)
+        )
+        return make(*arguments)
     for each in kind.__mro__:
         if issubclass(each, BaseException):
             base = _builtin_base(each)
             with suppress(TypeError, ValueError):
-                error = base.__new__(each, *arguments)
+                error: BaseException = base.__new__(each, *arguments)
                 base.__init__(error, *arguments)
                 return error
     raise AssertionError("BaseException takes any arguments")

@@ -75,5 +75,5 @@ def _subscripted(origin: Any, arguments: tuple[Any, ...]) -> object:  # noqa: AN
     if origin is Union or "__pydantic_generic_metadata__" in vars(origin):
         return origin[arguments]
     # A class would check its arguments, and might not accept `Any` in the place of the original.
-    alias = TypingAlias if issubclass(origin, Generic) else GenericAlias  # type: ignore[arg-type]
+    alias = TypingAlias if issubclass(origin, Generic) else GenericAlias
     return alias(origin, arguments)

@@ -12,6 +12,8 @@ rolled back to 0.7.0:
     READY     it has seen offers of all others, so it was still running when the last one started
     SWITCHED  it has seen that all others are ready. The first such announcement changes the style.
 
+A new cluster skips the first two stages, so that its log has nothing in the old style.
+
 Invariant: all members change the style at the same slot. The offers themselves may differ for a moment,
 because a snapshot of 0.7.0 has none. So they decide what is proposed, and never what a call does.
 """
@@ -75,13 +77,13 @@ class Offers:
     def _others(self) -> list[int]:
         return [member for member in self.members() or self._announced if member != self.me]
 
-    def due(self) -> bytes | None:
+    def due(self, *, is_new_cluster: bool) -> bytes | None:
         """Return this member's announcement, unless the log has it already."""
         me = self.me
         if me not in self.members():
             return None  # it cannot know yet whether all others are ready
         stage = SWITCHED
-        if not self.is_switched:
+        if not (self.is_switched or is_new_cluster):
             for other in self._others():
                 known = self._announced.get(other)
                 stage = min(stage, STARTED if known is None else known.stage + 1)

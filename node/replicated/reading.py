@@ -225,7 +225,7 @@ class _ColumnReader:
         """Return the attributes of each instance: this member's fields, and then any others."""
         names = self._next()
         self._uses.append(Use(shape, names))
-        stored = {name: self._column() for name in names}
+        stored: dict[str, Any] = {name: self._column() for name in names}
         others = self._contents(dict)
         columns = [stored.pop(name, None) or self._default(shape, name) for name in shape.fields]
         if stored:

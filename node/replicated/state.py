@@ -18,6 +18,7 @@ from typing import Any, Final
 from gong.node.errors import ClassMismatch, MalformedFrame, NotEncodable
 from gong.node.replicated.calls import CREATE, EXTEND, Calls, Invocation
 from gong.node.replicated.classes import Style
+from gong.node.replicated.models import FIELDS_SET
 from gong.node.replicated.offers import Offers
 from gong.node.replicated.reading import Use, comparable, notes_of, with_notes
 from gong.node.replicated.replay import ReplayMismatch
@@ -101,7 +102,7 @@ class ObjectState:
         """
         if self._object is None:
             return self._calls.encode(CREATE, (initial,), {})
-        attributes = self._attributes(initial, Style.EXACT)
+        attributes = self._attributes(initial)
         new = {name: it for name, it in attributes.items() if name not in self._initialized}
         if not new:
             return None
@@ -128,9 +129,9 @@ class ObjectState:
                     " create it in a method, or use a property. The data is intact"
                 )
 
-    def _attributes(self, value: object, style: Style) -> dict[str, Any]:
+    def _attributes(self, value: object) -> dict[str, Any]:
         """Return the attributes that are stored. `__getstate__` may leave some out."""
-        shape = self._calls.classes.styled(style).shape_of(value)
+        shape = self._calls.classes.shape_of(value)
         attributes = shape.attributes(value)
         stored = value.__getstate__() if shape.has_hooks else attributes
         if not isinstance(stored, dict):
@@ -212,7 +213,15 @@ class ObjectState:
                 raise ClassMismatch(f"another member has added an attribute: {error}") from error
             self._initialized += new
         elif self._object is None:
-            self._object, self._initialized = given, list(self._attributes(given, Style.OLD))
+            self._object, self._initialized = given, self._first_attributes(given)
+
+    def _first_attributes(self, given: object) -> list[str]:
+        """Return the stored attributes as gong 0.7.0 lists them, because the digest includes this."""
+        stored = self._attributes(given)
+        shape = self._calls.classes.styled(Style.OLD).shape_of(given)
+        if FIELDS_SET in stored:  # of a pydantic model, it sees only what the hooks name
+            stored = given.__getstate__()  # type: ignore[assignment]
+        return [name for name in shape.attributes(given) if name in stored]
 
     def query(self, body: bytes) -> bytes:
         """Perform a read. If a check finds that it has changed the object, the change is undone."""

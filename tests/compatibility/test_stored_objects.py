@@ -1,29 +1,41 @@
 """Today's members read the data of a replicated object, and agree with older members on its digest."""
 
+from zlib import crc32
+
+import attrs
+import pydantic
 import pytest
 
 from gong.node.replicated.calls import Calls
+from gong.node.replicated.reading import comparable
 from gong.node.replicated.state import ObjectState
-from tests.compatibility.project.replicated_object import Shelf, values
+from gong.node.replicated.values import Encoder, decode
+from tests.compatibility.project.replicated_object import Shelf, newer_values, values
 from tests.compatibility.samples import with_samples
-from tests.support.node.objects import open_group
+from tests.support.node.objects import Notes, open_group
 
 
 @pytest.mark.slow
 @with_samples("object/*/journal")
 async def test_an_object_keeps_the_values_of_its_snapshot_and_its_log(sample):
     snapshot = max(sample.glob("object/*/snapshot-*")).read_bytes()
+    is_switched = b"is_switched" in snapshot
     async with open_group(Shelf, sample / "object", count=1) as group:
         for key in ("snapshot", "log"):
             found = await group[1].object.get(key)
             assert repr(found) == repr(values())
             assert found[0] is found[1]
+        if is_switched:
+            assert await group[1].object.get("newer") == newer_values()
     # The members of a rolling upgrade compare digests of these bytes.
     calls = Calls(Shelf)
     state = ObjectState(calls)
+    state.offers.is_switched = is_switched
     state.execute(state.missing(Shelf()))
+    if is_switched:
+        state.execute(calls.encode("put", ("newer", newer_values()), {}))
     state.execute(calls.encode("put", ("snapshot", values()), {}))
-    assert state.capture() in snapshot
+    assert comparable(state.capture()) in snapshot
 
 
 @pytest.mark.slow
@@ -33,3 +45,19 @@ async def test_an_object_is_restored_from_a_backup(sample, name):
     async with open_group(Shelf, sample / "new", count=1, restore=sample / name) as group:
         for key in ("snapshot", "log"):
             assert repr(await group[1].object.get(key)) == repr(values())
+
+
+def test_attrs_and_pydantic_keep_their_bytes_until_all_members_are_upgraded():
+    @attrs.frozen
+    class Policy:
+        retries: int = 3
+
+    class Job(pydantic.BaseModel):
+        name: str
+        n: int = 0
+
+    classes, policy = Calls(Notes, [Policy, Job]).classes, Policy()
+    value = [policy, policy, Job(name="a")]
+    data = Encoder(classes, ()).old([value], ["it"])
+    assert crc32(data) == 3897610277  # as computed with 0.7.0
+    assert decode(classes, data) == [value]

@@ -1,5 +1,6 @@
 """A replicated object with a value of each kind. As a program, it leaves a snapshot and a log after it."""
 
+import re
 import sys
 from collections import Counter, OrderedDict, defaultdict, deque
 from dataclasses import dataclass
@@ -11,6 +12,7 @@ from pathlib import PurePosixPath
 from typing import NamedTuple
 from uuid import UUID
 
+import attrs
 import trio
 
 import gong
@@ -67,6 +69,18 @@ def values():
     ]  # fmt: skip
 
 
+@attrs.frozen
+class Policy:
+    retries: int = 3
+    delay: float = 0.5
+
+
+def newer_values():
+    """The values that 0.7.0 could not store, or stored differently."""
+    policy = Policy(5)
+    return ["\ud83d", re.compile("a+"), Counter[str]("a"), dict[str, int | None], policy, policy]
+
+
 class Shelf:
     def __init__(self):
         self.items = {}
@@ -90,6 +104,7 @@ async def main(address):
         return gong.open_replicated(kind, {1: address}, me=1, directory="object", **options)
 
     async with opened(Shelf, snapshots=Snapshots(slots=1, slots_kept=0)) as replica:
+        await replica.object.put("newer", newer_values())
         await replica.object.put("snapshot", values())
         await trio.sleep(3)
     async with opened(NewShelf) as replica:

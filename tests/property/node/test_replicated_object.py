@@ -28,6 +28,8 @@ pytestmark = pytest.mark.slow
 
 T = TypeVar("T")
 
+LIBRARIES = ["dataclass", "dataclass slots", "attrs", "attrs slots", "pydantic"]
+
 NO_LIMITS = {"rate": [None]}
 
 
@@ -60,6 +62,7 @@ def release(library, *, is_new):
     class Old:
         def __init__(self):
             self.jobs, self.queue, self.policies, self.other = {}, deque(), set(), {}
+            self.jobs["a"] = job(title="first")
 
         def put(self, key, value):
             self.other[key] = value
@@ -219,14 +222,34 @@ def deploy(library, seed, counts):
     assert not any(member.state.alarm for member in log.values())
 
 
-@pytest.mark.parametrize(
-    "library", ["dataclass", "dataclass slots", "attrs", "attrs slots", "pydantic"]
-)
+@pytest.mark.parametrize("library", LIBRARIES)
 async def test_models_through_a_deployment(library):
     counts = Counter()
     for seed in range(4):
         deploy(library, seed, counts)
     assert min(counts[what] for what in ("rejected", "alarms", "retry", "retried")) > 0, counts
+
+
+@pytest.mark.parametrize("library", LIBRARIES)
+async def test_a_model_as_the_replicated_class_gains_a_field(library):
+    def counter(**fields):
+        def add(self, name):
+            setattr(self, name, getattr(self, name) + 1)
+            return getattr(self, name)
+
+        kind = model(library, "Counts", fields, frozen=False)
+        kind.add = add
+        return kind
+
+    random, new = Random(1), counter(old=0, new=10)
+    plain, log = new(), Log(counter(old=0))
+    for upgraded in log.ids:
+        log.start(upgraded, new)
+        for _ in range(10):
+            disturb(log, random, upgraded, new)
+            assert log.call(random.choice(log.ids), "add", "old") == plain.add("old")
+    assert log.call(1, "add", "new") == plain.add("new")
+    assert len(log.digests()) == 1
 
 
 class Dice(Random):

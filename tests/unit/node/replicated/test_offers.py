@@ -104,7 +104,7 @@ def test_the_style_does_not_change_while_a_member_is_rolled_back_to_an_older_gon
 
     def run(*running):
         for me in running * 3:
-            if body := members[me].due():
+            if body := members[me].due(is_new_cluster=False):
                 for offers in members.values():
                     offers.take(body)
         return {offers.is_switched for offers in members.values()}
