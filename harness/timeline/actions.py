@@ -14,7 +14,7 @@ from dataclasses import dataclass, field
 from typing import Final, NamedTuple
 
 from gong.harness.timeline.declared import CRASHES, PAUSES, family_of, words_of
-from gong.harness.timeline.results import keywords_in, processes_in
+from gong.harness.timeline.results import by_node, keywords_in, processes_in
 
 _OPENING: Final = {
     **dict.fromkeys(CRASHES, "crash"),
@@ -41,7 +41,9 @@ _UNDONE: Final = {
 """The keywords in the results of Jepsen's own nemeses."""
 _OF_PROGRAMS: Final = ("crash", "pause")
 """The effects that concern one program. A network or a clock is healed for all of them."""
-_ANY_PROGRAM: Final = ("", "all", "cluster", "db", "node", "nodes", "server", "servers")
+_SERVERS: Final = ("cluster", "db", "node", "nodes", "server", "servers")
+_ANY_PROGRAM: Final = ("", "all", *_SERVERS)
+_WHOLE_NODE: Final = ("", "node", "nodes")
 _KINDS: Final = {"crash": "kill", "pause": "pause", "partition": "partition"}
 UNNAMED: Final = "fault"
 """The subject of a plain `start` and a plain `stop`."""
@@ -77,13 +79,43 @@ class Vocabulary:
     hit: set[tuple[str, str]] = field(default_factory=set)
     healed: set[tuple[str, str]] = field(default_factory=set)
     """The effect and the program of each fault, and of each healing."""
+    stopped: set[str] = field(default_factory=set)
+    """The subjects for which `stop` is the fault, and `start` the healing."""
+    unclear: set[str] = field(default_factory=set)
+    """The subjects for which that may be so, or the reverse."""
+    _started: set[str] = field(default_factory=set)
+    _harmful: set[str] = field(default_factory=set)
+    """The subjects that a `start` has named, and those for which its result showed a fault."""
 
     def learn(self, name: str, result: object) -> None:
         """Take note of an action."""
         self.names.add(name)
+        self._learn_direction(name, result)
         for meaning in meanings_of(name, result, Vocabulary()):
             known = self.healed if isinstance(meaning, Closing) else self.hit
             known.add((meaning.effect, meaning.program))
+
+    def _learn_direction(self, name: str, result: object) -> None:
+        """`stop-node` begins a fault and `stop-partition` ends one. Other subjects may be either."""
+        verb, subject = _verb_and_subject(name, has_result=result is not None)
+        keywords = {*keywords_in(result)}
+        if verb == "start":
+            self._started.add(subject)
+            if keywords & _BEGUN.keys():
+                self._harmful.add(subject)
+        if subject in self._harmful:
+            self.stopped.discard(subject)
+            self.unclear.discard(subject)
+            return
+        if verb != "stop" or family_of(name) != "other" or keywords & _UNDONE.keys():
+            return
+        # A fault cannot end on a node before it has begun.
+        is_first = subject not in self._started and bool(by_node(result))
+        if subject in _SERVERS or (is_first and ":stopped" in keywords):
+            self.stopped.add(subject)
+            self.hit.add(("crash", subject))
+        elif is_first and subject:
+            self.unclear.add(subject)
 
     def can_heal(self, effect: str) -> bool:
         """Return whether any action may undo this effect."""
@@ -91,6 +123,8 @@ class Vocabulary:
 
     def is_restart(self, program: str) -> bool:
         """Return whether the `start` of this program can only be a restart, and never a fault."""
+        if program in self.stopped:
+            return True
         return ("crash", program) in self.hit and (bool(program) or "stop" not in self.names)
 
     def ends(self, closing: Closing, fault: Opening) -> bool:
@@ -102,6 +136,8 @@ class Vocabulary:
         if not closing.effect or closing.effect != fault.effect:
             return False
         if fault.effect not in _OF_PROGRAMS or closing.program == fault.program:
+            return True
+        if closing.program in _WHOLE_NODE and fault.program in _WHOLE_NODE:
             return True
         if closing.program and _is_part(closing.program, fault.program):
             return True
@@ -146,6 +182,10 @@ def meanings_of(name: str, result: object, known: Vocabulary) -> Iterator[Openin
         yield Closing(undone, named if verb in ("stop", "end") else None, subject, processes)
     elif verb in _OPENING:
         yield Opening(name, _OPENING[verb], name, subject)
+    elif verb == "stop" and subject in known.stopped:
+        yield Opening(name, "crash", name, subject)
+    elif verb in ("start", "stop") and subject in known.unclear and not known.is_restart(subject):
+        return
     elif verb == "start":
         is_restart = known.is_restart(subject)
         if is_restart or family_of(name) == "other":

@@ -253,7 +253,7 @@ class _Reader:
         # Without a completion, the value is an argument, which says nothing about the outcome.
         last = completion or structs.replace(event, value=UNSET)
         miss = miss_of(last)
-        if miss is None and last.value == {} and meanings and needs_nodes(meanings[-1]):
+        if miss is None and last.value in ({}, []) and meanings and needs_nodes(meanings[-1]):
             miss = Miss.NO_NODE
         if miss is None:
             return None

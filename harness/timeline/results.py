@@ -28,6 +28,8 @@ _BEGINNINGS: Final = {
     ),
 }
 """The beginnings of such results. Jepsen's early versions wrote an exception after `crashed: `."""
+_DONE_TO: Final = (":killed", ":paused", ":stopped", ":started", ":restarted", ":resumed")
+"""The keywords after which a result may list its nodes."""
 _CUT_OFF: Final = "Cut off "
 _CONNECTED: Final = "fully connected"
 """The results of the partitioner in Jepsen's early versions."""
@@ -48,8 +50,12 @@ def miss_of(completion: Event) -> Miss | None:
     if completion.error is not None or isinstance(completion, Fail):
         return Miss.THREW
     match completion.value:
+        case [":isolated", None]:
+            return Miss.NO_LINK
         case [":isolated", {**grudge}] if not any(grudge.values()):
             return Miss.NO_LINK
+        case result if _done_to(result) == []:
+            return Miss.NO_NODE
         case result:
             misses = [_miss_in(part) for part in by_node(result).values() or [result]]
             return misses[0] if all(misses) else None
@@ -62,6 +68,7 @@ def _miss_in(part: object) -> Miss | None:
         case {**fields}:
             words = [name for name, value in fields.items() if isinstance(name, str) and value]
             words = [name for name in words if _bare(name) in ("error", "exception", "skipped")]
+            words += (str(fields[name]) for name in (":status", "status") if name in fields)
         case _:
             return None
     for miss, beginnings in _BEGINNINGS.items():
@@ -123,8 +130,23 @@ def victims_in(result: object) -> list[str]:
             others = (str(node).removeprefix(":") for each in dropped.values() for node in each)
             size = len({*dropped, *others})
             return sorted(node for node, each in dropped.items() if 2 * len(each) >= size)
+        case _ if nodes := listed_nodes(_done_to(result)):
+            return nodes
         case _:
             return [node for node, part in by_node(result).items() if _miss_in(part) is None]
+
+
+def _done_to(result: object) -> list[object] | None:
+    """Return what a result such as `[:killed "n1"]` or `{:killed ["n1"]}` lists, or else None."""
+    if isinstance(result, Mapping) and len(result) == 1:
+        (result,) = result.items()
+    match result:
+        case [word, str(node)] if word in _DONE_TO:
+            return [node]
+        case [word, [*nodes]] if word in _DONE_TO:
+            return nodes
+        case _:
+            return None
 
 
 def listed_nodes(value: object) -> list[str]:
