@@ -4,6 +4,7 @@ A warning never changes the verdict, because an unusual history may still be cor
 make a history unreadable, such as a response without an invocation, are rejected by the readers.
 """
 
+import json
 from collections.abc import Collection, Hashable, Iterable, Iterator, Sequence
 from contextlib import suppress
 from itertools import pairwise
@@ -399,8 +400,9 @@ def _initial_value_hint(
     (value,) = values.values()
     budget = Meter(with_memory_limit(None)).allowing(_HINT_WORK).as_budget()
     try:
-        verdict = check(operations, model, initial=value, budget=budget, shrink=False)
-    except CheckerError:  # the caller's own `check` will report this error
+        typed = json.loads(show(value))  # it may differ, as JSON's keys are strings
+        verdict = check(operations, model, initial=typed, budget=budget, shrink=False)
+    except (CheckerError, ValueError):  # `--initial` cannot take this value
         return ""
     if not isinstance(verdict, Linearizable):
         return ""

@@ -1,5 +1,5 @@
 """Work out what a history that names no model is to be checked against.
 
-`models` chooses the model, `initial` finds a probable initial value, and `doubts` decides whether a
-violation of an inferred model may be reported as one.
+`models` chooses the model, `initial` and `preloaded` find how its objects probably began, and `doubts`
+decides whether the verdict of an inferred model may be reported.
 """

@@ -222,6 +222,7 @@ _CONDITIONS: Final[dict[str, Callable[[_Sample], bool]]] = {
     "range-kv": lambda s: s.has("range", "delete-range") and not _has_revisions(s),
     "mvcc-kv": _has_revisions,
     "watch": lambda s: s.has("watch") and _has_revisions(s),
+    "priority-queue": lambda s: s.has("poll", "peek"),  # many workloads only insert
     "bank": lambda s: s.has("transfer"),
     "kafka-log": lambda s: s.has("send") or any(map(is_log_transaction, s.asked("txn"))),
 }

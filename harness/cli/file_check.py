@@ -149,8 +149,13 @@ def _reviewed(
     started: float,
     **options: Any,  # noqa: ANN401 - the arguments of `check`
 ) -> tuple[Verdict, Specification, dict[str, Any]]:
-    """Question a violation. Return the final verdict, what it is about, and fields for `--json`."""
+    """Question a verdict. Return the final one, what it is about, and fields for `--json`."""
     notes = [str(specified.inference)] if specified.inference else []
+    if specified.inference and isinstance(verdict, Linearizable | Valid):
+        from gong.harness.cli.inferred import doubt_about_pass  # noqa: PLC0415 - only without a model
+
+        if doubt := doubt_about_pass(specified):
+            verdict = Undecided(doubt, verdict.statistics)
     if not isinstance(verdict, NotLinearizable | Invalid):
         return verdict, specified, {"notes": notes}
     from gong.harness.cli.inferred import review  # noqa: PLC0415 - only for a violation

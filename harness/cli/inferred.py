@@ -1,4 +1,4 @@
-"""`gong check` without `--model`: choose the model, and question a violation before it is reported."""
+"""`gong check` without `--model`: choose the model, and question its verdict before it is reported."""
 
 import shlex
 from collections.abc import Callable
@@ -20,7 +20,9 @@ from gong.checker import (
 from gong.checker.budget import WORK_PER_S, Meter
 from gong.checker.inference.initial import EarlyValue, early_value, first_values
 from gong.checker.input.beginning import place_of
+from gong.checker.input.interpretation import interpreted
 from gong.checker.models.built_in import traits_of
+from gong.checker.values import token
 from gong.harness.cli import InputError
 from gong.harness.cli.models import Inference, Specification
 from gong.harness.formatting.text import name_text
@@ -125,12 +127,20 @@ def review(
             _review_initial(each, "any write had completed", specified, check_from)
             for each in first_values(history, specified.model, culprit)[:_FIRST_VALUES_MAX]
         )
-        found = next((each for each in reviews if each.initial is not None), found)
+        for each in reviews:
+            if each.initial is not None:
+                found = each
+                break
+            if each.doubt is not None and found.doubt is None:  # that value has not been ruled out
+                found = each
     if inference is None or found.corrected is not None:
         return found
     from gong.checker.inference import doubts  # noqa: PLC0415 - it imports the transactions
 
     doubt = found.doubt
+    if not inference.is_recorded and specified.initial is None:
+        judged = interpreted(history, specified.model)
+        doubt = doubt or doubts.doubt_about_workload(judged, specified.model, inference.test)
     if specified.is_guarantee_default:
         doubt = doubt or doubts.doubt_about_level(verdict, inference.test)
     if not inference.is_recorded and inference.level is None:
@@ -139,13 +149,24 @@ def review(
     return found._replace(doubt=doubt)
 
 
+def doubt_about_pass(specified: Specification) -> str | None:
+    """Return why a history that passed its inferred model must be undecided, or None."""
+    inference = specified.inference
+    if inference is None or inference.is_recorded or not specified.is_guarantee_default:
+        return None
+    from gong.checker.inference import doubts  # noqa: PLC0415 - it imports the transactions
+
+    return doubts.doubt_about_pass(specified.model_name, specified.consistency, inference.test)
+
+
 def _review_initial(
     early: EarlyValue, before: str, specified: Specification, check_from: Callable[[object], object]
 ) -> Review:
     try:
         text = msgspec.json.encode(early.value).decode()
-        other = check_from(msgspec.json.decode(text))
-    except (TypeError, ValueError, CheckerError):  # `--initial` cannot express this value
+        is_expressible = token(msgspec.json.decode(text)) == token(early.value)
+        other = check_from(early.value)
+    except (TypeError, ValueError, CheckerError):  # the model cannot begin with this value
         return Review()
     flag, guarantee = f"--initial {shlex.quote(text)}", specified.consistency
     operation = early.operation
@@ -160,14 +181,17 @@ def _review_initial(
             f"The {seen}. That may be the initial value, but the history is not {guarantee} with "
             f"{flag} either."
         )
-    remark += f". If the test begins with it, pass {flag}"
-    initial = text if isinstance(other, Linearizable) else None
+    if is_expressible:
+        remark += f". If the test begins with it, pass {flag}"
+    else:  # JSON has no map whose keys are numbers, for example
+        remark += ". If the test begins with it, record it as a first write"
+    initial = text if is_expressible and isinstance(other, Linearizable) else None
     inference = specified.inference
     if inference is None or specified.initial is not None:
         return Review(f"Probable initial value: the {remark}.", initial)
     # A test that has passed a check of linearizability cannot have begun as the model does.
-    is_confirmed = inference.test.has_passed and "linearizable" in inference.test.checkers
-    if is_confirmed and isinstance(other, Linearizable) and not specified.others:
+    is_confirmed = inference.test.is_valid and "linearizable" in inference.test.checkers
+    if is_confirmed and initial and isinstance(other, Linearizable) and not specified.others:
         remark = (
             f"gong took the initial value {name_text(text)} ({flag}), because the {seen}, and the "
             "test's own checker accepted that (see results.edn)."

@@ -31,9 +31,12 @@ _CHECKERS: Final = {
 }
 """The checkers of Jepsen and Maelstrom, by the words that only their results have."""
 _OF_NO_GUARANTEE: Final = re.compile(
-    r":(perf|timeline|latency|rate|html|stats|clock|exceptions|net$|availability|valid\?)"
+    r":(perf|timeline|latency|rate|html|stats|clock|exceptions|net$|availability|valid\?"
+    r"|(crash|panic|assert|log)s?$|log-file)"
 )
-"""The parts of a result that draw plots or count errors."""
+"""The parts of a result that draw plots, count errors or search logs."""
+_NO_MODEL: Final = re.compile(r":model\s+(#knossos\.model\.NoOp)?\{\}")
+"""Knossos with the model of Jepsen's empty test, which accepts every history."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -48,8 +51,8 @@ class RecordedTest:
     """The keys of `_CHECKERS` whose results are stored."""
     anomalies: tuple[str, ...] = ()
     """The anomalies that Elle found, which the test therefore forbids."""
-    has_passed: bool = False
-    """Whether the test checked the results of its operations, and accepted them."""
+    is_valid: bool | None = None
+    """Whether the test accepted the results of its operations, or None if it did not judge them."""
 
 
 def recorded_test(source: str | None) -> RecordedTest:
@@ -63,14 +66,13 @@ def recorded_test(source: str | None) -> RecordedTest:
     workload = run.parent.name if RUN_NAME.fullmatch(run.name) else None
     if named := _WORKLOAD.search(log):
         workload = named[1] or named[2]
+    checkers = [name for name, words in _CHECKERS.items() if all(w in results for w in words)]
     return RecordedTest(
         workload=workload,
         levels=_keywords(_LEVELS, log),
-        checkers=tuple(
-            name for name, words in _CHECKERS.items() if all(word in results for word in words)
-        ),
+        checkers=() if _NO_MODEL.search(results) else tuple(checkers),
         anomalies=_keywords(_ANOMALIES, results),
-        has_passed=_has_passed(results),
+        is_valid=_verdict(results),
     )
 
 
@@ -89,17 +91,21 @@ def _keywords(pattern: re.Pattern[str], text: str) -> tuple[str, ...]:
     return tuple(_KEYWORD.findall(found[1])) if found else ()
 
 
-def _has_passed(results: str) -> bool:
-    if ":valid? true" not in results:
-        return False
+def _verdict(results: str) -> bool | None:
+    if ":valid?" not in results:
+        return None
     try:
         whole = edn.read_one(results)
-    except HistoryError:
-        return ":valid? false" not in results
+    except HistoryError:  # it is cut off, so a failure may be that of any part
+        return True if ":valid? true" in results and ":valid? false" not in results else None
     if not isinstance(whole, dict):
-        return False
+        return None
     parts = [part for name, part in whole.items() if not _OF_NO_GUARANTEE.match(str(name))]
+    if isinstance(whole.get(":workload"), dict):  # the other parts are the same for all workloads
+        parts = [whole[":workload"]]
     verdicts = [part[":valid?"] for part in parts if isinstance(part, dict) and ":valid?" in part]
-    if not verdicts:  # the result is that of a single checker
-        return bool(parts) and whole.get(":valid?") is True
-    return all(verdict is True for verdict in verdicts)
+    if parts and not verdicts:  # the result is that of a single checker
+        verdicts = [whole.get(":valid?")]
+    if any(verdict is False for verdict in verdicts):
+        return False
+    return True if verdicts and all(verdict is True for verdict in verdicts) else None

@@ -8,6 +8,8 @@ from random import Random
 
 import pytest
 
+from gong.checker import Undecided
+from gong.harness.cli import inferred
 from tests.support.command_line import caller
 from tests.support.harness.jepsen_histories import nemesis, operation, text_of
 
@@ -251,3 +253,77 @@ def test_a_fault_that_did_not_happen_passes_no_limit(gong, limit, grudge, code):
     result = gong("stats", "history.edn", limit)
     assert (result.code, "cut no link" in result.out) == (code, code == 2)
     assert ("start cut no link" in gong("check", "history.edn").err) == (code == 2)
+
+
+def read_of(key, found):
+    return "txn", f"[[:r {key} nil]]", f"[[:r {key} {found}]]"
+
+
+def keyed(key, found):
+    return ("read", f"[{key} nil]", f"[{key} {found}]"), ("write", f"[{key} 3]")
+
+
+ACQUIRE, RELEASE = ("acquire", "nil"), ("release", "nil")
+WRITE_TXN = "txn", "[[:w 1 1]]"
+REMOVED = ("add", 1), ("remove", 1), ("read", "nil", "[1]")
+
+
+@pytest.mark.parametrize(
+    ("steps", "code"),
+    [
+        ([read_of(1, 0), WRITE_TXN, read_of(1, 1)], 2),
+        ([read_of(1, "nil"), WRITE_TXN, read_of(1, 0)], 1),
+        ([read_of(1, 0), WRITE_TXN, read_of(1, 7)], 1),
+        ([WRITE_TXN, read_of(1, 7)], 1),
+        ([read_of(1, "[0]"), STALE_LIST[0], read_of(1, "[0 1]")], 2),
+        ([STALE_LIST[0], read_of(1, "[1 0]")], 1),
+        ([*keyed(1, 4), *keyed(2, 5)], 2),
+        ([*keyed(1, 4)[::-1], *keyed(2, 5)[::-1]], 1),
+        ([("read", "nil", 1), ("read", "nil", 2)], 2),
+        ([("read", "nil", "{0 1}"), ("write", "{0 2}")], 2),
+        (REMOVED, 2),
+        ([ACQUIRE, RELEASE, ACQUIRE, ACQUIRE], 1),
+    ],
+)
+def test_a_test_that_may_differ_from_the_model_is_not_convicted(gong, steps, code):
+    found, result = checked(gong, saved(steps))
+    assert (found, bool(result.get("suspected"))) == (code, code == 2)
+    assert "--initial '{" not in json.dumps(result)
+    assert gong("check", RUN, "--model", result["model"]).code == 1
+
+
+@pytest.mark.parametrize(("second", "code"), [(0, 2), (1, 1)])
+def test_a_lock_may_be_reentrant(gong, second, code):
+    parts = operation(0, "acquire"), operation(10, "acquire", process=second)
+    Path("h.edn").write_text(text_of(*parts))
+    assert gong("check", "h.edn").code == code
+
+
+SET_FULL = "{:workload {:valid? %s, :stable-count 1, :never-read-count 0}, :crash {:valid? false}}"
+STALE_SET = ("add", 1), ("read", "nil", "[]"), ("read", "nil", "[1]")
+
+
+@pytest.mark.parametrize(
+    ("steps", "results", "code"),
+    [
+        (STALE_SET, SET_FULL % "true", 0),
+        (STALE_SET, SET_FULL % "false", 2),
+        (STALE[:2], KNOSSOS.replace("true", "false"), 0),
+        (STALE, "{:workload {:valid? true}, :disk {:valid? false}, :valid? false}", 2),
+        (STALE, "{:causal {:valid? true}, :crash {:valid? false}, :valid? false}", 2),
+        (REMOVED, KNOSSOS.replace("true", "false"), 1),
+        (FROM_ZERO, "{:valid? true, :configs ({:model {}}), :final-paths ()}", 2),
+        ([("insert", "[nil 1]"), ("insert", "[2 nil]")], None, 254),
+    ],
+)
+def test_the_verdict_of_the_tests_own_checker_is_not_contradicted(gong, steps, results, code):
+    assert gong("check", saved(steps, results=results)).code == code
+
+
+def test_an_initial_value_that_was_not_ruled_out_prevents_a_conviction(gong, monkeypatch):
+    steps = ("read", "nil", 0), ("write", 3, 3), ("read", "nil", 3), ("read", "nil", 0)
+    parts = (operation(10 * n, f, v, result=r) for n, (f, v, r) in enumerate(steps, start=1))
+    Path("h.edn").write_text(text_of(operation(0, "write", 0, process=1, took=99), *parts))
+    monkeypatch.setattr(inferred, "check", lambda *_, **__: Undecided("the limit was reached"))
+    code, result = checked(gong, "h.edn")
+    assert (code, "could not quickly check" in result["reason"]) == (2, True)
