@@ -34,7 +34,7 @@ def test_a_spreadsheet_and_a_history_in_two_files_are_checked(page):
     page.follow()
 
 
-@follows("README.md", "gong check")
+@follows("README.md", "gong check examples")
 def test_the_history_of_the_readme_has_a_stale_read(page):
     page.follow()
     assert "Stale read" in (page.folder / "paint.html").read_text()
@@ -57,14 +57,25 @@ def test_a_stale_read_is_causally_consistent(page):
     page.follow()
 
 
-@follows("histories/history-files.md", Step("history.edn", prints="linearizable .2 operations"))
-def test_a_file_in_a_jepsen_store_is_checked(page):
+def save_jepsen_run(page, name):
     events = (
         f"{{:type :{kind}, :process 0, {operation}}}\n"
         for operation in (":f :write, :value 1", ":f :cas, :value [1 2]")
         for kind in ("invoke", "ok")
     )
-    page.save("store/latest/history.edn", "".join(events))
+    page.save(f"store/{name}/history.edn", "".join(events))
+
+
+@follows("histories/history-files.md", Step("history.edn", prints="linearizable .2 operations"))
+def test_a_file_in_a_jepsen_store_is_checked(page):
+    save_jepsen_run(page, "latest")
+    page.follow()
+
+
+@follows("README.md", Step("gong check store", prints=r"(?s)1: linearizable.*2: linearizable"))
+def test_the_readme_checks_a_whole_jepsen_store(page):
+    save_jepsen_run(page, "etcd/1")
+    save_jepsen_run(page, "etcd/2")
     page.follow()
 
 
