@@ -2,7 +2,7 @@
 
 A replica is *connected* when it and a quorum, itself included, hear each other. With a connected
 replica there must be a leader that gets commands chosen and goes on to lead; without one nothing
-can be chosen, and ballots must not grow for ever. docs/internals/multipaxos.md has the argument;
+can be chosen, and ballots must not grow for ever. `multipaxos/election.py` has the argument;
 here it is tried: for three replicas with every set of cut links and every leader to begin with.
 """
 

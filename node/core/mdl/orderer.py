@@ -8,10 +8,14 @@
 
 A decision is a log entry, and takes effect when it is executed. Decisions are numbered, and one
 takes effect only if all earlier ones did. Within a term, an operation is therefore never executed
-without those that its leader decided before it (docs/internals/mdl.md, F1).
+without those that its leader decided before it (rule F1).
 
 A leader places only operations that the application is certain to accept, because their successors
 may be executed first on other shards. It fails the others, which ends their sessions.
+
+An operation is certain to be accepted if it is valid whichever of the earlier, unexecuted decisions
+on its key survive. Otherwise the leader waits until they are executed. Only the leader applies this
+rule, so all versions execute a given log alike.
 """
 
 from collections.abc import Callable

@@ -5,12 +5,18 @@
 
 A replica installs a snapshot only after making it durable, because the journal that it replaces
 must not be deleted first. The log then skips to the snapshot's slot, and all slots up to there
-count as truncated. This preserves what Paxos depends on (docs/internals/storage.md has the
-argument):
+count as truncated.
 
-- Promises are kept, because every journal contains them however far it has been truncated.
-- A truncated slot is chosen, so no ballot can get another value chosen there. A vote in it needs no
-  comparison. A candidate is told that the slot is chosen, and must learn it before it leads.
+Truncation never forgets a promise, because every journal contains it. It forgets only votes for
+chosen slots.
+
+1. A lagging candidate cannot treat such a slot as free. Promises report how far the log is
+   truncated, and the candidate leads only after it has learned those slots.
+2. An acceptor may vote in a truncated slot without comparing the value. A ballot above the one that
+   chose the value can only propose the same value, and no lower ballot can get a quorum for
+   another.
+3. A leader that is overtaken by a snapshot steps down, because a higher ballot may have chosen some
+   of those slots while its followers still hold its own proposals.
 """
 
 from typing import Final

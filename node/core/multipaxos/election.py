@@ -11,7 +11,20 @@ paper. They affect only liveness, and cannot cause two values to be chosen:
 - Before a campaign takes a ballot, a quorum must report that it hears no leader: see `pre_vote`.
 - A leader steps down if it hears from less than a quorum for n ticks.
 
-docs/internals/multipaxos.md argues that elections terminate for every set of one-way link failures.
+Elections terminate for every set of one-way link failures. Assume that from some time onwards each
+directed link either works or does not, and that messages and disks are fast enough for the
+timeouts. Call a replica *connected* if it can exchange messages in both directions with a quorum.
+
+1. A connected leader remains the leader. Its quorum hears it and overlaps every other quorum, so no
+   pre-vote succeeds. Only a replica that had already promised a higher ballot can depose it, and
+   only once.
+2. A leader that is not connected steps down, because it gets too few acknowledgements.
+3. Every new candidate is connected, because a quorum has received and answered its pre-vote.
+4. If a connected replica exists, one is elected. Otherwise, by 2, eventually no leader is heard,
+   and pre-votes succeed. By 3, only connected replicas compete, and their random timeouts
+   eventually let one of them win.
+
+If no replica is connected, nothing can be chosen anyway, and by 3 no ballot increases.
 """
 
 from collections.abc import Callable

@@ -18,7 +18,7 @@ leadership transfer ends the lease for the rest of the ballot, and the target's 
 released ballot.
 
 Leases are off by default. They follow Chandra, Griesemer and Redstone, "Paxos made live" (2007),
-section 5.2. docs/internals/multipaxos.md has the argument.
+section 5.2. docs/internals/multipaxos.md states the assumptions.
 """
 
 from gong.node.core.ballot import NO_BALLOT, Ballot

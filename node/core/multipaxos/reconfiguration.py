@@ -18,6 +18,35 @@ So no slot ever needs two configurations, and the pipeline is empty during a cha
 that finds an accepted change recovers it like any other value, under the old members, and then
 continues with step 4.
 
+To see why this is safe, let C(n) be the members for slot n. Paxos is safe in each slot if all
+proposers agree on C(n).
+
+1. A leader of ballot b opens no slot after an unchosen change of its own. It can be wrong about
+   C(n) only if a higher ballot b' puts a change into an earlier slot m. The leader of b' then holds
+   promises from a quorum of C(m).
+2. If that change is new, slot n never gets a quorum of C(m) in ballot b. Otherwise b' would have
+   found the value in n, and a new change comes only after all reported slots.
+3. If b' recovers an older change that b did not find, slot n can have such a quorum. But the value
+   that b proposed in m was not chosen, so its leader never executed slot n. Every later leader
+   finds the value of n and proposes it again, because majorities of sets that differ by one member
+   intersect.
+4. A leader that opens slot n has promises from a quorum of C(n), so it knows any value that a lower
+   ballot chose there. It answers queries only after that, too.
+5. A lagging candidate asks outdated members. A quorum of them chose the next change, so the
+   candidate finds that change, and then needs a quorum of the new members.
+
+After the no-op, the old members can be shut down. An acceptor votes in a later slot only when it
+durably knows that the change is chosen. Without this rule, {1,2,3,4} could become {1,2,3}, replica
+4 could stop, and replica 1, the only other one that knew of the change, could crash. Replicas 2 and
+3 would wait forever for three of the four old members.
+
+Replica IDs are never reused. A replica that returned under its old ID with an empty disk would have
+forgotten its votes, and a lagging candidate would still count it.
+
+Leases and lost disks stay safe. Successive majorities intersect, so a new configuration cannot
+bypass the grants of a lease. A replica that lost its disk also asks each new member that it learns
+of for its promise. It need not ask a removed one, which cannot lead in any later slot.
+
 Other designs avoid the pause, at a price. If a change took effect some slots later, several
 configurations would be in force at once. If it took effect before it was chosen, as in Raft, it
 might have to be undone. Joint consensus needs two quorums. Changes are rare, so gong accepts a
@@ -25,7 +54,6 @@ pause of two round trips instead.
 
 This follows Lamport, "Paxos made simple" (2001), section 3 ("the set of servers … as part of the
 state"), and Lamport, Malkhi and Zhou, "Reconfiguring a state machine" (2010), section 3.
-docs/internals/multipaxos.md has the argument.
 """
 
 from dataclasses import dataclass
