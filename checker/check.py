@@ -17,6 +17,7 @@ from gong.checker.support.native_part import native_part, no_native_engine
 from gong.checker.values import Value
 from gong.checker.verdict import Linearizable, Verdict
 from gong.history import Operation
+from gong.history.errors import advise
 
 if TYPE_CHECKING:
     from concurrent.futures import Executor
@@ -84,7 +85,8 @@ def check(
             consistency, or cannot use a declared fact.
 
     Warns:
-        ModelWarning: the history passed, but the model appears unable to reject anything.
+        ModelWarning: the history passed, but the model appears unable to reject anything. A pass
+            also warns of recorded exceptions and results that it has not checked, which never raises.
     """
     _validate_engine(engine)
     validate_arguments(history, model)
@@ -101,9 +103,11 @@ def check(
     reject_unusable(options.assumptions, model, options.consistency)
     with sharing_memory(_processes(executor)):
         budget = with_memory_limit(budget)
-    verdict = pipeline.run(history, model, budget, options)
+    plain, verdict = pipeline.plain_and_questioned(history, model, budget, options)
     if isinstance(verdict, Linearizable) and verdict.caveat:
-        warnings.warn(verdict.caveat, ModelWarning, stacklevel=2)
+        is_about_model = isinstance(plain, Linearizable) and plain.caveat
+        warn = warnings.warn if is_about_model else advise
+        warn(verdict.caveat, ModelWarning, stacklevel=2)
     return verdict
 
 

@@ -113,18 +113,27 @@ def run(
     history: Iterable[Operation] | HasOperations, model: Model, budget: Budget, options: Options
 ) -> Verdict:
     """Take a history through all stages. `gong.checker.check` documents the arguments and errors."""
+    return plain_and_questioned(history, model, budget, options)[1]
+
+
+def plain_and_questioned(
+    history: Iterable[Operation] | HasOperations, model: Model, budget: Budget, options: Options
+) -> tuple[Verdict, Verdict]:
+    """Like `run`, but return the verdict both without and with the caveats of a recording."""
     if isinstance(model, GuaranteeModel):
-        return _check_guarantee(history, model, budget, options)
+        verdict = _check_guarantee(history, model, budget, options)
+        return verdict, verdict
     names = ObjectNames(model)
     if is_built_in(model) or not options.distrusts_model:
-        return _run(history, model, budget, options, names)
+        verdict = _run(history, model, budget, options, names)
+        return verdict, verdict
     from gong.checker.input.outside import guarding  # noqa: PLC0415 - see above
     from gong.checker.input.recorded_calls import questioned  # noqa: PLC0415
 
     header = getattr(history, "header", {})
-    with guarding(model):
+    with guarding(model, lambda: _listed(names.history)):
         verdict = _run(history, model, budget, options, names)
-    return questioned(verdict, names.history, header, model)
+    return verdict, questioned(verdict, names.history, header, model)
 
 
 def _run(

@@ -1,11 +1,22 @@
 """The error for an input file that cannot be read as a history, with the place of the problem."""
 
+import sys
+import warnings
 from typing import Final
 
 from gong.history.positions import Position
 
 _MESSAGE_MAX: Final = 800
 """The longest message, in characters. A message may quote a value of many megabytes."""
+
+
+def advise(message: str, category: type[Warning] = UserWarning, *, stacklevel: int) -> None:
+    """Warn of something that a correct program can cause. `-W error` shows it, and does not raise it."""
+    try:
+        warnings.warn(message, category, stacklevel=stacklevel + 1)
+    except category as warning:
+        caller = sys._getframe(stacklevel)  # noqa: SLF001 - documented
+        warnings.showwarning(warning, category, caller.f_code.co_filename, caller.f_lineno)
 
 
 class HistoryError(Exception):

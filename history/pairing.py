@@ -435,9 +435,10 @@ def _operation(
     assert event.process is not None
     assert event.f is not None
     key = None if event.key is UNSET else event.key
+    caller = None if event.pycall is None else event.pycall.process
     return Operation(
         index=call.slot,
-        process=event.process,
+        process=event.process if caller is None else caller,
         f=intern(event.f),  # a file repeats these few names in every line
         key=intern(key) if type(key) is str else key,
         value=call.argument,

@@ -2,7 +2,7 @@
 
 An operation's `value` and `output` are plain data, which any model can read. They do not show the names
 and types of the arguments, or the class of an exception. Only a model that is an ordinary class reads
-this record, so it does not change the meaning of a history for any other model.
+those, so they do not change the meaning of a history for any other model.
 """
 
 from typing import Any, Final, Literal
@@ -13,7 +13,10 @@ FIELD: Final = "pycall"
 """The field of an event that holds the record."""
 
 OUTSIDE_STATE: Final = "outside_state"
-"""The header field that names state outside the object which changed during a recording."""
+"""The header field that lists the state outside the object which changed during a recording."""
+
+SOLE_INSTANCE: Final = "sole_instance"
+"""The header field that names the model's class, if one unmodified instance of it got all calls."""
 
 WAIT_PARAMETERS: Final = frozenset({"block", "blocking", "timeout"})
 """These usually say only how a method waits. They are not in `value`, and a model need not have them."""
@@ -27,12 +30,14 @@ Argument = tuple[str | None, Role, Any]
 
 
 class PythonCall(Struct, frozen=True, kw_only=True, omit_defaults=True):
-    """In a file, the invocation has the first two fields, and the response has the others."""
+    """In a file, the invocation has the first three fields, and the response has the others."""
 
     arguments: tuple[Argument, ...] | None = None
     """In the order of the method's parameters. If this is None, `value` says all there is to know."""
     is_instance: bool = False
     """Whether the object is an instance of the class that is the model."""
+    process: int | str | None = None
+    """The process that made the call, if the file has another one, as it must after an unknown outcome."""
     raised: str | None = None
     """The name of the class of the exception that ended the call."""
     stays_unknown: bool = False
@@ -45,8 +50,9 @@ class PythonCall(Struct, frozen=True, kw_only=True, omit_defaults=True):
 
 def joined(invoked: PythonCall | None, ended: PythonCall | None) -> PythonCall | None:
     """Combine the records of an invocation and its response."""
-    if invoked is None or ended is None:
-        return invoked or ended
+    if invoked is None or invoked.arguments is None:
+        return ended
+    ended = ended or PythonCall()
     return structs.replace(ended, arguments=invoked.arguments, is_instance=invoked.is_instance)
 
 
@@ -56,11 +62,11 @@ def of_response(call: PythonCall | None) -> PythonCall | None:
     return None if ended == PythonCall() else ended
 
 
-def of_invocation(call: PythonCall | None) -> PythonCall | None:
+def of_invocation(call: PythonCall | None, process: int | str | None) -> PythonCall | None:
     """Return the part of a record that belongs to the invocation."""
     if call is None or call.arguments is None:
-        return None
-    return PythonCall(arguments=call.arguments, is_instance=call.is_instance)
+        return None if process is None else PythonCall(process=process)
+    return PythonCall(arguments=call.arguments, is_instance=call.is_instance, process=process)
 
 
 def is_interruption(error: BaseException) -> bool:

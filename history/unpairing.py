@@ -15,7 +15,7 @@ from gong.history.event import Event, Fail, Info, Invocation, Ok, Value
 from gong.history.marks import MarkedInvocation, Marks
 from gong.history.operation import MISMATCH, READS, TAKES, WRITES, Operation, Outcome
 from gong.history.pairing import NEMESIS
-from gong.history.python_calls import of_invocation, of_response
+from gong.history.python_calls import PythonCall, of_invocation, of_response
 
 
 def events_of(
@@ -36,6 +36,8 @@ def events_of(
         for operation in operations
         for time in (operation.call_time, operation.return_time)
     )
+    # An exception may turn out to be a result, and then does not end the order within its process.
+    raising = {o.process for o in operations if o.pycall is not None and o.pycall.raised}
     time = -1
     for index, (rank, at, operation, is_return) in enumerate(_points(operations)):
         wanted = int(at) if is_whole else rank
@@ -45,7 +47,9 @@ def events_of(
             yield _response(operation, index, time, process, own=own)
         else:
             process = processes.take(operation)
-            event = _invocation(operation, index, time, process, own=own)
+            is_renamed = process != operation.process and operation.process in raising
+            pycall = of_invocation(operation.pycall, operation.process if is_renamed else None)
+            event = _invocation(operation, index, time, process, pycall if own else None)
             flag = marks and marks.get(operation.index)
             yield replace(MarkedInvocation(**asdict(event)), **{flag: True}) if flag else event
 
@@ -114,7 +118,7 @@ def _is_numbered(operation: Operation) -> bool:
 
 
 def _invocation(
-    operation: Operation, index: int, time: int, process: int | str, *, own: bool
+    operation: Operation, index: int, time: int, process: int | str, pycall: PythonCall | None
 ) -> Invocation:
     return Invocation(
         index=index,
@@ -126,7 +130,7 @@ def _invocation(
         session=operation.session,
         seq=operation.seq,
         node=operation.node,
-        pycall=of_invocation(operation.pycall) if own else None,
+        pycall=pycall,
     )
 
 

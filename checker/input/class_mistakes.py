@@ -19,7 +19,7 @@ from gong.checker.model import ILLEGAL, UNKNOWN, Action, Model
 from gong.checker.models.classes.model import ClassModel, class_model, is_match
 from gong.checker.models.classes.orders import Ascending, Descending
 from gong.checker.models.classes.results import Raised, readable
-from gong.checker.models.classes.snapshots import Snapshot, restored
+from gong.checker.models.classes.snapshots import Snapshot, restored, snapshot
 from gong.checker.values import Value, show, token
 from gong.history import Operation
 
@@ -35,7 +35,7 @@ def reject_class_mistakes(operations: Sequence[Operation], model: Model) -> None
     """
     own = class_model(model)
     assert own is not None
-    with guarding(own) as after_call:
+    with guarding(own, lambda: operations) as after_call:
         _compare_copies(operations, own, after_call)
 
 
@@ -66,7 +66,8 @@ def _compare_copies(
         value = restored(state)
         if token(again := own.call(value, action)) != token(result):
             _refuse(own, action, f"returned {show(result)}, but {show(again)} on an equal object")
-        if token(readable(value)) != token(readable(restored(after))):
+        # A copy lacks the caches of objects such as a `Path`.
+        if token(readable(restored(snapshot(value)))) != token(readable(restored(after))):
             _refuse(own, action, "changed two equal objects in different ways")
 
 

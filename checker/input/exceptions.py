@@ -39,7 +39,7 @@ def with_exceptions(operations: Sequence[Operation], model: Model) -> Sequence[O
     kinds = {o.index: kind for o in watched(operations) if (kind := _open_kind(o))}
     if own is None or not kinds:
         return operations
-    with guarding(own):
+    with guarding(own, lambda: operations):
         raised = _raised_by(own, operations, kinds)
     settled = [
         _settled(o, is_result=kinds[o.index] in raised) if o.index in kinds else o

@@ -3,16 +3,17 @@
 from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
+from itertools import pairwise
 from typing import Any
 
 from gong.checker.errors import OperationError
 from gong.checker.input.exceptions import unchecked_exceptions
-from gong.checker.input.outside import outside_error
+from gong.checker.input.outside import reject_recorded_changes
 from gong.checker.model import Model
 from gong.checker.models.classes.model import ClassModel, class_model
 from gong.checker.verdict import Linearizable, NotLinearizable, Verdict
 from gong.history import History, Operation, Outcome
-from gong.history.python_calls import OUTSIDE_STATE, WAIT_PARAMETERS
+from gong.history.python_calls import OUTSIDE_STATE, SOLE_INSTANCE, WAIT_PARAMETERS
 from gong.history.typed_values import opaque_parts
 
 
@@ -33,10 +34,10 @@ def questioned(
         notes = [unchecked_exceptions(recorded), *_unchecked_results(recorded, own)]
     else:
         if changed := header.get(OUTSIDE_STATE):
-            raise outside_error(
-                f"the model {own.name} uses {changed}, which changed during the recording"
-            )
+            reject_recorded_changes(own, operations, changed)
         _reject_identities(recorded)
+        if header.get(SOLE_INSTANCE) == own.name:
+            _reject_unseen_change(operations, verdict.counterexample.operation, own)
         notes = [next(_dropped_arguments(recorded, own), None)]
     if missing := ", ".join(own.binder.decoder.missing):
         notes.append(
@@ -83,6 +84,22 @@ def _reject_identities(operations: Sequence[Operation]) -> None:
                     f"model gets copies, which are not equal. Give {name} an __eq__ and a "
                     "__hash__, or pass a value that identifies it"
                 )
+
+
+def _reject_unseen_change(operations: Sequence[Operation], culprit: int, model: ClassModel) -> None:
+    """Calls that do not overlap are linearizable by definition, if they go to the model's own class."""
+    ordered = sorted(operations, key=lambda o: o.call_time)
+    are_in_turn = all(
+        one.return_time is not None and one.return_time < other.call_time
+        for one, other in pairwise(ordered)
+    )
+    if are_in_turn and all(o.pycall is not None and o.pycall.is_instance for o in operations):
+        raise OperationError(
+            f"operation {culprit} has another result on a new {model.name}, although the recorded "
+            "object has that class too and no calls overlapped. The recording must have missed "
+            "something: the constructor's arguments, a call before it began, or a change to an "
+            "attribute, or to an argument or a result that the object shares with its caller"
+        )
 
 
 def _dropped_arguments(operations: Sequence[Operation], model: ClassModel) -> Iterator[str]:

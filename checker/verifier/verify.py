@@ -107,7 +107,7 @@ def verify(
         return Flaw(
             f"certificates for the consistency model {certificate.consistency} are not supported"
         )
-    with guarding(model):
+    with guarding(model, lambda: operations):
         return _flaw_of_linearizability(operations, certificate, model, configurations_max)
 
 

@@ -3,7 +3,8 @@
 from pathlib import Path
 from typing import Any
 
-from gong.checker import Model, check, find_model
+from gong.checker import Model, check, find_model, model_of
+from gong.checker.input.interpretation import interpreted
 from gong.harness.formatting.verdict_json import as_json
 from gong.harness.report import write_history_report
 from gong.harness.report.excerpt import Excerpt
@@ -15,7 +16,7 @@ from gong.history import History
 def write_report(
     path: Path,
     history: History,
-    model: Model | str | None,
+    model: Model | str | type | None,
     *,
     consistency: str | None = None,
     excerpt: Excerpt | None = None,
@@ -31,6 +32,8 @@ def write_report(
     """
     if isinstance(model, str):
         model = find_model(model)
+    elif isinstance(model, type):
+        model = model_of(model)
     name = "MODEL" if model is None else model.name
     reason = f"the history was not checked: {why_unchecked}"
     verdict: dict[str, Any] = {"verdict": "undecided", "reason": reason}
@@ -38,6 +41,7 @@ def write_report(
     if model is not None:
         consistency = model.guarantee(consistency)
         checked = check(history, model, consistency=consistency)
+        history = interpreted(history, model)
         explained = with_faults(checked, history, model, consistency=consistency, is_in_order=True)
         verdict = as_json(explained)
         orders = source_of(history, model, {**verdict, "consistency": consistency}, checked)

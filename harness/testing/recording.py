@@ -99,7 +99,7 @@ class SharedRecording(Recording[Any]):
         self.is_used = True
         names = {name: how for name, how in methods.items() if isinstance(how, str)}
         if self.model is not None and (own := class_model(self.model)) is not None:
-            self._watch(own.kind)
+            self._watch(own.kind, client)
             calls = _method_calls(client, names, refuses, own)
         else:
             calls = {name: _call(f, getattr(client, name), refuses) for name, f in names.items()}
@@ -173,7 +173,7 @@ class SharedRecording(Recording[Any]):
         ended = sum(each.return_time is not None for each in by_hand)
         return len(self._load.events) if self._load else 0, len(by_hand), ended
 
-    def report(self, path: str | os.PathLike[str], model: str | Named | None = None) -> None:
+    def report(self, path: str | os.PathLike[str], model: str | Named | type | None = None) -> None:
         """Write an HTML report with the verdict for `model`, by default the test's model."""
         super().report(path, model or self.model)
 

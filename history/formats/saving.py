@@ -10,7 +10,7 @@ from typing import Any, BinaryIO, Final
 
 from msgspec.structs import replace
 
-from gong.history.errors import HistoryError
+from gong.history.errors import HistoryError, advise
 from gong.history.event import Event, Value
 from gong.history.files.atomic_file import written_whole
 from gong.history.files.opening import CBOR_SUFFIX
@@ -94,7 +94,7 @@ def _with_storable_calls(operations: Iterable[Operation]) -> list[Operation]:
         for part in opaque_parts(value)
     )
     for operation, part in islice(lost, 1):
-        warnings.warn(
+        advise(
             f"operation {operation.index} ({operation.f}): the file cannot keep an argument of the "
             f"type {type(part.original).__qualname__}, so a class that takes it as a parameter "
             "cannot check this file. Check the recording itself, or pass a dataclass",

@@ -34,7 +34,13 @@ from gong.history.formats.saving import save
 from gong.history.history import History
 from gong.history.operation import MISMATCH, Operation, Outcome, cas_output
 from gong.history.pairing import NEMESIS
-from gong.history.python_calls import OUTSIDE_STATE, PythonCall, is_interruption, joined
+from gong.history.python_calls import (
+    OUTSIDE_STATE,
+    SOLE_INSTANCE,
+    PythonCall,
+    is_interruption,
+    joined,
+)
 from gong.history.ranks import ranks_of
 from gong.history.recording import multiprocess
 from gong.history.recording.calls import DEFERRED_RESULTS, PlainData, Signature, listed
@@ -42,7 +48,7 @@ from gong.history.recording.recorder import Recorder
 from gong.history.recording.stamps import Stamping, StampSlot
 from gong.history.typed_values import for_file
 from gong.methods import public_methods
-from gong.outside_state import OutsideState
+from gong.outside_state import OutsideState, first_seen
 
 T = TypeVar("T")
 
@@ -50,6 +56,10 @@ _Ending = tuple[int | None, Outcome, Value, Value, PythonCall | None]
 
 _OPEN: Final = (None, Outcome.UNKNOWN, None, None, None)
 """The end of a call that has not returned: its time, outcome, output, error and further details."""
+
+
+_QUERIES: Final = ("__bool__", "__contains__", "__iter__", "__len__")
+"""The special methods that a proxy forwards. Others, even `__getitem__`, may change the object unseen."""
 
 
 class Call(Struct, frozen=True):
@@ -162,7 +172,7 @@ def record(
         is_instance = methods in type(target).__mro__
         calls = {name: MethodCall(name, is_instance=is_instance) for name in names}
         recording = Recording(target, calls, clock=clock)
-        recording._watch(methods)  # noqa: SLF001 - in this module
+        recording._watch(methods, target)  # noqa: SLF001 - in this module
         return recording
     return Recording(target, methods, clock=clock)
 
@@ -184,6 +194,8 @@ class Recording(Generic[T]):
         self._saved_as: str | None = None
         self._process_count = 0
         self._outside: OutsideState | None = None
+        self._sole: tuple[type, object] | None = None
+        """The model's class and its instance, as long as no other object is recorded."""
         self._directory = multiprocess.new_directory()
         """The directory in which other processes write their histories."""
         self._is_in_child = False
@@ -194,12 +206,15 @@ class Recording(Generic[T]):
         self.object: T = self._proxy(target, methods)
         """The proxy that all threads and tasks must use in place of the original object."""
 
-    def _watch(self, kind: type) -> None:
+    def _watch(self, kind: type, target: object) -> None:
         """Watch the state outside the model's instances, which the recorded object may share.
 
         The checker would find it as the recording has left it, and need not see it change again.
         """
-        self._outside = self._outside or OutsideState(kind)
+        if self._outside is None:
+            first_seen(kind)
+            self._outside = OutsideState(kind)
+            self._sole = (kind, target) if type(target) is kind else None
 
     def wrap(self, another: T) -> T:
         """Return a proxy that records another object, such as a thread's client, in this history."""
@@ -253,8 +268,22 @@ class Recording(Generic[T]):
     @property
     def header(self) -> dict[str, Any]:
         """The header of the history, which describes the clock."""
-        changed = self._outside and self._outside.changed()
-        return {**described(self._clock), **({OUTSIDE_STATE: changed} if changed else {})}
+        found = {
+            OUTSIDE_STATE: self._outside and self._outside.changes(),
+            SOLE_INSTANCE: self._sole_class(),
+        }
+        return {**described(self._clock), **{name: v for name, v in found.items() if v}}
+
+    def _sole_class(self) -> str | None:
+        """A child process has a copy of the object, and a test may have replaced one of its methods."""
+        if self._sole is None or any(True for _ in multiprocess.read(self._directory)):
+            return None
+        kind, target = self._sole
+        is_patched = any(
+            hasattr(kind, name) and callable(getattr(kind, name))
+            for name in getattr(target, "__dict__", ())
+        )
+        return None if is_patched else kind.__name__
 
     @property
     def history(self) -> History:
@@ -283,7 +312,7 @@ class Recording(Generic[T]):
         save(path, self.history)
         self._saved_as = os.fspath(path)
 
-    def report(self, path: str | os.PathLike[str], model: str | Named | None = None) -> None:
+    def report(self, path: str | os.PathLike[str], model: str | Named | type | None = None) -> None:
         """Write an HTML report. If a model or its name is given, the report includes a verdict."""
         # This is the one import from a higher layer, and the import rules name it.
         from gong.harness.report.history_page import write_report  # noqa: PLC0415
@@ -291,12 +320,17 @@ class Recording(Generic[T]):
         write_report(Path(path), self.history, cast("Any", model))
 
     def _proxy(self, target: T, methods: Mapping[str, str | Call]) -> Any:  # noqa: ANN401 - looks like T
+        if self._sole is not None and not (self._sole[1] is target and _are_plain(methods)):
+            self._sole = None
         # Create a class for this object, because Python looks up special methods such as __enter__
         # and __setitem__ in the class.
         members: dict[str, Any] = {
             name: self._recorded(getattr(target, name), how if isinstance(how, Call) else Call(how))
             for name, how in methods.items()
         }
+        for name in _QUERIES:
+            if name not in members and hasattr(type(target), name):
+                members[name] = staticmethod(getattr(target, name))
         members["__getattr__"] = lambda _, name: getattr(target, name)
         members["__setattr__"] = lambda _, name, value: setattr(target, name, value)
         members["__repr__"] = lambda _: f"<recorded {target!r}>"
@@ -444,6 +478,11 @@ class Recording(Generic[T]):
         with self._lock:
             self._process_count += 1
             return self._process_count - 1
+
+
+def _are_plain(methods: Mapping[str, str | Call]) -> bool:
+    """Whether each method is recorded for a class, under its own name."""
+    return all(isinstance(how, MethodCall) and how.f == name for name, how in methods.items())
 
 
 def _received(

@@ -11,13 +11,13 @@ clocks and names that are computed at run time are not observed.
 import dis
 import itertools
 import sys
-from collections import Counter, UserDict, UserList, deque
-from collections.abc import Callable, Iterator
+from collections import Counter, OrderedDict, UserDict, UserList, deque
+from collections.abc import Callable, Iterable, Iterator
 from contextlib import suppress
 from enum import Enum
-from functools import cached_property, lru_cache, partial
+from functools import cache, cached_property, lru_cache, partial
 from gc import get_referents
-from types import CodeType, FunctionType, ModuleType, SimpleNamespace
+from types import CellType, CodeType, FunctionType, ModuleType, SimpleNamespace
 from typing import Any, Final
 
 _ATOMS: Final = frozenset({type(None), bool, int, float, complex, str, bytes})
@@ -29,6 +29,10 @@ _GLOBAL_ACCESSES: Final = frozenset({"LOAD_GLOBAL", "STORE_GLOBAL", "DELETE_GLOB
 
 _LIBRARY_FOLDERS: Final = ("site-packages", "dist-packages")
 
+_ABSENT: Final = object()
+
+_Undo = Callable[[], object]
+
 
 class OutsideState:
     """The state outside the instances of `kind`, as it is now. Create this before the first call."""
@@ -39,11 +43,13 @@ class OutsideState:
         self._classes: list[type] = []
         self._variables: dict[str, Callable[[], object]] = {}
         """A function that reads each variable, by the words for it."""
+        self._undo: dict[str, list[_Undo]] = {}
+        """What gives each variable and class attribute its first value and contents again."""
         self._searched: dict[int, object] = {}
         self._search(kind)
         self._alive: list[object] = []
         """What `_first` knows by its identity, which must not be reused."""
-        self._first = self._contents(self._alive)
+        self._first = self._contents(self._alive, is_first=True)
         self._size = len(self._classes) + sum(map(len, self._first.values()))
         self._calls = Counter[str]()
         self._calls_since_comparison = 0
@@ -55,10 +61,19 @@ class OutsideState:
 
     def changed(self) -> str | None:
         """Return the first thing that has changed, such as `the class attribute Seats.taken`."""
+        return next(iter(self.changes()), None)
+
+    def changes(self) -> list[str]:
+        """Return everything that has changed."""
         self._calls_since_comparison = 0
         now = self._contents([])
-        names = self._first | now
-        return next((name for name in names if self._first.get(name) != now.get(name)), None)
+        return [name for name in self._first | now if self._first.get(name) != now.get(name)]
+
+    def restore(self, names: Iterable[str]) -> None:
+        """Undo the changes of these things, in place. An `itertools.count` cannot go back."""
+        for name in names:
+            for undo in self._undo.get(name, ()):
+                undo()
 
     def after_call(self, method: str) -> str | None:
         """Like `changed`, but after a method's first calls it compares only now and then.
@@ -108,40 +123,51 @@ class OutsideState:
         elif isinstance(value, FunctionType):
             yield getattr(value, "__wrapped__", None)
             if self._is_own(value.__globals__.get("__name__")):
-                for name, read in self._variables_of(value):
+                for name, read, undo in self._variables_of(value):
                     self._variables[name] = read
+                    self._undo[name] = [undo]
                     yield read()
         elif self._is_own(type(value).__module__):
             yield type(value)
 
-    def _variables_of(self, function: FunctionType) -> Iterator[tuple[str, Callable[[], object]]]:
+    def _variables_of(
+        self, function: FunctionType
+    ) -> Iterator[tuple[str, Callable[[], object], _Undo]]:
         code, namespace, owner = function.__code__, function.__globals__, function.__qualname__
         variables, attributes = _names_in(code)
         for name in variables:
-            yield f"the variable {namespace['__name__']}.{name}", partial(namespace.get, name)
+            yield _variable(namespace, name)
             module = namespace.get(name)
             if isinstance(module, ModuleType) and self._is_own(module.__name__):
-                for attribute in attributes:
-                    read = partial(vars(module).get, attribute)
-                    yield f"the variable {module.__name__}.{attribute}", read
+                yield from (_variable(vars(module), attribute) for attribute in attributes)
         for name, cell in zip(code.co_freevars, function.__closure__ or (), strict=True):
-            yield f"the variable {name} that {owner} captures", partial(_content_of, cell)
+            undo = partial(_fill, cell, get_referents(cell))
+            yield f"the variable {name} that {owner} captures", partial(_content_of, cell), undo
         if function.__defaults__ or function.__kwdefaults__:
             defaults = function.__defaults__, function.__kwdefaults__
-            yield f"a default argument of {owner}", lambda: defaults
+            yield f"a default argument of {owner}", lambda: defaults, lambda: None
 
-    def _contents(self, alive: list[object]) -> dict[str, list[object]]:
-        values = {
-            f"the class attribute {kind.__qualname__}.{name}": value
+    def _contents(self, alive: list[object], *, is_first: bool = False) -> dict[str, list[object]]:
+        attributes = {
+            f"the class attribute {kind.__qualname__}.{name}": (kind, name, value)
             for kind in self._classes
             for name, value in list(vars(kind).items())
             # Python and libraries keep caches under names such as `__slotnames__`.
             if not name.startswith("__") and not _is_plain_function(value)
         }
+        for words, (kind, name, value) in attributes.items():
+            undo = partial(_assign, kind, name, value if is_first else _ABSENT)
+            self._undo.setdefault(words, [undo])
+        values = {words: value for words, (_, _, value) in attributes.items()}
         values |= {name: read() for name, read in self._variables.items()}
-        return {name: self._flattened(value, alive) for name, value in values.items()}
+        return {
+            name: self._flattened(value, alive, self._undo[name] if is_first else None)
+            for name, value in values.items()
+        }
 
-    def _flattened(self, value: object, alive: list[object]) -> list[object]:
+    def _flattened(
+        self, value: object, alive: list[object], undo: list[_Undo] | None
+    ) -> list[object]:
         """Return a list that differs after any change of the value. It calls no `__eq__` of the user's."""
         found: list[object] = []
         left, seen = [value], set[int]()
@@ -153,6 +179,8 @@ class OutsideState:
             alive.append(one)
             parts = None if id(one) in seen else self._parts(one)
             seen.add(id(one))
+            if undo is not None and parts is not None:
+                undo += _refills(one)
             found.append(id(one) if parts is None else (id(type(one)), len(parts)))
             left += parts or ()
         return found
@@ -176,6 +204,55 @@ class OutsideState:
         with suppress(TypeError):  # an object of an extension type
             return [object.__getstate__(value), getattr(value, "__dict__", None)]
         return None
+
+
+@cache
+def first_seen(kind: type) -> OutsideState:
+    """Return the state as it was when this process first asked. It outlives any object of the class."""
+    return OutsideState(kind)
+
+
+def _variable(namespace: dict[str, Any], name: str) -> tuple[str, Callable[[], object], _Undo]:
+    undo: _Undo = partial(namespace.pop, name, None)
+    if name in namespace:
+        undo = partial(namespace.__setitem__, name, namespace[name])
+    return f"the variable {namespace['__name__']}.{name}", partial(namespace.get, name), undo
+
+
+def _assign(kind: type, name: str, value: object) -> None:
+    if vars(kind).get(name, _ABSENT) is value:
+        return
+    if value is _ABSENT:
+        delattr(kind, name)
+    else:
+        setattr(kind, name, value)
+
+
+def _fill(cell: CellType, contents: list[object]) -> None:
+    if contents:
+        cell.cell_contents = contents[0]
+
+
+def _refills(value: Any) -> list[_Undo]:  # noqa: ANN401 - any value
+    """Return the calls that give a value its present parts again. A subclass may redefine its methods."""
+    kind = type(value)
+    if issubclass(kind, OrderedDict):
+        pairs = OrderedDict.items(value)
+        fills = [partial(OrderedDict.__setitem__, value, *pair) for pair in pairs]
+        return [partial(OrderedDict.clear, value), *fills]
+    if issubclass(kind, dict):
+        return [partial(dict.clear, value), partial(dict.update, value, list(dict.items(value)))]
+    if issubclass(kind, set):
+        return [partial(set.clear, value), partial(set.update, value, list(value))]
+    sequences: tuple[Any, ...] = (list, deque, bytearray)
+    if base := next((one for one in sequences if issubclass(kind, one)), None):
+        return [partial(base.clear, value), partial(base.extend, value, list(value))]
+    if kind.__module__ == "random":
+        return [partial(value.setstate, value.getstate())]
+    has_slots = hasattr(kind, "__slots__") and not issubclass(kind, tuple | frozenset)
+    if has_slots and isinstance(state := object.__getstate__(value), tuple):
+        return [partial(object.__setattr__, value, *slot) for slot in state[1].items()]
+    return []
 
 
 def _is_plain_function(value: object) -> bool:

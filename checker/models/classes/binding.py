@@ -4,7 +4,7 @@ An argument goes to the parameter of the same name, or else to the next paramete
 may lack a parameter that the call left at its default, and one that only says how long to wait.
 """
 
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from inspect import BoundArguments, Parameter, Signature
 from typing import Final
 
@@ -48,7 +48,8 @@ class Binder:
             if _is_regrouped(parameters, recorded, value):
                 return value
             arguments, problem = _as_given(recorded), str(why)
-        if problem is None and _is_plain(arguments, parameters.arguments(value)):
+        problem = problem or _used_up(recorded)
+        if problem is None and _is_plain(arguments, parameters, value):
             return value
         bound = Bound(arguments, self.decoder, value)
         try:
@@ -59,9 +60,17 @@ class Binder:
         return bound
 
 
-def _is_plain(arguments: Arguments, guessed: Arguments) -> bool:
+def _is_plain(arguments: Arguments, parameters: Parameters, value: Value) -> bool:
     is_exact = not arguments[1] and _EXACT.issuperset(map(type, arguments[0]))
-    return is_exact and repr(arguments) == repr(guessed)
+    return is_exact and repr(arguments) == repr(parameters.arguments(value))
+
+
+def _used_up(recorded: Sequence[Argument]) -> str | None:
+    for part in opaque_parts([value for _, role, value in recorded if role != "default"]):
+        if isinstance(part.original, Iterator) and part.copy() is part.original:
+            name = type(part.original).__name__
+            return f"cannot be repeated, because a {name} can be read only once. Pass a list"
+    return None
 
 
 def _is_regrouped(parameters: Parameters, recorded: Sequence[Argument], value: Value) -> bool:
@@ -111,14 +120,30 @@ class _Filling:
             for name, one in signature.parameters.items()
             if name not in (self._rest, self._named_rest)
         }
+        self._namesakes = self._named_by_chance(recorded)
         named = {name for name, role, _ in recorded if self._takes(name, role)}
         self._free = [one for name, one in self._own.items() if name not in named]
         self._filled: dict[str, Value] = {}
 
+    def _named_by_chance(self, recorded: Sequence[Argument]) -> set[str | None]:
+        """If the required parameters of the two sides have different names, only their order counts.
+
+        A model's `book(seat, name)` may describe a client's `book(name, value)`.
+        """
+        required = [name for name, one in self._own.items() if one.default is one.empty]
+        given = [
+            n
+            for n, role, _ in recorded
+            if role in ("position", "name") and n not in WAIT_PARAMETERS
+        ]
+        given = given[: len(required)]
+        has_other_names = any(name not in self._own for name in given)
+        return set(given) & set(required) if has_other_names else set()
+
     def _takes(self, name: str | None, role: str) -> bool:
         """`update(self, other, /, **named)` may get the name of its own parameter among the others."""
         own = self._own.get(name or "")
-        if own is None:
+        if own is None or name in self._namesakes:
             return False
         return not (role == "extra" and own.kind is own.POSITIONAL_ONLY and self._named_rest)
 

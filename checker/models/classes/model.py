@@ -194,7 +194,7 @@ class ClassModel(Model):
             return action
         call = operation.pycall
         if call is not None and operation.outcome is Outcome.OK:
-            output = _exact_result(call, value, output)
+            output = self._exact_result(call, action)
         if f in self._silent and output is not UNKNOWN and acknowledges(output, value):
             output = None
         if call is not None and call.arguments is not None:
@@ -208,6 +208,23 @@ class ClassModel(Model):
         elif parameters.are_none and (value in ([], {}) or token(value) == token(operation.output)):
             value = None
         return Action(f, value, output, action.key)
+
+    def _exact_result(self, call: PythonCall, action: Action) -> Value:
+        if call.raised is not None:
+            return Raised(call.raised)
+        if call.cas is None or action.output is not True:
+            return action.output
+        # A client may acknowledge a cas in another way than a model that answers true or false.
+        if not call.is_instance and self._refuses_with_false(action.f):
+            return True
+        return None if call.cas == "null" else action.value
+
+    def _refuses_with_false(self, f: str) -> bool:
+        """Whether the method returns False if it gets arguments that equal nothing."""
+        method = getattr(restored(self.created), f)
+        with suppress(Exception):  # it need not expect them
+            return method(*(object() for _ in self.parameters_of(f))) is False
+        return False
 
     def problem(self, action: Action) -> str | None:
         """Check the arguments, and that the method can have a result if one was recorded."""
@@ -455,14 +472,6 @@ def _identity_of(value: Value) -> Hashable:
     if type(value) is list and _SCALARS.issuperset(map(type, value)):
         return "list", repr(value)
     return value if type(value) is Bound else object()
-
-
-def _exact_result(call: PythonCall, value: Value, output: Value) -> Value:
-    if call.raised is not None:
-        return Raised(call.raised)
-    if call.cas is not None and output is True:
-        return None if call.cas == "null" else value
-    return output
 
 
 def acknowledges(output: Value, value: Value) -> bool:

@@ -1,5 +1,7 @@
 """A verdict does not rest on a class's shared state, its copies, its representations or its hidden changes."""
 
+import itertools
+import types
 from collections import defaultdict
 from decimal import Decimal
 
@@ -161,3 +163,52 @@ def test_a_stamped_stale_read_is_listed_with_the_write_and_the_expected_result()
     assert (found.operation, found.operations) == (3, (1, 3))
     assert found.anomaly == "stale read"
     assert 'the model expects "Bob"' in found.explanation
+
+
+class Slot:
+    __slots__ = ("value",)
+
+    def __init__(self):
+        self.value = None
+
+
+def test_outside_state_on_which_no_result_depends_is_allowed_and_restored():
+    log, squares, numbers = [], {}, itertools.count()
+
+    class Squares:
+        calls = 0
+        count = 0
+
+        def add(self):
+            type(self).calls += 1
+            log.append(next(numbers))
+            self.count += 1
+            return squares.setdefault(self.count, self.count**2)
+
+    model = gong.model_of(Squares)
+    for last in (4, 9):
+        history = in_turn(("add", None, 1), ("add", None, last))
+        verdict = gong.check(history, model)
+        assert bool(verdict) == (last == 4)
+        assert verify(history, certify(history, verdict, model="Squares"), model) is None
+    assert (Squares.calls, log, squares) == (0, [], {})
+
+
+@pytest.mark.parametrize("make", [Slot, Box, types.SimpleNamespace])
+def test_outside_state_is_named_even_if_only_another_order_shows_it(make):
+    shared = make()
+    shared.value = None
+
+    class Shared(Box):
+        calls = 0
+
+        def put(self, value):
+            Shared.calls += 1
+            shared.value = value
+
+        def get(self):
+            return shared.value
+
+    history = in_turn(("put", 1, None), ("put", None, None), ("get", None, None))
+    with pytest.raises(ModelError, match="the variable shared"):
+        gong.check(history, gong.model_of(Shared))

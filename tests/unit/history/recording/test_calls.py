@@ -20,6 +20,7 @@ import gong
 from gong.checker import ModelError, OperationError
 from gong.checker.errors import ModelWarning
 from gong.harness.testing.recording import SharedRecording
+from gong.history.formats.saving import save
 from gong.history.typed_values import Decoder, encoded
 
 Point = collections.namedtuple("Point", "x y")  # noqa: PYI024 - as users write it
@@ -326,3 +327,154 @@ def test_a_class_attribute_that_the_recording_has_filled_is_named(record, check)
     vouchers.redeem("A1")
     with pytest.raises(ModelError, match=r"Vouchers\.used, which changed during the recording"):
         check(recording, Vouchers)
+
+
+def test_a_harmless_change_during_the_recording_hides_no_violation(check):
+    class Counted(Heap):
+        calls = 0
+
+        def put(self, item):
+            Counted.calls += 1
+            super().put(item)
+
+    class Lossy(Counted):
+        def get(self):
+            return 7
+
+    recording, jobs = by_class(Lossy(), Counted)
+    jobs.put(1)
+    assert check(recording, Counted)
+    jobs.get()
+    assert check(recording, Counted).counterexample.operation == 1
+    assert Counted.calls == 1
+
+
+def test_a_list_that_still_grows_after_the_recording_is_named(check):
+    class Vouchers:
+        used = []  # noqa: RUF012 - the mistake
+
+        def redeem(self, code):
+            self.used.append(code)
+            return self.used.count(code) == 1
+
+    recording, vouchers = by_class(Vouchers(), Vouchers)
+    vouchers.redeem("A1")
+    with pytest.raises(ModelError, match=r"Vouchers\.used, which changed during the recording"):
+        check(recording, Vouchers)
+
+
+def test_an_unchecked_exception_is_shown_but_not_raised_if_warnings_are_errors(check):
+    recording = put_and_get(by_class, TimeoutError())
+    with warnings.catch_warnings(action="error", record=True) as shown:
+        assert check(recording, Heap)
+    assert "1 exception was not checked" in str(shown[0].message)
+
+
+@each_way
+def test_saving_keeps_the_order_of_a_process_across_an_exception(record, tmp_path):
+    class Picky(Heap):
+        def reject(self):
+            raise ValueError
+
+        def size(self):
+            return len(self.items)
+
+    class Forgetful(Picky):
+        def size(self):
+            return 0
+
+    recording, jobs = record(Forgetful(), Picky)
+    jobs.put(1)
+    with pytest.raises(ValueError):  # noqa: PT011 - it has no message
+        jobs.reject()
+    jobs.size()
+    history = recording
+    for name in ("first.jsonl", "second.cbor"):
+        save(tmp_path / name, getattr(history, "history", history))
+        history = gong.load(tmp_path / name)
+        assert not gong.check(history, gong.model_of(Picky), consistency="sequential")
+
+
+def test_a_name_that_two_parameters_share_by_chance_does_not_swap_the_arguments(check):
+    class Seats(Cache):
+        def put(self, seat, name):
+            self.entries[seat] = name
+
+    class Redis(Cache):
+        def put(self, name, value):
+            self.entries[name] = value
+
+    recording, seats = by_class(Redis(), Seats)
+    seats.put("1A", "Ann")
+    seats.get("1A")
+    assert check(recording, Seats)
+
+
+def test_a_client_may_acknowledge_a_cas_with_none(check):
+    class Register:
+        value = 0
+
+        def cas(self, old, new):
+            if self.value != old:
+                return False
+            self.value = new
+            return True
+
+    class Remote:
+        def cas(self, old, new):
+            return None
+
+    recording, register = by_class(Remote(), Register)
+    register.cas(0, 1)
+    assert check(recording, Register)
+    register.cas(0, 2)
+    assert not check(recording, Register)
+
+
+@pytest.mark.parametrize("record", [by_class, by_fixture])
+def test_a_change_that_bypasses_the_methods_convicts_no_object_of_the_model_s_class(record, check):
+    recording, cache = record(Cache(), Cache)
+    cache.put("a", items := [], 5)
+    items.append(1)
+    cache.get("a")
+    with pytest.raises(OperationError, match="The recording must have missed something"):
+        check(recording, Cache)
+
+
+def test_two_objects_or_a_patched_one_can_fail_against_their_own_class(check):
+    recording, cache = by_class(Cache(), Cache)
+    cache.put("a", 1, 5)
+    recording.wrap(Cache()).get("a")
+    assert not check(recording, Cache)
+    patched = Cache()
+    patched.get = lambda key: 2
+    recording, cache = by_class(patched, Cache)
+    cache.put("a", 1, 5)
+    cache.get("a")
+    assert not check(recording, Cache)
+
+
+def test_a_proxy_answers_queries_as_its_object_does_and_makes_no_unseen_change():
+    _, entries = by_class({}, dict)
+    assert not entries
+    entries.update(a=1)
+    assert (len(entries), "a" in entries, list(entries)) == (1, True, ["a"])
+    with pytest.raises(TypeError, match="does not support item assignment"):
+        entries["b"] = 2
+
+
+def test_a_generator_is_refused_by_name_and_a_path_is_kept():
+    recording, cache = by_class(Cache(), Cache)
+    cache.put("a", PurePath("x"), 5)
+    cache.get("a")
+    assert gong.check(recording, gong.model_of(Cache))
+    cache.put("a", (n for n in (1, 2)))
+    with pytest.raises(OperationError, match="a generator can be read only once"):
+        gong.check(recording, gong.model_of(Cache))
+
+
+@pytest.mark.slow
+def test_a_report_takes_a_class_and_shows_a_checked_exception_as_a_result(tmp_path):
+    put_and_get(by_class, queue.Empty()).report(page := tmp_path / "report.html", Heap)
+    assert "Empty()" not in page.read_text()
+    assert "get raised Empty" in page.read_text()

@@ -278,7 +278,7 @@ def test_data_outside_the_object_is_refused():
         def next(self):
             return next(numbers)
 
-    with pytest.raises(ModelError, match=r"Shared.put changes the class attribute \S*Shared.items"):
+    with pytest.raises(ModelError, match=r"Shared changes the class attribute \S*Shared.items"):
         check(Shared, ("get", None, None), ("put", 1, None), ("get", None, 1))
     with pytest.raises(ModelError, match="changes the variable numbers"):
         check(Global, ("next", None, 0))
