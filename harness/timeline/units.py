@@ -10,6 +10,7 @@ from msgspec.structs import replace
 
 from gong.history import History, Outcome
 from gong.history.analysis import NS_PER_MS, NS_PER_S, Timings
+from gong.history.clocks import CLOCK
 
 UNITS: Final = {"ns": 1, "us": 1_000, "ms": NS_PER_MS, "s": NS_PER_S}
 """The length of each unit in nanoseconds."""
@@ -42,7 +43,8 @@ def in_nanoseconds(history: History, unit: str) -> History:
 
 def doubt_about_unit(history: History, timings: Timings) -> str | None:
     """Return a warning if nothing says that the times are nanoseconds, or if they cannot be."""
-    if not (history.has_times and timings.calls) or {"history", _DECLARED} & {*history.header}:
+    has_unit = {"history", CLOCK, _DECLARED} & {*history.header}
+    if not (history.has_times and timings.calls) or has_unit:
         return None
     took = compress(map(sub, timings.returns, timings.calls), timings.has(Outcome.OK))
     usual = median([*islice(took, _SAMPLE)] or [NS_PER_MS])

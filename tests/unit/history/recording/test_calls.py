@@ -15,11 +15,14 @@ from fractions import Fraction
 from pathlib import PurePath
 
 import pytest
+from msgspec.structs import replace
 
 import gong
 from gong.checker import ModelError, OperationError
 from gong.checker.errors import ModelWarning
 from gong.harness.testing.recording import SharedRecording
+from gong.harness.timeline.units import doubt_about_unit
+from gong.history.analysis import Timings
 from gong.history.formats.saving import save
 from gong.history.typed_values import Decoder, encoded
 
@@ -478,3 +481,11 @@ def test_a_report_takes_a_class_and_shows_a_checked_exception_as_a_result(tmp_pa
     put_and_get(by_class, queue.Empty()).report(page := tmp_path / "report.html", Heap)
     assert "Empty()" not in page.read_text()
     assert "get raised Empty" in page.read_text()
+
+
+def test_the_unit_of_a_recording_s_times_is_not_in_doubt():
+    recording, jobs = by_class(Heap(), Heap)
+    jobs.put(1)
+    quick = [replace(o, call_time=1, return_time=2) for o in recording.operations]
+    history = dataclasses.replace(recording.history, operations=quick)
+    assert doubt_about_unit(history, Timings(history.operations)) is None
