@@ -103,11 +103,15 @@ def check(
     reject_unusable(options.assumptions, model, options.consistency)
     with sharing_memory(_processes(executor)):
         budget = with_memory_limit(budget)
-    plain, verdict = pipeline.plain_and_questioned(history, model, budget, options)
+    return _with_warning(*pipeline.plain_and_questioned(history, model, budget, options))
+
+
+def _with_warning(plain: Verdict, verdict: Verdict) -> Verdict:
+    """Warn of the caveat of a pass. Only one about the model itself may be raised as an error."""
     if isinstance(verdict, Linearizable) and verdict.caveat:
         is_about_model = isinstance(plain, Linearizable) and plain.caveat
         warn = warnings.warn if is_about_model else advise
-        warn(verdict.caveat, ModelWarning, stacklevel=2)
+        warn(verdict.caveat, ModelWarning, stacklevel=3)
     return verdict
 
 

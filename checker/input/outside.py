@@ -148,6 +148,7 @@ class _Experiment:
 
 def _refuse(model: ClassModel, what: str, f: str) -> NoReturn:
     raise ModelError(
-        f"the model {model.name} {what} ({model.place(f)}). All copies of the object share that, so "
-        "gong cannot try other orders of the calls. Keep all state in attributes that __init__ creates"
+        f"the model {model.name} {what} ({model.place(f)}). All copies of the object share "
+        "that, so gong cannot try other orders of the calls. Keep all state in attributes that "
+        "__init__ creates"
     )
