@@ -1,7 +1,7 @@
 """The crash points that a run has seen and tried, and which of them to try next."""
 
 from collections import Counter
-from collections.abc import Iterable
+from collections.abc import Callable, Collection, Iterable
 from dataclasses import dataclass, field
 from random import Random
 from typing import Any, Final
@@ -19,6 +19,8 @@ _CHOICES_MIN: Final = 4
 """A recovery aims at several points, because some come up only after certain crashes."""
 _CREATIONS: Final = ("create", "mkdir", "link", "symlink", "fallocate")
 _CHANGES: Final = (*_CREATIONS, "write", "fsync", "truncate", "remove", "rename")
+_ON_PROBES: Final = ("create", "truncate", "remove")
+"""A server truncates the probe that a crash has left behind."""
 POINT_FAULTS: Final = {
     "kill": _CHANGES,
     "power-cut": _CHANGES,
@@ -35,6 +37,33 @@ def faults_at(point: str) -> list[str]:
     """Return the faults that have an effect at a crash point."""
     call = operations_at(point)[1].partition(" ")[0]
     return [fault for fault, calls in POINT_FAULTS.items() if call in calls]
+
+
+def probe_operations(points: Collection[str]) -> set[str]:
+    """Return the operations on the files that a server creates, leaves empty, and removes at once.
+
+    That is how servers check that a directory is writable, and a recovery hardly ever reads such a
+    file. An empty file that exists during other operations is no probe: it may be a lock or a marker.
+    """
+    pairs = {operations_at(point) for point in points}
+    used = {
+        path
+        for pair in pairs
+        for call, _, path in (operation.partition(" ") for operation in pair)
+        if call not in _ON_PROBES
+    }
+    return {
+        f"{call} {path}"
+        for first, second in pairs
+        if (path := first.removeprefix("create ")) != first and path not in used
+        if second == f"remove {path}"
+        for call in _ON_PROBES
+    }
+
+
+def _after_probes(points: Collection[str]) -> set[str]:
+    probes = probe_operations(points)
+    return {point for point in points if operations_at(point)[0] in probes}
 
 
 @dataclass(slots=True)
@@ -81,24 +110,43 @@ class CrashCoverage(PointCoverage):
     def delays_under_load_s(self) -> dict[str, float]:
         """Return `delays_s` for the known points outside recoveries."""
         known = [p.removesuffix(IN_RECOVERY) for p in (*self.seen, *self.earlier)]
-        return self.delays_s({point: self.seen[point] for point in known}, uneventful(known))
+        minor = uneventful(known) | _after_probes(known)
+        return self.delays_s({point: self.seen[point] for point in known}, minor)
 
     @property
     def untried(self) -> int:
         """The number of eventful points outside recoveries at which no node has crashed."""
-        eventful = self.seen.keys() - uneventful(self.seen)
+        eventful = self.seen.keys() - uneventful(self.seen) - _after_probes(self.seen)
         return sum(not (self.tries(point) or point.endswith(IN_RECOVERY)) for point in eventful)
 
     def spared_in_recovery(self, random: Random) -> list[str]:
         """Return the points to spare in one recovery. Every fourth one may repeat a point once."""
         allowed, known = 2 if self.recoveries % 4 == 3 else 1, self.seen | self.earlier | self.tried
         wanted = [p for p in known if p.endswith(IN_RECOVERY) and self.tried[p] < allowed]
+        probes = _after_probes(known)
+        # Probes come early, so they would get every crash for which they qualify. A run tries one.
+        if allowed == 1 or any(self.tried[point] for point in probes):
+            wanted = [point for point in wanted if point not in probes]
         # Aiming at all of them would spend a short run on the first steps of the recovery.
         random.shuffle(wanted)
         dull = uneventful(known)
-        wanted.sort(key=lambda p: (self.earlier[p], p in dull, not follows_metadata(p)))
+        wanted.sort(
+            key=lambda p: (self.earlier[p], p in probes, p in dull, not follows_metadata(p))
+        )
         chosen = wanted[: max(_CHOICES_MIN, len(wanted) // 3)]
         return [point for point in known if point not in chosen]
+
+    def sparing_in_recovery(self, random: Random) -> Callable[[str], bool]:
+        """Return which points one recovery passes. Of the new ones, it passes only those of probes."""
+        spared, known = {*self.spared_in_recovery(random)}, self.seen | self.earlier | self.tried
+
+        def is_spared(point: str) -> bool:
+            if point in known:
+                return point in spared
+            # The recovery itself may be the first to show a probe.
+            return operations_at(point)[0] in probe_operations({*known, *self.seen, point})
+
+        return is_spared
 
     def notes(self) -> list[str]:
         """Return the sentences that accompany a verdict."""

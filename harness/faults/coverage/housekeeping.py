@@ -12,7 +12,7 @@ from gong.harness.cluster.disk.tripwire import (
     operations_at,
     uneventful,
 )
-from gong.harness.faults.coverage.crashes import CrashCoverage, faults_at
+from gong.harness.faults.coverage.crashes import CrashCoverage, faults_at, probe_operations
 
 CRASHES: Final = ("kill", "power-cut")
 READ_ERROR: Final = "disk-read-error"
@@ -105,10 +105,15 @@ def least_tried(
     had = {fault for fault, _ in coverage.met_earlier}
     fault = min(fitting, key=lambda each: (turns[each, is_recovery], each in had, random.random()))
     turns[fault, is_recovery] += 2 if fault in _RESEMBLING else 1
+    probes = probe_operations(seen)
+    at_probes = sum(n for (f, p), n in met.items() if f == fault and _effect(f, p)[1] in probes)
 
     def rank(point: str) -> tuple[float, ...]:
+        # All probes share one turn, which comes after those of the other points.
+        is_probe = _effect(fault, point)[1] in probes
+        tries: float = at_probes if is_probe else met[fault, point]
         # A point that has come up only once may belong to the first use of the data directory.
-        tries: float = met[fault, point] + (seen[point] < 2)
+        tries += seen[point] < 2
         # One point stands for all reads of a scan, and each try fails another.
         if fault == READ_ERROR:
             tries /= max(1, seen[point])
@@ -117,7 +122,7 @@ def least_tried(
         promise = writes[_path(point)] / (1 + of_file[_path(point)]) ** 2
         if fault in CRASHES:
             promise = 0 if point in dull else 2 if follows_metadata(point) else 1
-        return tries, of_operation[_effect(fault, point)], -promise, random.random()
+        return tries, is_probe, of_operation[_effect(fault, point)], -promise, random.random()
 
     chosen = min((point for point in points if fault in faults_at(point)), key=rank)
 

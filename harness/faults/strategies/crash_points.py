@@ -1,6 +1,6 @@
 """Crash nodes between two of their file operations, and again while they recover."""
 
-from collections.abc import Collection, Iterator
+from collections.abc import Callable, Iterator
 from functools import partial
 from math import inf
 from random import Random
@@ -95,8 +95,10 @@ class CrashPoints(Strategy):
             is_quick = trio.current_time() - began < _SLOW_RECOVERY_S * (2 if is_minority else 1)
             if is_quick and len(points) < _CRASHES_MAX:
                 # With a pattern, a recovery would otherwise be crashed at one point again and again.
-                spared = points if self.pattern else coverage.spared_in_recovery(random)
-                yield Choice(replace(at, recovery="during"), self._crash, _sparing({*spared}))
+                is_spared: Callable[[str], bool] = {*points}.__contains__
+                if not self.pattern:
+                    is_spared = coverage.sparing_in_recovery(random)
+                yield Choice(replace(at, recovery="during"), self._crash, _sparing(is_spared))
                 if _point(cluster):
                     continue
             coverage.recoveries += 1
@@ -139,8 +141,8 @@ def _point(cluster: ClusterControl) -> str:
     return cluster.event.text if cluster.event else ""
 
 
-def _sparing(points: Collection[str]) -> Delay:
-    return lambda event: inf if event.text in points else 0.0
+def _sparing(is_spared: Callable[[str], bool]) -> Delay:
+    return lambda event: inf if is_spared(event.text) else 0.0
 
 
 class KillPoints(CrashPoints):

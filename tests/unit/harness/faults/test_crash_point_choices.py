@@ -1,12 +1,13 @@
 """Signatures of crash points, and the order in which they are tried."""
 
 from collections import Counter
+from itertools import pairwise
 from random import Random
 
 from gong.harness.cluster.disk.fuse import Request
 from gong.harness.cluster.disk.inodes import Inode
 from gong.harness.cluster.disk.tripwire import Tripwire
-from gong.harness.faults.coverage.crashes import CrashCoverage
+from gong.harness.faults.coverage.crashes import CrashCoverage, probe_operations
 
 
 def holds(tripwire, operation, *arguments):
@@ -79,3 +80,43 @@ def test_a_run_spares_what_earlier_runs_have_tried_even_before_it_sees_it():
     assert (second.tries(old), second.tries(new), second.tried_names()) == (2, 0, [])
     assert old in spared(second, 0)
     assert second.spared_in_recovery(Random(1)) == [new, *recovery[:2], old]
+
+
+def in_recovery(*operations):
+    return [f"after `{a}` and before `{b}` during recovery" for a, b in pairwise(operations)]
+
+
+def test_only_an_empty_file_that_is_removed_at_once_is_a_probe():
+    points = in_recovery(
+        *("create probe", "remove probe", "create lock", "write log", "remove lock"),
+        *("create journal", "remove journal", "create journal", "write journal"),
+        *("truncate probe", "remove probe"),
+    )
+    assert probe_operations(points) == {"create probe", "truncate probe", "remove probe"}
+
+
+def test_recoveries_crash_at_one_probe_at_most_and_only_after_the_other_points():
+    probes = [f"{call} {folder}/probe" for folder in "abcd" for call in ("create", "remove")]
+    points = in_recovery(*probes, "write log", "fsync log", "write table", "fsync table")
+    coverage, random, crashes = CrashCoverage(Counter(points)), Random(1), []
+    for coverage.recoveries in range(20):
+        left_alone = coverage.spared_in_recovery(random)
+        if point := next((each for each in points if each not in left_alone), None):
+            coverage.note_fault("kill", point)
+            crashes.append("probe" in point)
+    assert crashes[:3] == [False] * 3
+    assert crashes.count(True) == 1
+
+
+def test_a_recovery_passes_the_probes_that_it_is_the_first_to_show():
+    coverage = CrashCoverage()
+    is_spared = coverage.sparing_in_recovery(Random(1))
+    for point in in_recovery("create probe", "remove probe", "write log", "fsync log"):
+        coverage.seen[point] += 1
+        assert is_spared(point) == ("probe" in point)
+
+
+def test_under_load_the_points_after_probes_wait_for_the_others():
+    points = ["after `create a` and before `remove a`", after("remove a"), after("write log")]
+    coverage = CrashCoverage(Counter(points))
+    assert (spared(coverage, 0), coverage.untried) == (points[:2], 1)

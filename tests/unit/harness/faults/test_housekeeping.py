@@ -1,7 +1,10 @@
 """A storage drill works through the table of faults and crash points."""
 
 from collections import Counter
+from itertools import pairwise
 from random import Random
+
+import pytest
 
 from gong.harness.faults.coverage.crashes import POINT_FAULTS, CrashCoverage, faults_at
 from gong.harness.faults.coverage.housekeeping import least_tried
@@ -44,3 +47,16 @@ def test_a_run_continues_the_round_of_faults_that_an_earlier_one_has_begun():
         tried += coverage.tried_names()
         faults.append(cell.fault)
     assert sorted(faults) == sorted(POINT_FAULTS)
+
+
+@pytest.mark.parametrize("fault", ["kill", "disk-full"])
+def test_all_probes_together_get_one_turn_after_the_other_points(fault):
+    probes = [f"{call} {folder}/probe" for folder in "abcd" for call in ("create", "remove")]
+    at_probes = [f"after `{a}` and before `{b}`" for a, b in pairwise(probes)]
+    points, others = [*at_probes, *POINTS], sum(fault in faults_at(each) for each in POINTS)
+    coverage, chosen = CrashCoverage(seen=Counter(points * 2)), []
+    for seed in range(2 * (others + 1)):
+        cell = least_tried(coverage, Counter(), [fault], points, Random(seed))
+        coverage.note_fault(fault, cell.point)
+        chosen.append(cell.point in at_probes)
+    assert chosen == [*[False] * others, True] * 2
