@@ -1,4 +1,9 @@
-"""The bugs, each with its releases, its test and its symptom. No test names a fault to inject."""
+"""The bugs, each with its releases, its test and its symptom. No test names a fault to inject.
+
+A symptom has what the bug's report says: what goes wrong, and what must have happened to the server. It
+names no recipe, drill or crash point, because a find must count however a search has made it. A
+symptom excludes something only to tell its bug from another, and a failure that fits two counts for neither.
+"""
 
 import re
 from pathlib import Path
@@ -73,7 +78,7 @@ class Bug(NamedTuple):
         return self.name.partition("-")[0]
 
     def is_shown_by(self, failure: str) -> bool:
-        """Return whether a failure, as `searching.describe` puts it, has the symptom."""
+        """Return whether a failure, as `describing.describe` puts it, has the symptom."""
         return all(re.search(each, failure, re.MULTILINE) for each in self.symptom)
 
 
@@ -82,7 +87,7 @@ _REDIS: Final = Release("conda", "redis-server", "8.8.0")
 """The client-side cache of redis-py needs Redis 7.4 or newer."""
 _ZODB: Final = ("ZODB==5.6.0", "setuptools<80")
 """This release has the fix of `zodb-290`, whose symptom is the same as that of ZEO's bug."""
-_CRASH: Final = r"^faults: .*(kill|crash|power)"
+_CRASH: Final = r"^earlier faults: .*(kill|power-cut|torn-write)"
 _CLUSTER: Final = r"^nodes: [35]$"
 _STOPPED: Final = "^shape: the work has stopped"
 _HALF_OPEN: Final = "^faults: .*(half-open|power-cut)"
@@ -93,18 +98,26 @@ _LOSS: Final = r"^(violation|lost data|stuck)"
 _BROKEN_SNAPSHOT: Final = (
     r"^violation: .*(G-single|G-nonadjacent|read skew|fractured|non-monotonic-read)"
 )
-_DAMAGE: Final = "^faults: .*(disk|kill|crash|power)"
+_DISK_DAMAGE: Final = r"^earlier faults: .*(disk-[a-z-]*(error|full)|power-cut|torn-write)"
+_DAMAGE: Final = f"{_CRASH}|{_DISK_DAMAGE}"
 _NO_WATCH: Final = r"^violation: (?!.*(watch|event))"
-_IN_DEFRAGMENTATION: Final = r"snap/db\.tmp"
-"""A crash point names the temporary file of a defragmentation."""
+_DEFRAGMENTING: Final = "defragmenting"
+"""etcd logs this when it begins and when it ends. The stored index is then stale until its next commit."""
+_SNAPSHOT_RECEIVED: Final = "restored mvcc store"
 _LOST_REVISION: Final = "compaction encountered error"
 """etcd logs this if it recovers with a revision below that of an unfinished compaction."""
 _LOST_BROKER: Final = "Connection to broker lost"
 _CLOSED: Final = "connection already closed"
 _UNREAD_LOG: Final = "could not read from log segment"
 """PostgreSQL then ends its recovery early, which is another bug."""
-LOG_TEXTS: Final = (_LOST_REVISION, _LOST_BROKER, _CLOSED, _UNREAD_LOG)
+LOG_TEXTS: Final = (
+    *(_DEFRAGMENTING, _SNAPSHOT_RECEIVED, _LOST_REVISION),
+    *(_LOST_BROKER, _CLOSED, _UNREAD_LOG),
+)
 """The description of a failure includes those of these texts that a server has logged."""
+_CRASH_AT_DEFRAGMENTATION: Final = f"^crash after: {_DEFRAGMENTING}"
+_CRASH_IN_COMPACTION: Final = f"^earlier log: {_LOST_REVISION}"
+_OF_REVISIONS: Final = r"^violation: (?s:.*)(revision|version)"
 
 
 def _without(*patterns: str) -> str:
@@ -125,7 +138,7 @@ BUGS: Final = (
         "etcd-13766",
         "A member skips a write.",
         *_ETCD,
-        (_NO_WATCH, _CLUSTER, _CRASH, "^maintenance: $", _without(_LOST_REVISION)),
+        (_NO_WATCH, _CLUSTER, _CRASH, _without(_CRASH_AT_DEFRAGMENTATION, _CRASH_IN_COMPACTION)),
     ),
     Bug(
         "etcd-14370",
@@ -135,30 +148,34 @@ BUGS: Final = (
             _NO_WATCH,
             "^nodes: 1$",
             _CRASH,
-            _without(_LOST_REVISION, _IN_DEFRAGMENTATION, "stall-threads|after-maintenance"),
+            _without(_CRASH_AT_DEFRAGMENTATION, _CRASH_IN_COMPACTION),
+            # If its threads are stalled, a single node also loses writes by `etcd-13766`.
+            _without("^earlier faults: .*stall-threads"),
         ),
     ),
     Bug(
         "etcd-14685",
-        "Revisions differ after a crash in a defragmentation.",
+        "Revisions differ after a crash in or just after a defragmentation.",
         *_ETCD,
-        (_NO_WATCH, _CLUSTER, _IN_DEFRAGMENTATION, "revision|version", _without(_LOST_REVISION)),
+        (_NO_WATCH, _OF_REVISIONS, _CRASH_AT_DEFRAGMENTATION, _without(_CRASH_IN_COMPACTION)),
     ),
     Bug(
         "etcd-15271",
         "A watch goes back in time.",
         *_ETCD,
-        (
-            r"^violation: .*(order|duplicate|repeat).* event",
-            "^workload: watch",
-            "^faults: .*partition",
-        ),
+        (r"^violation: (reordered|duplicate) event", f"^earlier log: {_SNAPSHOT_RECEIVED}"),
     ),
     Bug(
         "etcd-17780",
         "The revision decreases after a crash in a compaction.",
         *_ETCD,
-        (_NO_WATCH, _CLUSTER, _CRASH, "^maintenance: compact$", "revision", _LOST_REVISION),
+        (
+            _NO_WATCH,
+            _OF_REVISIONS,
+            _CRASH,
+            _CRASH_IN_COMPACTION,
+            _without(_CRASH_AT_DEFRAGMENTATION),
+        ),
     ),
     Bug(
         "etcd-18089",
@@ -171,7 +188,7 @@ BUGS: Final = (
         "A paused leader serves a stale read.",
         Release("debian", "etcd-server", "trixie"),
         _ETCD[1],
-        (r"^violation: .*stale", "^faults: .*(pause|starve)"),
+        (r"^violation: .*stale", "^earlier faults: .*(pause|starve)"),
     ),
     Bug(
         "nats-4320",
@@ -192,7 +209,7 @@ BUGS: Final = (
         "A checkpoint races with a reset of the log.",
         Release("conda", "libsqlite", "3.51.2", is_shared_library=True),
         Release("conda", "libsqlite", "3.53.0", is_shared_library=True),
-        (r"^violation|malformed", _without("^faults: .*(disk|crash|power)")),
+        (r"^violation|malformed", _without(_DISK_DAMAGE)),
     ),
     Bug(
         "zodb-290",
@@ -213,7 +230,7 @@ BUGS: Final = (
         "A leader commits entries of an earlier term.",
         Release("pypi", "pysyncobj", "0.3.11"),
         Release("pypi", "pysyncobj", "0.3.12"),
-        (r"^violation: (?!.*stale)", r"^faults: (?!.*(kill|crash))"),
+        (r"^violation: (?!.*stale)", _without(_CRASH)),
     ),
     Bug(
         "dqlite-323",
@@ -290,7 +307,7 @@ BUGS: Final = (
         "A compaction brings back old values that a snapshot has kept.",
         Release("conda", "leveldb", "1.20", is_shared_library=True),
         Release("conda", "leveldb", "1.22", is_shared_library=True),
-        (_VIOLATION, _without("^faults: .*(disk|crash|power)")),
+        (_VIOLATION, _without(_DISK_DAMAGE)),
     ),
     Bug(
         "zeo-155",
@@ -311,7 +328,7 @@ BUGS: Final = (
         "Saving a version erases a concurrent write.",
         Release("pypi", "doltlite", "0.50.12"),
         Release("pypi", "doltlite", "0.50.13"),
-        (_VIOLATION, "^maintenance: save_version"),
+        (_VIOLATION, "^maintenance: .*save_version"),
     ),
     Bug(
         "kuzu-5852",

@@ -1,7 +1,6 @@
 """Perform one search with a budget of CPU time, and note when each of its failures appeared."""
 
 import json
-import re
 import shutil
 import signal
 import subprocess
@@ -15,7 +14,7 @@ import msgspec
 from msgspec import Struct
 
 from benchmarks.real_bugs import logged_search
-from benchmarks.real_bugs.catalogue import LOG_TEXTS
+from benchmarks.real_bugs.describing import describe
 
 _POLL_S: Final = 1.0
 _WALL_FACTOR: Final = 20
@@ -61,31 +60,6 @@ class Record(Struct):
         """Store the record atomically."""
         (partial := file.with_suffix(".part")).write_bytes(msgspec.json.encode(self))
         partial.replace(file)
-
-
-def describe(run: Path) -> str:
-    """Describe the conditions and the findings of a run that has failed."""
-    result = json.loads((run / "result.json").read_text())
-    options = json.loads((run / "run.json").read_text())["options"]
-    # A drill injects other faults, and calls the maintenance itself.
-    points = (result.get("crash_points") or {}).get("points", ())
-    at_points = {f for each in points for f, tries in each.get("actions", {}).items() if tries}
-    work = re.findall(r'"work": ?"(\w+)"', (run / "plan.json").read_text()) if points else ()
-    lines = [
-        f"run: {run.name}",
-        f"nodes: {options['replicas']}",
-        f"workload: {options['workload']}",
-        f"maintenance: {' '.join(sorted({*options.get('maintenance', ()), *work}))}",
-        f"faults: {' '.join([*result['faults'], *sorted(at_points)])}",
-        *result["failures"],
-    ]
-    if found := result["counterexample"]:
-        lines += [f"violation: {found['anomaly']}", found["explanation"]]
-    if signature := result.get("signature"):  # older versions of gong lack it
-        lines += [f"shape: {signature['shape']}", f"suspects: {', '.join(signature['suspects'])}"]
-    logs = [log.read_bytes() for log in run.glob("logs/*.log")]
-    lines += [f"log: {text}" for text in LOG_TEXTS if any(text.encode() in log for log in logs)]
-    return "\n".join(lines)
 
 
 def search(
