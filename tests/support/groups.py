@@ -24,6 +24,8 @@ def group_of(file, markers):
         return "fast"
     if file == "packaging/test_wheel.py":
         return "wheel"
+    if file == "unit/benchmarks/test_real_bugs_exposure.py":
+        return "harness"  # unlike `slow-other`, this stage runs after each change of the planner
     if file.startswith("simulation/"):
         return "slow-simulator"
     is_checker = file.partition("/")[2].startswith(("checker/", "history/"))
