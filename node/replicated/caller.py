@@ -85,7 +85,7 @@ class Caller:
         self._reads: dict[Call, None] = {}
         """The reads that need the next query."""
         self._updates_timer, self._query_timer = _Stall(repeat_s), _Stall(repeat_s)
-        self._announcement_timer = _Stall(repeat_s)
+        self._announcement_timer, self._poll_timer = _Stall(repeat_s), _Stall(repeat_s)
 
     def _new_nonce(self) -> ClientId:
         """Return a number above the name of any session."""
@@ -124,6 +124,10 @@ class Caller:
             self._repeat_query()
         if self._announcement_timer.is_overdue(self._announcement):
             self._announcement = None
+        if self._poll_timer.is_overdue(
+            self._state.shortage if self._state.shortage.obstacle() else None
+        ):
+            self._state.shortage.needs_poll = True
         self._reconsider()  # a member may have been removed
 
     def give_up(self, now: float, why: Callable[[], str]) -> None:
@@ -163,10 +167,11 @@ class Caller:
             self._advance()
 
     def on_restored(self) -> None:
-        """Ask again for the responses that a snapshot may have skipped. The session has them."""
+        """Ask again for the responses that may have been skipped. The session has them."""
         for call in self._sent.values():
             call.may_be_skipped = True
         self._repeat_updates()
+        self._repeat_query()
 
     # ── Sending ──────────────────────────────────────────────────────────────────────────────
 
@@ -203,6 +208,13 @@ class Caller:
         self._advance()
         if self.is_set_up or self._set_up_obstacle:
             self._announce()
+        if self._post is not None and self.has_space():
+            for body in self._state.shortage.take_due(self._state.offers.me):
+                self._tell_all(body)
+
+    def _tell_all(self, body: bytes) -> None:
+        assert self._post is not None
+        self._post(Propose(Command(CHECKPOINT.client, CHECKPOINT.number, OPEN_SESSION, body)))
 
     def _announce(self) -> None:
         """Propose this member's offer, unless it is in the log or on its way there."""
@@ -211,7 +223,7 @@ class Caller:
             return
         self._announcement = due
         if due is not None:
-            self._post(Propose(Command(CHECKPOINT.client, CHECKPOINT.number, OPEN_SESSION, due)))
+            self._tell_all(due)
 
     def _missing(self) -> bytes | None:
         """Return the call that creates or extends the object, if it is needed and can be sent."""

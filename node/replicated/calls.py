@@ -30,6 +30,11 @@ CREATE: Final = "<create>"
 EXTEND: Final = "<extend>"
 """The call that supplies the attributes which a newer `__init__` has added."""
 
+OUT_OF_MEMORY: Final = b"MemoryError"
+"""The agreed part of an outcome, if the method has run out of memory."""
+RESULT_OUT_OF_MEMORY: Final = b"=MemoryError"
+"""The same, if the method has returned, and the encoding of its result has."""
+
 _RETURNED: Final = b"="
 _RAISED: Final = b"!"
 
@@ -133,26 +138,30 @@ class Calls:
         except KeyboardInterrupt:
             raise  # it comes from this process, and not from the call
         except BaseException as error:
-            if isinstance(error, MemoryError) and call.method not in self.read_only:
-                raise  # the other members may have had enough memory
             frame, line = list(walk_tb(error.__traceback__))[-1]
             place = f"{self.name}.{call.method} ({PurePath(frame.f_code.co_filename).name}:{line})"
             self.last_failure = f"{type(error).__name__} in {place}"
-            return self.raised(error, place), type(error).__name__.encode()
-        if is_old and (old := encoder.old([result], ("result",))):
-            return _RETURNED + old, _RETURNED + comparable(old)
+            name = (
+                OUT_OF_MEMORY if isinstance(error, MemoryError) else type(error).__name__.encode()
+            )
+            return self.raised(error, place), name
         try:
+            if is_old and (old := encoder.old([result], ("result",))):
+                return _RETURNED + old, _RETURNED + comparable(old)
             data, compared = encoder.both([result], ("result",))
+            return _RETURNED + data, _RAISED if is_old else _RETURNED + compared
         except NotEncodable as error:
-            problem = f"{self.name}.{call.method} was executed, but its {error}"
-            return self.raised(NotEncodable(problem)), _RAISED
-        return _RETURNED + data, _RAISED if is_old else _RETURNED + compared
+            problem, agreed = str(error), _RAISED
+        except MemoryError:
+            problem, agreed = "result does not fit into memory", RESULT_OUT_OF_MEMORY
+        problem = f"{self.name}.{call.method} was executed, but its {problem}"
+        return self.raised(NotEncodable(problem)), agreed
 
     def raised(self, error: BaseException, place: str = "") -> bytes:
         """Return the outcome that raises a copy of `error`."""
         try:
             return _RAISED + self._exceptions.encode(error, place)
-        except (NotEncodable, RecursionError):
+        except (NotEncodable, RecursionError, MemoryError):
             problem = f"{place} raised a {type(error).__name__} that cannot be encoded"
             return _RAISED + self._exceptions.encode(NotEncodable(problem), "")
 

@@ -195,12 +195,13 @@ class Host:
         if self._replica is None:
             obstacle = "it is loading its data, or has none and is waiting for all other members"
         else:
-            obstacle = self._replica.obstacle()
+            obstacle = self._replica.obstacle() or self.state.shortage.obstacle()
         late = f"it did not complete within {self._timeout_s:g} s"
         return f"{late}, and this member is not ready: {obstacle}" if obstacle else late
 
     def _on_executed(self, outcomes: OutcomesFile) -> None:
-        outcomes.save(self.state.version, self.state.outcomes)
+        if not self.state.shortage.obstacle():  # a restart with more memory has other outcomes
+            outcomes.save(self.state.version, self.state.outcomes)
         if self.executions:
             self.executions.unpark_all()
 

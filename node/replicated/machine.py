@@ -6,21 +6,22 @@ their objects and compare the digests.
 """
 
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from contextlib import suppress
 from typing import Any, ClassVar, Final, Protocol, TypeVar
 
 from gong.node.errors import NotEncodable
+from gong.node.replicated.shortage import POLL
 from gong.node.replicated.state import ObjectState
 from gong.node.state_machine.sessions import SessionedStateMachine, Told
 from gong.node.state_machine.snapshot import Capture, State
 from gong.node.types import ClientId, Command, Configuration, Query, RequestNumber
-from gong.node.wire.messages import FRAME_BYTES_MAX, Executed
+from gong.node.wire.messages import FRAME_BYTES_MAX, Executed, Interrupted
 
 _T = TypeVar("_T")
 
 CHECKPOINT: Final = Command(ClientId(0), RequestNumber(1), RequestNumber(0), b"")
-"""No session has this name, so the command changes nothing. With a body, it announces an offer."""
+"""No session has this name, so the command changes nothing. A body is an offer, a poll or a report."""
 
 REPLAY_S: Final = 3.0
 """A snapshot is due once the calls since the last one took this long, because a restart repeats them.
@@ -46,7 +47,7 @@ class Observer(Protocol):
         """Note that the state has every update that completed before `query` was made."""
 
     def on_restored(self) -> None:
-        """Note that a snapshot has replaced the state, so that responses may have been skipped."""
+        """Note that responses may have been skipped, as when a snapshot has replaced the state."""
 
 
 class ObjectMachine(SessionedStateMachine):
@@ -65,6 +66,8 @@ class ObjectMachine(SessionedStateMachine):
         self._replay_s = 0.0
         """The time that the slots since the last capture took."""
         self._failure: BaseException | None = None
+        self._has_withheld = False
+        """Whether the member has missed a response, because the object might have been wrong."""
 
     def _unless_failed(self, work: Callable[..., _T], *arguments: Any) -> _T:  # noqa: ANN401
         """After a failure or Ctrl-C in the middle of a slot, never use the state again.
@@ -86,31 +89,49 @@ class ObjectMachine(SessionedStateMachine):
         self,
         slot: int,
         commands: tuple[Command, ...],
-        tell: Callable[[Told], None],
+        tell: Callable[[Any], None],
         configuration: Configuration | None = None,
         name: int | None = None,
     ) -> None:
-        """Execute the next slot. Raises ClassMismatch."""
+        """Execute the next slot. Raises ClassMismatch or MemoryError."""
+        shortage = self._state.shortage
 
         def tell_both(answer: Told) -> None:
+            if shortage.obstacle() and answer.client != CHECKPOINT.client:
+                self._has_withheld = True  # the session keeps the result for a repetition
+                tell(Interrupted(answer.client, answer.number, None, None))
+                return
+            self._end_withholding()
             self._observer.on_answer(answer)
             tell(_for_client(answer) if type(answer) is Executed else answer)
 
         special = [command.body for command in commands if command.client == CHECKPOINT.client]
-        for announcement in filter(None, special):
-            self._unless_failed(self._state.offers.take, announcement)
+        for body in filter(None, special):
+            if body.startswith(POLL):
+                self._unless_failed(shortage.take, body, self._state.version, self._state.outcomes)
+            else:
+                self._unless_failed(self._state.offers.take, body)
         began = time.monotonic()
         execute = super().execute_and_tell
         self._unless_failed(execute, slot, commands, tell_both, configuration, name)
         self._replay_s += time.monotonic() - began
-        if CHECKPOINT.body in special and self.is_recent(slot) and self._is_replay_checked():
+        self._end_withholding()  # the slot may have removed a member
+        if CHECKPOINT.body in special and self.is_recent(slot) and self._is_checked():
             with suppress(NotEncodable):  # the state has raised its alarm, and this is no point
                 self._digest = self._unless_failed(self._state.digest)
                 self._checkpoint = slot
         self.on_executed()
 
+    def _end_withholding(self) -> None:
+        if self._has_withheld and not self._state.shortage.obstacle():
+            self._has_withheld = False
+            self._observer.on_restored()
+
     def read(self, query: Query) -> Executed:
         """Perform a client's read, or let the member perform those that waited for this query."""
+        if problem := self._state.shortage.obstacle():
+            self._has_withheld = True
+            return Executed(query.client, query.number, self._state.rejection(problem))
         if query.body:
             return _for_client(self._unless_failed(super().read, query))
         self._unless_failed(self._observer.on_confirmed, query)
@@ -129,8 +150,10 @@ class ObjectMachine(SessionedStateMachine):
         """Return the digest at the last checkpoint."""
         return self._digest
 
-    def _is_replay_checked(self) -> bool:
-        return self._state.version >= self._state.before_restart[0]
+    def _is_checked(self) -> bool:
+        """Whether the replay after a restart, and any lack of memory, had the right outcomes."""
+        is_replayed = self._state.version >= self._state.before_restart[0]
+        return is_replayed and not self._state.shortage.obstacle()
 
     @property
     def alarm(self) -> str:
@@ -138,8 +161,8 @@ class ObjectMachine(SessionedStateMachine):
         return self._state.alarm
 
     def may_capture(self) -> bool:
-        """Whether the replay after a restart has been checked, and there is no alarm."""
-        return self._is_replay_checked() and not self.alarm
+        """Whether the outcomes have been checked, and there is no alarm."""
+        return self._is_checked() and not self.alarm
 
     def is_replay_slow(self) -> bool:
         """Whether a restart would spend too long on the slots since the last capture."""
@@ -150,6 +173,12 @@ class ObjectMachine(SessionedStateMachine):
         captured = self._unless_failed(super().capture)
         self._replay_s = 0.0
         return captured
+
+    def copy_application(self) -> Iterator[bytes]:
+        """Encode the object for a backup. Raises NotEncodable."""
+        if problem := self._state.shortage.obstacle():
+            raise NotEncodable(problem)
+        return super().copy_application()
 
     def restore(self, state: State) -> None:
         """Replace the state with that of a snapshot."""

@@ -74,7 +74,8 @@ class Offers:
         self._differing: dict[int, Offer] = {}
         """The offers that are not equal to this member's. Outside a deployment, there are none."""
 
-    def _others(self) -> list[int]:
+    def others(self) -> list[int]:
+        """Return the ids of the other members."""
         return [member for member in self.members() or self._announced if member != self.me]
 
     def due(self, *, is_new_cluster: bool) -> bytes | None:
@@ -84,7 +85,7 @@ class Offers:
             return None  # it cannot know yet whether all others are ready
         stage = SWITCHED
         if not (self.is_switched or is_new_cluster):
-            for other in self._others():
+            for other in self.others():
                 known = self._announced.get(other)
                 stage = min(stage, STARTED if known is None else known.stage + 1)
         last = self._announced.get(me)
@@ -129,11 +130,11 @@ class Offers:
         """Whether every member can execute whatever this one can."""
         if not self._differing:
             return self.is_switched
-        return self.is_switched and self._differing.keys().isdisjoint(self._others())
+        return self.is_switched and self._differing.keys().isdisjoint(self.others())
 
     def obstacle(self, call: Invocation, uses: list[Use]) -> str:
         """Return why another member cannot execute a call that this one can, or an empty string."""
-        for member in self._others():
+        for member in self.others():
             offer = self._differing.get(member)
             if offer is not None and (problem := self._lack(offer, call, uses)):
                 return (

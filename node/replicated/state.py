@@ -8,7 +8,6 @@ last snapshot, from which a restart rebuilds the object.
 """
 
 import gc
-import reprlib
 import time
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager, suppress
@@ -16,12 +15,21 @@ from functools import cache
 from typing import Any, Final
 
 from gong.node.errors import ClassMismatch, MalformedFrame, NotEncodable
-from gong.node.replicated.calls import CREATE, EXTEND, Calls, Invocation
+from gong.node.outcomes import Rejected
+from gong.node.replicated.calls import (
+    CREATE,
+    EXTEND,
+    OUT_OF_MEMORY,
+    RESULT_OUT_OF_MEMORY,
+    Calls,
+    Invocation,
+)
 from gong.node.replicated.classes import Style
 from gong.node.replicated.models import FIELDS_SET
 from gong.node.replicated.offers import Offers
 from gong.node.replicated.reading import Use, comparable, notes_of, with_notes
 from gong.node.replicated.replay import ReplayMismatch
+from gong.node.replicated.shortage import Shortage
 from gong.node.replicated.values import Encoder, decode, mutable_parts
 from gong.node.state_machine.digest import DIGESTS, hashed
 from gong.node.state_machine.snapshot import PIECE_BYTES
@@ -62,6 +70,7 @@ class ObjectState:
         self._outside = _outside_state_of(calls.kind)
         self._encoder = Encoder(calls.classes, self._outside.objects)
         self.offers: Final = Offers(calls)
+        self.shortage: Final = Shortage(self.offers.others)
         self.lacks_attributes = False
         """Whether the new attributes of this member's class are waiting for another member."""
         self.alarm = ""
@@ -140,6 +149,8 @@ class ObjectState:
 
     def admit(self, body: bytes, *, is_read: bool) -> bytes:
         """Return this member's own call in a form that all can execute. Raises NotExecutableError."""
+        if problem := self.shortage.obstacle():
+            raise NotExecutableError(problem)
         if self.offers.all_are_alike or (is_read and not (self.lacks_attributes and body)):
             return body
         uses: list[Use] = []
@@ -180,17 +191,9 @@ class ObjectState:
         if call.method in (CREATE, EXTEND):
             self._initialize(call.method, *call.arguments)
             return b""
-        try:
-            outcome, agreed = self._perform(call)
-        except MemoryError as error:
-            given = [*map(reprlib.repr, call.arguments)]
-            given += (f"{name}={reprlib.repr(value)}" for name, value in call.named.items())
-            raise MemoryError(
-                f"{self._calls.name}.{call.method}({', '.join(given)}) ran out of memory. This"
-                " member has stopped, because the call may have succeeded on others. A restart"
-                " repeats the call, so provide more memory, or make the method refuse these"
-                " arguments on all members"
-            ) from error
+        outcome, agreed = self._perform(call)
+        if agreed in (OUT_OF_MEMORY, RESULT_OUT_OF_MEMORY):
+            self.shortage.begin(f"{self._calls.name}.{call.method}")
         self.outcomes = hashed(agreed, self.outcomes)
         self.version += 1
         if self.version == self.before_restart[0] and self.outcomes != self.before_restart[1]:
@@ -246,6 +249,10 @@ class ObjectState:
             " object, for example by reading a missing key of a defaultdict. The change was undone"
         )
         return self._calls.raised(RuntimeError(problem))
+
+    def rejection(self, reason: str) -> bytes:
+        """Return the outcome of a read that was not performed."""
+        return self._calls.raised(Rejected(f"the call had no effect: {reason}"))
 
     def allow_audits(self, seconds: float) -> None:
         """Add the allowance for this much time."""
@@ -339,6 +346,7 @@ class ObjectState:
         [(values, offers)] = parts
         self.version, self.outcomes, *self._initialized, self._object = values
         self.offers.restore(offers)
+        self.shortage.forget()
         self.alarm = ""
 
 

@@ -10,7 +10,6 @@ import pytest
 import trio
 
 import gong
-from gong.harness.cluster.network.ports import free_ports
 from gong.node.core.interface import Propose, Received
 from gong.node.replicated import Snapshots, machine
 from gong.node.replicated.core import Confirm, Confirmed, Forward, ObjectCore
@@ -397,21 +396,34 @@ async def test_a_replay_with_other_results_stops_and_loses_nothing(tmp_path, way
         assert await group[1].object.add("d") == (4 if way_out == "snapshot" else 1)
 
 
-async def test_a_lack_of_memory_ends_the_block_with_one_error(tmp_path):
-    class Greedy(Notes):
-        def grow(self):
-            self.notes = [None] * 2**62
+class Greedy(Notes):
+    def grow(self):
+        self.notes.append("began")
+        self.notes += [None] * 2**62
 
-    async def work(member):
-        with trio.CancelScope(shield=True):  # so that it fails too
-            await member.object.grow()
+
+async def test_an_update_that_no_member_has_the_memory_for_stops_none(tmp_path):
+    async with open_group(Greedy, tmp_path) as group, group.connect() as client:
+        for caller in (group[await group.follower()], client):
+            with pytest.raises(MemoryError):
+                await caller.object.grow()
+        await group.crash(1)
+        await group.start(1)
+        for caller in (*group.values(), client):
+            assert await caller.object.all() == ["began"] * 2
+
+
+async def test_a_lack_of_memory_on_one_member_ends_its_block_with_one_error(tmp_path):
+    class Roomy(Notes):
+        def grow(self):
+            self.notes.append("grown")
 
     async def serve():
-        members = {1: f"127.0.0.1:{free_ports(1, Random())[0]}"}
-        opened = gong.open_replicated(Greedy, members, me=1, directory=tmp_path, timeout_s=60)
-        async with opened as member, trio.open_nursery() as tasks:
-            tasks.start_soon(work, member)
+        async with open_group(Roomy, tmp_path) as group:
+            await group.crash(1)
+            await group.start(1, Greedy)
+            await group[2].object.grow()
             await trio.sleep_forever()
 
-    with pytest.raises(MemoryError, match=r"Greedy.grow\(\) ran out of memory"):
+    with pytest.RaisesGroup(pytest.RaisesExc(MemoryError, match="Greedy.grow ran out of memory")):
         await serve()

@@ -80,6 +80,9 @@ class Log(dict):
                     self._catch_up(member)
             else:
                 sender.machine.read(event.query)
+            for member in self.values():
+                if member.state.shortage.needs_poll:
+                    member.caller.repeat_overdue()  # as the next tick would
 
     def _catch_up(self, member):
         for commands in self._slots[member.machine.executed_upto :]:

@@ -47,13 +47,6 @@ class Box:
     def find(self, name):
         raise FileNotFoundError(2, "missing", name)
 
-    def grow(self, size):
-        return [None] * size
-
-    @gong.read_only
-    def measure(self, size):
-        return len(self.grow(size))
-
     def address(self):
         return id(self)
 
@@ -173,15 +166,6 @@ def test_reads_of_a_large_object_are_checked_too():
     box.state.allow_audits(10)
     with pytest.raises(RuntimeError, match="changed the object"):
         box("count", 1)
-
-
-def test_a_lack_of_memory_stops_an_update_but_is_the_outcome_of_a_read():
-    box = Local()
-    outcome = box.state.query(box.calls.encode("measure", (2**62,), {}))
-    with pytest.raises(MemoryError):
-        box.calls.result(outcome)
-    with pytest.raises(MemoryError, match=rf"Box.grow\(size={2**62}\) ran out.*refuse"):
-        box.state.execute(box.calls.encode("grow", (), {"size": 2**62}))
 
 
 def test_a_replay_is_neither_saved_nor_compared_before_it_is_checked():
