@@ -18,7 +18,7 @@ from enum import Enum, Flag, auto
 from fractions import Fraction
 from functools import cached_property
 from inspect import getattr_static
-from itertools import repeat
+from itertools import chain, repeat
 from operator import attrgetter, contains, or_
 from pathlib import PosixPath, PurePosixPath
 from random import Random
@@ -29,7 +29,16 @@ from zoneinfo import ZoneInfo
 
 from gong.node.errors import ClassMismatch
 from gong.node.replicated import generics
-from gong.node.replicated.models import ATOMS, FIELDS_SET, PLAIN, Model, model_of, parametrized
+from gong.node.replicated.models import (
+    ATOMS,
+    CONTAINERS,
+    EXACT_IN_TEXT,
+    FIELDS_SET,
+    Model,
+    as_in_old_style,
+    model_of,
+    parametrized,
+)
 
 ROOT: Final = "."
 """The name of the replicated class itself. The names of standard classes begin with it too."""
@@ -150,6 +159,16 @@ class Shape:
             return False
         if type(default) is float:  # 0.0 equals -0.0, and NaN does not equal itself
             return set(map(float.hex, values)) == {default.hex()}
+        if type(default) in CONTAINERS:
+            # A deque may have a limit, and an instance of the last two classes may have attributes.
+            extras = (
+                map(getattr, values, repeat(it), repeat(None)) for it in ("maxlen", "__dict__")
+            )
+            return not any(values) and all(extra in (None, {}) for extra in chain(*extras))
+        if type(default) is tuple and not ATOMS.issuperset(map(type, chain.from_iterable(values))):
+            return False
+        if type(default) in EXACT_IN_TEXT:
+            return all(map(repr(default).__eq__, map(repr, values)))
         return values.count(default) == len(values)
 
     def attributes(self, value: object) -> dict[str, Any]:
@@ -310,8 +329,8 @@ def _composite(kind: Any, name: str, style: Style) -> Shape | None:  # noqa: ANN
     except TypeError:  # a base class that is written in C has contents that cannot be seen
         return None
     model = model_of(kind)
-    if style is Style.OLD and model.library != "dataclasses":
-        model = PLAIN
+    if style is Style.OLD:
+        model = as_in_old_style(model)
     options = getattr(kind, "__dataclass_params__", None)
     is_value = base in (tuple, frozenset) or bool(options and options.frozen and options.eq)
     # The generated hash of a frozen dataclass only combines those of its fields, like a tuple's.

@@ -1,12 +1,22 @@
 """What dataclasses, attrs and pydantic declare about a class. Neither library is imported."""
 
 import dataclasses
+from collections import Counter, OrderedDict, deque
 from dataclasses import MISSING
+from datetime import date, timedelta
+from decimal import Decimal
 from enum import Enum
-from typing import Any, Final, NamedTuple
+from fractions import Fraction
+from typing import Any, Final, NamedTuple, get_origin
 
 ATOMS: Final = frozenset({type(None), bool, int, float, str, bytes})
 """CBOR stores these types as they are."""
+
+CONTAINERS: Final = frozenset({list, dict, set, deque, OrderedDict, Counter})
+"""An empty one of these can be the default of a field. Each instance then has its own."""
+
+EXACT_IN_TEXT: Final = frozenset({tuple, frozenset, Decimal, Fraction, date, timedelta})
+"""Equal values of these types may differ, as `(1,)` and `(True,)` do, but then their `repr` does too."""
 
 FIELDS_SET: Final = "__pydantic_fields_set__"
 """The slot in which a pydantic model notes which fields were given."""
@@ -18,7 +28,7 @@ class Model(NamedTuple):
     fields: tuple[str, ...]
     """The attributes that the constructor sets."""
     defaults: dict[str, Any]
-    """The defaults of those fields, if they are atoms, members of enums or empty tuples."""
+    """The defaults of those fields, if they are simple constants or empty containers."""
     is_frozen: bool
     library: str
     """The module that has written the class's `__getstate__`, if the application has not."""
@@ -49,7 +59,7 @@ def parametrized(kind: Any) -> tuple[type, tuple[Any, ...]] | None:  # noqa: ANN
 def _of_dataclass(kind: Any) -> Model:  # noqa: ANN401 - any class
     # Without slots, a field that is no parameter and has no factory stays a class attribute.
     declared = {
-        field.name: field.default
+        field.name: _default(field.default, field.default_factory)
         for field in dataclasses.fields(kind)
         if field.init or field.default_factory is not MISSING or not kind.__dictoffset__
     }
@@ -59,16 +69,20 @@ def _of_dataclass(kind: Any) -> Model:  # noqa: ANN401 - any class
 def _of_attrs(kind: Any) -> Model:  # noqa: ANN401 - any class
     declared = {}
     for field in kind.__attrs_attrs__:
-        # attrs marks a missing default with a member of its own enum.
-        has_default = not type(field.default).__module__.startswith("attr.")
-        is_as_declared = has_default and field.converter is None
-        declared[field.name] = field.default if is_as_declared else MISSING
+        # attrs marks a missing default, and a factory, with objects of its own.
+        default = field.default
+        if type(default).__module__.startswith("attr."):
+            default = _default(MISSING, getattr(default, "factory", None))
+        declared[field.name] = default if field.converter is None else MISSING
     is_frozen = getattr(kind.__setattr__, "__name__", "") == "_frozen_setattrs"
     return _model(declared, "attr", is_frozen=is_frozen)
 
 
 def _of_pydantic(kind: Any) -> Model:  # noqa: ANN401 - any class
-    declared = {name: field.default for name, field in kind.model_fields.items()}
+    declared = {
+        name: _default(field.default, field.default_factory)
+        for name, field in kind.model_fields.items()
+    }
     return _model(declared, "pydantic", is_frozen=bool(kind.model_config.get("frozen")))
 
 
@@ -77,10 +91,33 @@ def _model(declared: dict[str, Any], library: str, *, is_frozen: bool) -> Model:
     return Model(tuple(declared), defaults, is_frozen, library)
 
 
-def _is_constant(value: object) -> bool:
-    if value is MISSING:
-        return False
-    return type(value) in ATOMS or isinstance(value, Enum) or (type(value) is tuple and not value)
+def _default(default: object, factory: Any) -> object:  # noqa: ANN401 - anything callable
+    """Call only a factory whose result is always the same. Others may read a clock or a counter."""
+    kind = get_origin(factory) or factory  # `list[str]` is a factory too
+    return kind() if type(kind) is type and kind in {*CONTAINERS, tuple, frozenset} else default
+
+
+def _is_constant(value: Any) -> bool:  # noqa: ANN401 - any value
+    kind = type(value)
+    if kind in CONTAINERS or kind is frozenset:
+        return not value
+    if kind is tuple:
+        return ATOMS.issuperset(map(type, value))
+    return (
+        kind in ATOMS or kind in EXACT_IN_TEXT or (isinstance(value, Enum) and value is not MISSING)
+    )
+
+
+def as_in_old_style(model: Model) -> Model:
+    """Return what gong 0.7.0 sees of a model."""
+    if model.library != "dataclasses":
+        return PLAIN
+    defaults = {
+        name: value
+        for name, value in model.defaults.items()
+        if type(value) in ATOMS or isinstance(value, Enum) or (type(value) is tuple and not value)
+    }
+    return model._replace(defaults=defaults)
 
 
 def _has(kind: type, name: str) -> bool:

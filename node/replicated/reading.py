@@ -16,7 +16,7 @@ Invariants of both:
 from collections import OrderedDict, defaultdict, deque
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass
-from itertools import chain, islice, repeat
+from itertools import chain, islice, repeat, starmap
 from operator import ior
 from typing import Any, Final, NamedTuple
 
@@ -24,6 +24,7 @@ import cbor2
 
 from gong.node.errors import ClassMismatch
 from gong.node.replicated.classes import COLLECTIONS, MAPPINGS, Classes, Shape, Style
+from gong.node.replicated.models import CONTAINERS
 
 MIXED, SHARED = 0, 1
 """What a column begins with, if it has neither atoms nor the instances of one class."""
@@ -240,10 +241,13 @@ class _ColumnReader:
         """Repeat the writer's default of a field, or else this member's, if the field is new."""
         if omitted := self._defaults.get(f"{shape.name}.{name}"):
             [default] = read(self._classes, omitted, self._uses)
-            return repeat(default)
-        if name not in shape.defaults:
+        elif name in shape.defaults:
+            default = shape.defaults[name]
+        else:
             raise ClassMismatch(f"the new field {shape.name}.{name} lacks a constant default")
-        return repeat(shape.defaults[name])
+        if type(default) in CONTAINERS:
+            return starmap(type(default), repeat(()))
+        return repeat(default)
 
 
 @dataclass(slots=True, eq=False)

@@ -13,11 +13,12 @@ Mutable objects are numbered as they appear. Equal object graphs have equal byte
 the members can compare digests of these bytes. Sets are sorted for that reason.
 
 A model has a column for each field, unless all of that column is the field's default. Adding a field
-therefore changes no digest. The omitted defaults precede the array in a byte string, which is not
+therefore changes no digest. An empty container counts as a default only if nothing else refers to it.
+The omitted defaults precede the array in a byte string, which is not
 compared, so that stored values survive a change of a default.
 """
 
-from collections import defaultdict, deque
+from collections import Counter, defaultdict, deque
 from collections.abc import Collection, Iterable, Iterator
 from contextlib import suppress
 from itertools import chain, compress, count, islice, repeat
@@ -36,7 +37,7 @@ from gong.node.replicated.classes import (
     Surrogates,
     UnsupportedError,
 )
-from gong.node.replicated.models import ATOMS
+from gong.node.replicated.models import ATOMS, CONTAINERS
 from gong.node.replicated.ordering import Ordering
 from gong.node.replicated.reading import (
     ATTRIBUTES,
@@ -60,8 +61,15 @@ _DEFERRED_DEPTH: Final = 32
 _DEPTH_MAX: Final = 100
 """Immutable values cannot be deferred. A fixed limit refuses the same values on every member."""
 
-_COPIES_MAX: Final = 1 << 20
-"""A digest repeats a frozen instance for each reference. Nested sharing makes that exponential."""
+_DEEP: Final = 8
+_DEEP_VALUES_MAX: Final = 1 << 19
+"""Each reference to an immutable value stores a copy, so nested sharing grows exponentially. What lies
+within `_DEEP` immutable values is therefore counted before it is written. The count does not depend on
+what is shared, which differs between members.
+"""
+
+_ITEMS_MAX: Final = 1 << 24
+"""The same for a column of tuples, which can grow too large in fewer levels."""
 
 _SETTING: Final = {defaultdict: attrgetter("default_factory"), deque: attrgetter("maxlen")}
 
@@ -89,6 +97,7 @@ def decode(classes: Classes, data: bytes, uses: list[Use] | None = None) -> list
 def mutable_parts(classes: Classes, values: list[Any]) -> set[int]:
     """Return the `id` of each mutable object that these encodable values consist of."""
     writer = _Writer(classes.styled(Style.EXACT))
+    writer.omits_containers = False
     writer.write(values)
     parts = _flat(writer.numbered)
     compared = classes.styled(Style.COMPARED)
@@ -159,8 +168,9 @@ class _Writer:
         self._needs_check = False
         """Whether decoding may fail, because it runs code of the application."""
         self._marks_surrogates = False
-        self._keys_open = 0
-        """How many columns of keys or of set items are being written."""
+        self.omits_containers = True
+        self._shared_defaults: set[int] = set()
+        """The `id` of each empty container that must be written, because it has several references."""
         self.is_compared_as_it_is = True
         self._start()
 
@@ -172,6 +182,15 @@ class _Writer:
         self._deferred: deque[tuple[Shape, list[Any]]] = deque()
         self._ordering = Ordering(self._classes)
         self._defaults: dict[str, bytes] = {}
+        self._omitted: list[Any] = []
+        """The empty containers that were left out as defaults."""
+        self._keys_open = 0
+        """How many columns of keys or of set items are being written."""
+        self._immutables_open = 0
+        """How many immutable values enclose the current column, up to the nearest mutable one."""
+        self._deep_values = 0
+        self._sizes: dict[int, tuple[int, object]] = {}
+        """Each result of `_size` is kept with its value, whose `id` could otherwise be used again."""
 
     def encode(
         self, values: list[Any], names: Collection[str], *, always_decodes: bool = False
@@ -209,7 +228,19 @@ class _Writer:
         self._column(values, 0)
         while self._deferred:
             self._parts(*self._deferred.popleft(), 0)
+        if shared := self._omitted_but_shared():
+            self._shared_defaults |= shared
+            self._start()
+            return self._write(values)
         return with_notes(cbor2.dumps(self._out), self._defaults)
+
+    def _omitted_but_shared(self) -> set[int]:
+        omitted = set(map(id, self._omitted))
+        shared = self._numbers.keys() & omitted
+        if len(omitted) < len(self._omitted):
+            references = Counter(map(id, self._omitted))
+            shared.update(key for key, number in references.items() if number > 1)
+        return shared.difference(self._constants)  # each reference to a constant is a copy
 
     def _keys(self, values: list[Any], depth: int) -> None:
         """Write a column whose values are hashed when they are decoded."""
@@ -235,14 +266,11 @@ class _Writer:
             self._column(list(compress(values, map(group.__eq__, groups))), depth)
 
     def _instances(self, values: list[Any], depth: int) -> None:
-        if depth > _DEPTH_MAX:
-            raise UnsupportedError(values[0], f"nested more than {_DEPTH_MAX} levels deep")
+        _check_depth(values[0], depth)
         shape, numbers = self._classes.shape_of(values[0]), self._numbers
         self._needs_check |= shape.has_own_hooks
         self._needs_check |= shape.has_own_hash and self._keys_open > 0
         self.is_compared_as_it_is &= shape.is_compared_as_it_is
-        if len(values) > _COPIES_MAX and self._classes.style is Style.COMPARED:
-            raise UnsupportedError(values[0], "repeated too often")
         if shape.has_identity:
             values = self._without_constants(values)
             new = dict(zip(map(id, values), count(len(numbers))))
@@ -262,7 +290,39 @@ class _Writer:
             self._deferred.append((shape, values))
         else:
             self._out.append(NUMBERED if shape.has_identity else VALUES)
+            outside = self._immutables_open
+            self._immutables_open = 0 if shape.has_identity else outside + 1
+            if self._immutables_open:
+                self._check_size(shape, values, depth)
             self._parts(shape, values, depth)
+            self._immutables_open = outside
+
+    def _check_size(self, shape: Shape, values: list[Any], depth: int) -> None:
+        """Refuse a column of immutable values whose copies would take too long to write."""
+        if self._immutables_open == _DEEP:
+            self._deep_values += sum(map(self._size, values, repeat(depth)))
+        items = sum(map(shape.base.__len__, values)) if shape.base in COLLECTIONS else 0
+        if self._deep_values > _DEEP_VALUES_MAX or items > _ITEMS_MAX:
+            what = "too large with a copy of each tuple or frozen instance for each reference"
+            raise UnsupportedError(values[0], what)
+
+    def _size(self, value: Any, depth: int) -> int:  # noqa: ANN401 - any value
+        """Return how many values are written for this one. A mutable object counts as one."""
+        if type(value) in ATOMS:
+            return 1
+        if known := self._sizes.get(id(value)):
+            return known[0]
+        shape = self._classes.shape_of(value)
+        if shape.has_identity or shape.conversion is not None or shape.has_own_hooks:
+            return 1
+        _check_depth(value, depth)
+        attributes = shape.attributes(value).items()
+        parts = [part for name, part in attributes if not shape.are_default(name, [part])]
+        if shape.base in COLLECTIONS:
+            parts += shape.base.__iter__(value)
+        size = 1 + sum(map(self._size, parts, repeat(depth + 1)))
+        self._sizes[id(value)] = size, value
+        return size
 
     def _without_constants(self, values: list[Any]) -> list[Any]:
         """Replace each reference to a constant with a copy of its own."""
@@ -304,7 +364,7 @@ class _Writer:
         if size and all(names[:size] == shape.fields for names in set(map(tuple, rows))):
             columns = {name: list(map(itemgetter(name), rows)) for name in shape.fields}
             for name in shape.defaults:
-                if shape.are_default(name, columns[name]):
+                if shape.are_default(name, columns[name]) and self._omit(columns[name]):
                     default = _Writer(self._classes).write(columns.pop(name)[:1])
                     self._defaults[f"{shape.name}.{name}"] = default
             self._out += FIELDS, list(columns)
@@ -320,6 +380,15 @@ class _Writer:
             self._out.append(ATTRIBUTES)
         self._mappings(dict, rows, depth)
 
+    def _omit(self, defaults: list[Any]) -> bool:
+        """Note that a column of defaults is left out, or return False if it must not be."""
+        if type(defaults[0]) not in CONTAINERS:
+            return True
+        if not (self.omits_containers and self._shared_defaults.isdisjoint(map(id, defaults))):
+            return False
+        self._omitted += defaults
+        return True
+
     def _mappings(self, base: Any, values: list[Any], depth: int) -> None:  # noqa: ANN401 - a class
         """Write lengths, keys and values. If all have the same strings as keys, those appear once."""
         lengths = list(map(base.__len__, values))
@@ -331,6 +400,11 @@ class _Writer:
         self._out.append(_packed(lengths))
         self._keys(keys, depth)
         self._column(list(_flat(map(base.values, values))), depth)
+
+
+def _check_depth(value: object, depth: int) -> None:
+    if depth > _DEPTH_MAX:
+        raise UnsupportedError(value, f"nested more than {_DEPTH_MAX} levels deep")
 
 
 def _marked(value: object) -> object:

@@ -1,9 +1,12 @@
 """No call enters the log before all members can execute it."""
 
-from dataclasses import make_dataclass
+from collections import Counter, deque
+from dataclasses import field, make_dataclass
 from enum import Flag
 from typing import NamedTuple
 
+import attrs
+import pydantic
 import pytest
 
 import gong
@@ -111,3 +114,48 @@ def test_the_style_does_not_change_while_a_member_is_rolled_back_to_an_older_gon
 
     assert run(1) == run(2, 3) == {False}
     assert run(1, 2, 3) == {True}
+
+
+def with_dataclasses(**factories):
+    added = [(name, object, field(default_factory=it)) for name, it in factories.items()]
+    return make_dataclass("Job", [("id", int, 0), *added])
+
+
+def with_attrs(**factories):
+    added = {name: attrs.field(factory=it) for name, it in factories.items()}
+    return attrs.make_class("Job", {"id": attrs.field(default=0), **added}, slots=True)
+
+
+def with_pydantic(**factories):
+    added = {name: (object, pydantic.Field(default_factory=it)) for name, it in factories.items()}
+    return pydantic.create_model("Job", id=(int, 0), **added)
+
+
+@pytest.mark.parametrize("factory", [list, dict, set, deque, Counter, list[str]], ids=repr)
+@pytest.mark.parametrize("model", [with_dataclasses, with_attrs, with_pydantic])
+async def test_a_model_can_gain_an_empty_container_one_member_at_a_time(model, factory):
+    def release(job):
+        class Jobs(Notes):
+            Job = own(job)
+
+            def create(self):
+                self.notes.append(self.Job())
+                return self.notes
+
+        return Jobs
+
+    old, new = release(model()), release(model(tags=factory))
+    log = Log(old)
+    for upgraded in log.ids:
+        for me in log.ids:
+            log.call(me, "create")
+            log.call(me, "add", log[me].calls.kind.Job(id=me))
+        assert len(log.digests()) == 1
+        log.save(2)
+        log.start(upgraded, new)
+        if upgraded < 3:
+            with pytest.raises(gong.Rejected, match="Job lacks tags"):
+                log.call(1, "add", new.Job(tags=[1]))
+    jobs = log.call(3, "all")
+    assert [job.tags for job in jobs] == [factory()] * 18
+    assert len({id(job.tags) for job in jobs}) == 18

@@ -2,9 +2,10 @@
 
 import io
 import re
-from collections import Counter, OrderedDict, defaultdict
+from collections import Counter, OrderedDict, defaultdict, deque
 from copy import deepcopy
 from dataclasses import dataclass, field, make_dataclass
+from decimal import Decimal
 from functools import reduce
 from itertools import count
 from random import Random
@@ -282,4 +283,49 @@ def test_a_changed_dataclass_keeps_the_stored_values_or_refuses_them():
     with pytest.raises(ClassMismatch, match="Job lacks the field cost"):
         moved(job(1, 2.0), "id")
     with pytest.raises(ClassMismatch, match=r"Job\.tags lacks a constant default"):
-        moved(job(1), "id", ("tags", list, field(default_factory=list)))
+        moved(job(1), "id", ("tags", list, field(default_factory=lambda: [1])))
+
+
+@pytest.mark.parametrize("kind", [tuple, make_dataclass("Pair", ["a", "b"], frozen=True)])
+def test_exponential_sharing_is_refused_at_once(kind):
+    def shared(levels):
+        double = (lambda it: (it, it)) if kind is tuple else (lambda it: kind(it, it))
+        return reduce(lambda inner, _: double(inner), range(levels), 0)
+
+    classes = Classes(Node, [kind])
+    assert decode(classes, encode(classes, [shared(10)], ["it"])) == [shared(10)]
+    with pytest.raises(NotEncodable, match="a copy of each tuple"):
+        encode(classes, [shared(60)], ["it"])
+
+
+def test_wide_sharing_is_refused_before_it_is_copied():
+    with pytest.raises(NotEncodable, match="a copy of each tuple"):
+        encoded([(0,) * 10_000] * 10_000)
+
+
+def test_an_empty_default_is_shared_exactly_where_it_was():
+    job = make_dataclass("Job", [("tags", list, field(default_factory=list))])
+    classes, tags = Classes(Node, [job]), []
+    for jobs, others in (([job(), job()], []), ([job(tags)], [tags]), ([job(tags), job(tags)], [])):
+        for order in (1, -1):
+            data = encode(classes, [jobs, {"others": others}][::order], ["it"])
+            copies, holder = decode(classes, data)[::order]
+            lists = [*(each.tags for each in copies), *holder["others"]]
+            assert lists == [[], []]
+            assert (lists[0] is lists[1]) == (jobs[0].tags is tags)
+
+
+@pytest.mark.parametrize(
+    ("default", "other"),
+    [
+        (field(default=(1,)), (True,)),
+        (field(default=Decimal(0)), Decimal("0.00")),
+        (field(default_factory=deque), deque(maxlen=1)),
+        (field(default_factory=dict), OrderedDict()),
+    ],
+)
+def test_a_value_that_only_equals_the_default_is_kept(default, other):
+    job = make_dataclass("Job", [("value", object, default)])
+    classes = Classes(Node, [job])
+    for value in (job(), job(other)):
+        assert repr(decode(classes, encode(classes, [value], ["it"]))) == repr([value])
