@@ -39,6 +39,9 @@ DEFECTS: Final = (
 """Exceptions that indicate a bug in the adapter, because no server causes them. The outcome of the
 operation is unknown, as after any other error."""
 
+MISREADINGS: Final = (LookupError, ValueError, *DEFECTS)
+"""What Python raises when an adapter misreads a response. That may also be a server's error page."""
+
 _CONNECT_TIMEOUT_S: Final = 1.0
 
 

@@ -9,7 +9,7 @@ that has led another shard all along, or that has merely failed to answer once, 
 """
 
 from collections import Counter
-from collections.abc import Callable, Collection, Mapping
+from collections.abc import Callable, Collection, Iterator, Mapping
 from dataclasses import dataclass
 from typing import Final, NamedTuple, TypeAlias
 
@@ -22,6 +22,8 @@ _UNNAMED: Final = ""
 
 def led_shards(answer: object) -> Led:
     """Interpret a result of `leads`. Anything but a collection of names is a truth value."""
+    if isinstance(answer, Iterator):  # even an empty one is true
+        answer = [*answer]
     is_single = isinstance(answer, str | bytes | Mapping)
     if isinstance(answer, Collection) and not is_single and all(map(is_shard_name, answer)):
         return tuple(sorted({str(each) for each in answer}))

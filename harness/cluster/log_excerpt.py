@@ -42,6 +42,8 @@ class LastWords:
     """What the messages about a cluster's servers have reported, so that no check repeats it."""
 
     exits: list[Exit] = field(default_factory=list)
+    allowed_exits: list[Exit] = field(default_factory=list)
+    """The exits during disk faults. Only the end of a fault shows whether it can explain them."""
     lines: dict[str, set[str]] = field(default_factory=dict)
     """The stripped lines of the excerpts, by the name of their log."""
     excerpts: list[tuple[str, str]] = field(default_factory=list)

@@ -569,6 +569,7 @@ class SystemCluster(Supervisor):
         if isinstance(server, LocalServer) and server.container and server.container.health_problem:
             return server.container.health_problem
         if node in self._after_start.pending:
+            self._after_start.blame(node)
             return "; ".join(filter(None, (why, self._after_start.pending[node])))
         is_probed = self.layout.is_called(node) or not self.system.implements("is_healthy")
         if not why and not self._hooks and is_probed and not self._last_errors.get(node):

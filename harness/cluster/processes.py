@@ -404,7 +404,14 @@ class Supervisor(ABC):
             return
         if member.is_up and (status := member.server.exit_status()) is not None:
             member.is_up = member.is_paused = False
-            if not member.may_exit and not (member.is_removed and status not in _CRASHES):
+            if member.is_removed and status not in _CRASHES:
+                return
+            if member.may_exit:
+                words = member.server.last_words()
+                self.reported.allowed_exits.append(
+                    Exit(status, words, member.name, time.monotonic_ns())
+                )
+            else:
                 limit = (
                     f", after the {count_of(int(member.restarts_max), 'restart')} that its "
                     "policy allows"

@@ -105,8 +105,9 @@ class Vocabulary:
         head, last = re.split(":| after ", value)[0].strip(), value.rpartition(" ")[2]
         ends_with_fault = any(_kind_of(each) in self.faults for each in last.split(","))
         begins_with_name = any(value.startswith(f"{name} ") for name in _names())
-        if head in _names() or (begins_with_name and ends_with_fault):
-            yield f"expected ANOMALY[: REGEX][ after FAULT[,FAULT]]. {advice}"
+        names = re.split(r"\s*[|;]\s*| or | and ", head.removesuffix(" after"))
+        if all(each in _names() for each in names) or (begins_with_name and ends_with_fault):
+            yield f"expected ANOMALY[,ANOMALY][: REGEX][ after FAULT[,FAULT]]. {advice}"
         elif declaration and not self.has_own_anomalies and _WORDS.fullmatch(head):
             for name in head.split(","):
                 if _closest(name.strip(), _names()) or (declaration.faults and ends_with_fault):

@@ -182,6 +182,14 @@ def pytest_runtest_call(item: pytest.Item) -> None:
         pytest.fail(said, pytrace=False)
 
 
+@pytest.hookimpl(trylast=True)
+def pytest_runtest_teardown(item: pytest.Item) -> None:
+    """Check what was recorded by fixtures that began before gong's own, and so have outlived them."""
+    __tracebackhide__ = True
+    if item in _EVIDENCE:
+        _judge_rest(item, may_defer=False)
+
+
 def _judge_rest(item: pytest.Item, *, may_defer: bool) -> None:
     """Check what the fixtures that have just been torn down have recorded."""
     __tracebackhide__ = True

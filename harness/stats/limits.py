@@ -115,7 +115,7 @@ def _recoveries(history: Measured, limit_s: float) -> Iterator[tuple[_Outcome, s
 
 def _late_recovery(requests: Availability | None, fault: int, limit_s: float) -> Aftermath | None:
     """Return what followed a fault if it exceeds the limit, and not only because requests were rare."""
-    if requests is None or requests.confirmed.longest_s <= limit_s:
+    if requests is None:
         return None
-    after = requests.after_ends[fault]
-    return after if after and after.seconds > limit_s else None
+    confirmed = requests.confirmed_after_ends[fault]
+    return requests.after_ends[fault] if confirmed and confirmed.seconds > limit_s else None

@@ -22,7 +22,13 @@ from gong.harness.timeline.access import TXN, Access, Accesses
 from gong.harness.timeline.answers import Refusal, refusal_test
 from gong.harness.timeline.load import Load
 from gong.harness.timeline.lone_failures import LoneFailures, Sources, clients_of
-from gong.harness.timeline.recoveries import Aftermath, aftermaths_of, recoveries_of, requests_met
+from gong.harness.timeline.recoveries import (
+    Aftermath,
+    aftermaths_of,
+    first_successes,
+    recoveries_of,
+    requests_met,
+)
 from gong.harness.timeline.shards import shards_of
 from gong.harness.timeline.successes import column_of, names_of, operations_at
 from gong.harness.timeline.suspects import Part, Requests, Suspect, suspects_in
@@ -61,6 +67,10 @@ class Availability:
     met_requests: list[bool]
     after_ends: list[Aftermath | None]
     """For each fault, what followed its end. It is None without an end or without requests."""
+    confirmed_after_ends: list[Aftermath | None]
+    """The same for the `confirmed` outages."""
+    first_served_s: list[float | None]
+    """For each fault, the time until the first request succeeded that was called after its start."""
 
 
 class Overlong(NamedTuple):
@@ -187,6 +197,14 @@ class Service:
                     )
                 )
                 yield Stall(left, right, shard, {self.nodes[writes.positions[n]] for n in unserved})
+
+    def unwritten_shard(self, keys: Collection[object]) -> str | None:
+        """Return a shard of these keys in which no write has succeeded, if there is one."""
+        column = self.in_order(column_of(self.timeline.history, "key"))
+        for shard, places in self._shard_places.items():
+            if not self._writes[shard].ok_returns and any(column[p] in keys for p in places):
+                return shard
+        return None
 
     def suspects(self, *, under_faults_s: float = inf) -> list[Suspect]:
         """Return the sets of requests that have stopped working while no fault explains that.
@@ -381,9 +399,12 @@ class Service:
         met = requests_met(faults, timings, threshold_s=threshold_s)
         aftermaths = aftermaths_of(faults, waits, timings, threshold_s=threshold_s)
         pairs = list(zip(recoveries, met, strict=True))
+        confirmed = [wait._replace(end=end) for wait, end in found]
         return Availability(
             outages=self._outages(waits),
-            confirmed=self._outages([wait._replace(end=end) for wait, end in found]),
+            confirmed=self._outages(confirmed),
+            confirmed_after_ends=aftermaths_of(faults, confirmed, timings, threshold_s=threshold_s),
+            first_served_s=first_successes(faults, timings),
             recoveries_s=[s if has_met or s != 0 else None for s, has_met in pairs],
             met_requests=[has_met or s != 0 for s, has_met in pairs],
             after_ends=[

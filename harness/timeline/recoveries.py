@@ -1,12 +1,13 @@
 """Work out how long the recovery from each fault took."""
 
-from bisect import bisect_right
+from bisect import bisect_left, bisect_right
 from collections.abc import Sequence
 from itertools import accumulate, islice, takewhile
 from math import inf
 from typing import Final, NamedTuple
 
 from gong.harness.timeline.faults import Fault
+from gong.history import Outcome
 from gong.history.analysis import NS_PER_S, Timings, Wait
 
 _GRACE_OF_STOP_S: Final = 1.0
@@ -82,6 +83,16 @@ def requests_met(faults: Sequence[Fault], timings: Timings, *, threshold_s: floa
         latest = found[until] = max(latest, max(ends[seen:called], default=-inf))
         seen = called
     return [found[until] >= fault.start for fault, until in zip(faults, untils, strict=True)]
+
+
+def first_successes(faults: Sequence[Fault], timings: Timings) -> list[float | None]:
+    """Return the seconds from each fault's start to the response of the first later success."""
+    is_ok = timings.has(Outcome.OK)
+    places = (is_ok.find(1, bisect_left(timings.calls, fault.start)) for fault in faults)
+    return [
+        None if place < 0 else (timings.returns[place] - fault.start) / NS_PER_S
+        for fault, place in zip(faults, places, strict=True)
+    ]
 
 
 class Aftermath(NamedTuple):

@@ -21,7 +21,8 @@ class ShardRecovery:
     """When the fault started, in seconds since the first request."""
     recovery_s: Mapping[str, float | None]
     """For "reads" and "writes", the time until the end of the outage. It is None if the load ended
-    first. A kind is missing if none of its requests met the fault."""
+    first. If requests are rare, it is only an upper bound. A kind is missing if none of its requests
+    met the fault."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -77,7 +78,14 @@ def _recoveries(figures: Figures, shard: str, leaders: Sequence[Leader]) -> Iter
         }
         # A shorter time is the rest of an outage that an earlier fault began.
         has_outage = any(s is None or s > figures.threshold_s for s in times.values())
-        if has_outage or (times and _hits_leader(fault, leaders, history)):
+        hits_leader = _hits_leader(fault, leaders, history)
+        # A shard that gets few requests may have been down between two of them.
+        for kind in [kind for kind, s in times.items() if hits_leader and s == 0]:
+            if (served_s := kinds[kind].first_served_s[number]) is None:
+                del times[kind]
+            elif served_s > figures.threshold_s:
+                times[kind] = served_s
+        if has_outage or (times and hits_leader):
             yield ShardRecovery(
                 fault=fault.name,
                 start_s=round((fault.start - figures.load.start) / NS_PER_S, 3),

@@ -61,7 +61,10 @@ def _of_unserved(case):
     kinds = signs.get(case.step, ("lost data", "stuck", "no recovery"))
     failure = {"failed": (*kinds, "broken invariant") if case.commands else kinds}
     is_useless = case.onset == "start" or case.step != "write"  # gong reads before the load too
-    return failure | {"undecided": _NEVER_SERVED} if is_useless else failure
+    doubts = _NEVER_SERVED if is_useless else ()
+    if case.kind == "adapter" and case.workload in ("orders", "invariant"):
+        doubts += ("no recovery",)  # without a model, the error may be the right response
+    return failure | {"undecided": doubts} if doubts else failure
 
 
 def _of_test(case):

@@ -238,7 +238,15 @@ def _about_shards(run: EndedRun) -> Iterator[Finding]:
         if missed and name in run.options.named_faults and not run.options.vary:
             text = f"{name} never hit the leader of {_listed(missed)}; {run.more_time}"
             yield _gap_in(name, text, f"{name} on {_listed(missed)}")
-    if shards_of(run.history) is None:
+    of_keys = {*filter(None, shards_of(run.history) or ())}
+    is_numbered = any(shard.startswith(NUMBERED_SHARD) for shard in shards)
+    if of_keys and of_keys.isdisjoint(shards) and not is_numbered:
+        text = (
+            f"the keys are in {_listed(of_keys)}, but the adapter's `leads` names "
+            f"{_listed(shards)}; use the same names, so that each recovery has its leader"
+        )
+        yield Finding(Level.WARNING, text, UNLESS_FAILED)
+    if not of_keys:
         yield Finding(
             Level.NOTE,
             f"The system has {len(shards):,} shards with their own leaders, but the outages and "

@@ -1,6 +1,7 @@
 """Report each process of a node that a signal has ended, unless gong has sent that signal."""
 
 from collections.abc import Iterator, Sequence
+from signal import SIGKILL
 
 from gong.harness.cluster.fatal_signals import ABORTS, CRASHES, FatalSignal, read_fatal_signals
 from gong.harness.cluster.log_excerpt import excerpt
@@ -18,6 +19,7 @@ def check_crashes(run: EndedRun) -> Iterator[Finding]:
             groups.setdefault(key, []).append(each)
     for (*_, level), group in groups.items():
         yield _finding(group, level, run)
+    yield from _unexplained_exits(run)
     if nodes := run.observed.with_unwatched_processes:
         yield Finding(
             Level.NOTE,
@@ -27,6 +29,29 @@ def check_crashes(run: EndedRun) -> Iterator[Finding]:
             ["passed"],
             kind=FindingKind.COVERAGE,
             untested="crashes of child processes",
+        )
+
+
+def _unexplained_exits(run: EndedRun) -> Iterator[Finding]:
+    """Report each server that has exited during a disk fault which affected none of its operations."""
+    for each in run.observed.last_words.allowed_exits:
+        # Signals have their own rules. gong itself kills a server that its disk holds.
+        if each.status < 0 or each.status == 128 + SIGKILL:
+            continue
+        active = (f for f in run.timeline.faults if f.start <= each.noticed <= f.end)
+        faults = [f for f in active if f.excuses_crashes and each.node in f.nodes]
+        if not faults or any(fault.has_effect for fault in faults):
+            continue
+        # A full disk also reports that it has no free space, which fails no operation.
+        is_full = any(fault.value.get("fault") == "full" for fault in faults)
+        doubt = ", although the server may have seen that no space was free" if is_full else ""
+        yield Finding(
+            Level.INCONCLUSIVE if is_full else Level.FAILURE,
+            f"{each.node} exited with status {each.status} during a {faults[0].name} that affected "
+            f"no disk I/O{doubt}: {each.text}",
+            kind=FindingKind.SERVER_EXITED,
+            subject=f"status {each.status}",
+            time=each.noticed,
         )
 
 

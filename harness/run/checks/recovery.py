@@ -10,6 +10,7 @@ from typing import Final
 
 from gong.checker.values import show
 from gong.harness.formatting.plurals import count_of
+from gong.harness.formatting.text import name_text
 from gong.harness.run.checks.findings import UNLESS_FAILED, EndedRun, Finding, Level
 from gong.harness.run.checks.refusals import Predictions, has_own_operations, predictions_of
 from gong.harness.run.observations import Probed, Unserved
@@ -58,6 +59,9 @@ def _finding(each: Unserved, run: EndedRun) -> Finding:
     still = f"{place} still failed {each.waited_s:.0f} s after healing; {errors}"
     if each.state == "broken":
         text = f"no recovery: {still}\n    {run.topology.slow_recovery}"
+    elif each.keys and (shard := run.figures.service.unwritten_shard(each.keys)):
+        text = f"no write of shard {name_text(shard)} has ever succeeded; {still}"
+        each = replace(each, state="unclear")
     elif each.state == "suspect":
         text = f"{still}. gong cannot tell whether that request has to succeed"
     elif each.state == "unclear" and not run.timeline.faults:
@@ -68,6 +72,9 @@ def _finding(each: Unserved, run: EndedRun) -> Finding:
         why = errors if each.attempts else "the load had no further such request"
         text = f"no {kind} succeeded after healing, so its recovery was not tested: {why}"
         untested = "" if each.attempts else f"{kind} after healing"
+    workload = run.test.own_workload
+    if each.state == "unclear" and workload and workload.model is None and not each.node:
+        text += ". If a working system may respond so, give the workload a model that predicts it"
     level = _LEVELS[each.state]
     outcomes = (*UNLESS_FAILED, level.outcome)
     time = _first_failure(each, run)

@@ -9,12 +9,10 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Final
 
-from gong.harness.cluster.interface import DEFECTS
+from gong.harness.cluster.interface import MISREADINGS
 from gong.harness.formatting.plurals import count_of
 from gong.history import MISMATCH, Info, Ok, Response
 
-_OF_PARSING: Final = (LookupError, ValueError, *DEFECTS)
-"""What Python raises when a client misreads a response."""
 _ATTEMPTS_MIN: Final = 10
 """With fewer attempts, the load goes on."""
 _ATTEMPTS_AT_END_MIN: Final = 3
@@ -34,7 +32,7 @@ class _Failing:
     precedes_faults: bool
     attempts: int = 0
     is_misread: bool = True
-    """Whether the client has raised one of `_OF_PARSING` each time."""
+    """Whether the client has raised one of `MISREADINGS` each time."""
     is_refused: bool = False
     """Whether any error was definite. The adapter expects those, so they may be the right response."""
     error: str = ""
@@ -68,7 +66,7 @@ class FirstSuccesses:
         failing = self._failing.setdefault(f, _Failing(since=now, precedes_faults=not has_faults))
         failing.attempts += 1
         failing.is_refused |= not isinstance(response, Info)
-        is_misread = isinstance(response, Info) and isinstance(error, _OF_PARSING)
+        is_misread = isinstance(response, Info) and isinstance(error, MISREADINGS)
         # A fault makes every operation fail in other ways too.
         if not (has_faults and failing.precedes_faults):
             failing.is_misread &= is_misread

@@ -5,7 +5,8 @@ requests. It sends them after the final reads, so that they cannot repair lost d
 record them in the history.
 """
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from dataclasses import replace
 from functools import cache
 from itertools import cycle
 from typing import Final
@@ -71,6 +72,17 @@ class ReplicaRecovery(Recovery):
         self._has_other_writes |= answer == "served" and request.f != "cas"
         self._retries.follow(self._write_of(answered), response.node, has_faults=has_faults)
 
+    @property
+    def has_failures(self) -> bool:
+        """Whether some kind is failing, or some key. The other keys would hide that."""
+        return super().has_failures or self._retries.has_failing_key
+
+    def unserved(self) -> Iterator[Unserved]:
+        """Without a model, an error may be the right response, as in a shop that has sold out."""
+        for each in super().unserved():
+            is_doubtful = each.state == "broken" and not self._has_model
+            yield replace(each, state="unclear") if is_doubtful else each
+
     def kind_of(self, request: Request) -> str:
         """Keep transactions that write apart from those that a read-only store would serve."""
         if request.f != TXN:
@@ -115,7 +127,9 @@ class ReplicaRecovery(Recovery):
         request, response = answered.request, answered.response
         answer = self._answer_of(request, response)
         is_due = request.f in _UNCONDITIONAL if self._is_built_in else self._has_model
-        if answer == "error" and isinstance(response, Fail) and not is_due:
+        # A cas that finds another value has a response of its own, so its errors are no refusals.
+        is_cas = self._is_built_in and request.f == "cas"
+        if answer == "error" and isinstance(response, Fail) and not (is_due or is_cas):
             answer = "refused"  # this key may be absent, or may have this element already
         error = "" if isinstance(response, Ok) else str(response.error)
         return Write(self.kind_of(request), request, answer, is_due, error=error)

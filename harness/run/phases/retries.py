@@ -4,7 +4,7 @@ A write to one key proves nothing about another, which may belong to a shard tha
 Reads need no retries, because the final reads ask each node for each key.
 """
 
-from collections.abc import Awaitable, Callable, Iterator, Sequence
+from collections.abc import Awaitable, Callable, Collection, Iterator, Sequence
 from dataclasses import dataclass, replace
 from itertools import islice
 from typing import Final, TypeAlias
@@ -66,12 +66,20 @@ class Retries:
         if not has_faults:
             self._served_before_faults[node] = self._nodes[node].has_worked
 
+    @property
+    def has_failing_key(self) -> bool:
+        """Whether the last writes of some key have failed, although a working system serves them."""
+        writes = self._keys.values()
+        return any(w.is_due and w.answer == "error" and w.attempts > 1 for w in writes)
+
     def suspects(self, nodes: Sequence[str]) -> Iterator[tuple[Write, str]]:
         """Yield the writes to repeat, each with its node or with "" if any node may serve it."""
         open_ = [write for name, write in self._keys.items() if name not in self._probed.served]
         open_.reverse()
         failed = (each for each in open_ if each.attempts and each.has_worked)
-        new = (each for each in open_ if not each.has_worked)
+        # Some clients raise an error for a cas on an absent key.
+        present = {key for (_, key), write in self._keys.items() if write.has_worked}
+        new = (each for each in open_ if not each.has_worked and _may_work(each, present))
         served = (each for each in open_ if not each.attempts and each.request.f in OVERWRITES)
         for writes, limit in ((failed, _FAILED_MAX), (new, _NEW_MAX), (served, _SERVED_MAX)):
             yield from ((each, "") for each in islice(writes, limit))
@@ -121,6 +129,10 @@ class Retries:
         if node and latest.answer == "served":
             self._probed.served.add(Probed.of_node(node))
         return None
+
+
+def _may_work(write: Write, present: Collection[str]) -> bool:
+    return write.request.f != "cas" or Probed.of_key(write.kind, write.request.key)[1] in present
 
 
 def _following(earlier: Write | None, write: Write, *, has_faults: bool) -> Write:

@@ -165,3 +165,19 @@ def test_an_exception_before_the_run_is_wrong_input():
 
     with pytest.raises(InputError, match=rf"missing\(\) raised OSError: x .*{PLACE[:-1]}"):
         prepare({}, test=gong.Test(Broken))
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("error", "outcome"), [(KeyError, "undecided"), (ConnectionRefusedError, "failed")]
+)
+async def test_a_hook_that_misreads_after_a_restart_does_not_fail_the_servers(
+    tmp_path, autojump_clock, error, outcome
+):
+    async def after_start(self, node):
+        if self.was_killed:
+            fail(error("x"))
+
+    result = await result_of({"after_start": after_start}, tmp_path, nemesis=("kill",))
+    assert result.outcome == outcome, result.reason
+    assert any(PLACE in each.text for each in result.findings)

@@ -50,6 +50,9 @@ def test_a_correct_declaration_is_accepted(value):
         ("lost write after kill:db", "no role or node 'db'"),
         ("lost write after power cut", "expected ANOMALY"),
         ("lost write afer kill", "expected ANOMALY"),
+        ("stale read|lost write", "expected ANOMALY"),
+        ("stale read or lost write after kill", "expected ANOMALY"),
+        ("lost write after", "expected ANOMALY"),
         ("stuck:n1", "expected ANOMALY"),
     ],
 )

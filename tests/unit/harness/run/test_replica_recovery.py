@@ -39,7 +39,7 @@ def node(refused=(), kind=Fail, error="read-only", seconds=0.001):
 
 async def unserved(requests, *nodes, model="kv"):
     turns = cycle(requests)
-    workload = gong.Workload(lambda _: next(turns), model=model)
+    workload = gong.Workload(lambda _: next(turns), model=model, invariants=[lambda _: ()])
     recovery = ReplicaRecovery(
         workload, nodes=len(nodes), is_pure=False, has_faults=lambda: True, predictions=lambda: None
     )
@@ -81,6 +81,11 @@ async def test_a_mismatch_suffices_only_next_to_another_write(autojump_clock, ot
 async def test_a_users_operation_may_be_refused_or_wait(autojump_clock, kind, error, state):
     take = Request("withdraw", value=1)
     assert await unserved([take], node([take], kind, error), model=Own) == [("withdraw", state)]
+
+
+async def test_without_a_model_an_error_may_be_the_right_response(autojump_clock):
+    buy = Request("buy", "seat")
+    assert await unserved([buy], node([buy], Info, "SoldOut"), model=None) == [("buy", "unclear")]
 
 
 async def test_a_lock_may_stay_with_a_holder_that_has_crashed(autojump_clock):

@@ -19,7 +19,7 @@ from gong.harness.run.verdicts import judge
 from gong.harness.timeline.shards import shards_of
 from gong.history import load
 from tests.support.harness.prepared import prepared
-from tests.support.harness.sharded_cluster import Sharded, Truth, WithShardOf
+from tests.support.harness.sharded_cluster import Client, NoLeader, Sharded, Truth, WithShardOf
 
 pytestmark = pytest.mark.slow
 PAIRS = ((1, 3), (2, 4))
@@ -155,3 +155,64 @@ def test_a_broken_shard_of_is_a_warning(run, shard_of, problem):
     result = run(broken(Truth(replicas=PAIRS, names_shards=True)), time_limit_s=9, rate=4)
     assert result.outcome == "passed"
     assert any(f"shard_of() {problem}" in warning for warning in result.warnings)
+
+
+def test_leads_may_return_an_iterator(run):
+    class Lazy(Sharded):
+        async def leads(self, node):
+            return iter(await super().leads(node))
+
+    result = run(Lazy(Truth(replicas=PAIRS, names_shards=True)), time_limit_s=9, rate=4)
+    assert (result.outcome, [*result.shards]) == ("passed", ["0", "1"])
+
+
+def test_other_names_in_shard_of_get_a_warning(run):
+    other = type("Other", (Sharded,), {"shard_of": lambda self, key: f"s{self.place(key)}"})
+    result = run(other(Truth(replicas=PAIRS, names_shards=True)), time_limit_s=9, rate=4)
+    assert any("use the same names" in warning for warning in result.warnings)
+
+
+@pytest.mark.parametrize("seed", range(6))
+def test_a_recovery_is_no_shorter_than_the_election_although_requests_are_rare(run, seed):
+    system = WithShardOf(Truth(replicas=PAIRS, names_shards=True, election_s=1.5))
+    result = run(system, time_limit_s=28, rate=1.5 + seed / 2)
+    recoveries = [each for shard in result.shards.values() for each in shard.recoveries]
+    times = [s for each in recoveries for s in each.recovery_s.values() if s is not None]
+    assert min(times) >= 1.5
+
+
+@pytest.mark.parametrize("faults", [(), ("kill-leader",)])
+@pytest.mark.parametrize("base", [Sharded, WithShardOf])
+def test_a_shard_that_never_serves_a_write_is_reported(run, base, faults):
+    class ReadOnly(Client):
+        async def put(self, key, value):
+            if self.system.place(key) == 1:
+                raise NoLeader
+            await super().put(key, value)
+
+    class Broken(base):
+        async def client(self, node):
+            return ReadOnly(self)
+
+    result = run(Broken(Truth(replicas=PAIRS, names_shards=True)), nemesis=faults)
+    assert result.outcome == ("undecided" if base is WithShardOf else "passed"), result.reason
+    assert any('put on key "k1" still failed' in each.text for each in result.findings)
+
+
+@pytest.mark.parametrize("has_worked", [True, False])
+def test_a_cas_that_stops_in_one_shard_is_reported(run, has_worked):
+    class WithCas(Client):
+        async def cas(self, key, old, new):
+            await self._respond(key)
+            if self.system.place(key) == 1 and (self.system.lost or not has_worked):
+                raise NoLeader
+            if is_equal := self.system.values.get(key) == old:
+                self.system.values[key] = new
+            return is_equal
+
+    class Broken(Sharded):
+        async def client(self, node):
+            return WithCas(self)
+
+    result = run(Broken(Truth(replicas=PAIRS, names_shards=True)), time_limit_s=12)
+    assert any('cas on key "k1" still failed' in warning for warning in result.warnings)

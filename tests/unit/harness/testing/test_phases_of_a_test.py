@@ -46,3 +46,25 @@ def test_a_wrong_result_in_any_phase_fails_the_test(pytester, broken, subtests):
     done = pytester.runpytest_inprocess("-p", "no:cacheprovider")
     assert done.ret == (1 if broken else 0)
     assert len([*pytester.path.glob("gong-failures/*/report.html")]) == bool(broken)
+
+
+OUTLIVING = """
+@pytest.fixture
+def at_the_end():
+    calls = []
+    yield calls.append
+    calls.pop()()
+
+@pytest.mark.parametrize("broken", [{broken!r}])
+def test(at_the_end, use):
+    at_the_end(lambda: use("last"))
+"""
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("broken", [None, "last"])
+def test_a_fixture_may_outlive_the_recording(pytester, broken):
+    fixtures = SUITE.partition("@pytest.mark.parametrize")[0]
+    pytester.makepyfile(fixtures + OUTLIVING.format(broken=broken))
+    done = pytester.runpytest_inprocess("-p", "no:cacheprovider")
+    done.assert_outcomes(passed=1, errors=int(bool(broken)))

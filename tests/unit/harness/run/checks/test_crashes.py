@@ -6,6 +6,7 @@ from itertools import count, product
 import pytest
 
 from gong.harness.cluster.lifetimes import Lifetimes, Suspect
+from gong.harness.cluster.log_excerpt import Exit
 from gong.harness.run.stacks.checks import _crash_of
 from gong.harness.run.stored.directory import RunDirectory
 from gong.harness.timeline.faults import faults_of
@@ -19,11 +20,11 @@ BEGINS, REPAIRED = 2 * S, 2.5 * S
 CASES = list(product([1.9, 2.2, 2.7, 3.1, 10], ["n1", "n2"], [0, 1]))
 
 
-def run_with_disk_fault(out, hits):
+def run_with_disk_fault(out, hits, fault="full"):
     run, ticks = RunDirectory.create(replace(OPTIONS, out=out)), count(0, S)
     with Recorder(run.history, ticks.__next__, header={"model": "kv"}) as recorder:
         recorder.ok(recorder.invoke(0, "put", 1, key="k"), 1)
-        start = {"node": "n1", "starts": 1, "declares": {"excuses_crashes": True}}
+        start = {"node": "n1", "starts": 1, "fault": fault, "declares": {"excuses_crashes": True}}
         recorder.annotate("nemesis", "disk-full", start)
         end = {"ends": 1, "affected_operations": hits, "exits_allowed_until": int(REPAIRED)}
         recorder.annotate("nemesis", "heal-disk-full", end)
@@ -47,3 +48,19 @@ def test_a_crash_is_excused_only_while_its_disk_fails(tmp_path, at_s, node, hits
         name=node, role=node, lifetimes=lifetimes, is_silent=False, last_words="", serves=True
     )
     assert (_crash_of(restarted, faults_of(load(run.history))) is None) == is_excused
+
+
+@pytest.mark.parametrize(
+    ("fault", "hits", "status", "outcome"),
+    [
+        ("write-error", 1, 3, "passed"),
+        ("write-error", 0, 3, "failed"),
+        ("write-error", 0, -9, "passed"),
+        ("full", 0, 3, "undecided"),
+    ],
+)
+def test_only_a_fault_with_an_effect_excuses_an_exit(tmp_path, fault, hits, status, outcome):
+    run, seen = run_with_disk_fault(tmp_path, hits, fault), observed(asked=())
+    seen.last_words.allowed_exits.append(Exit(status, "goodbye", "n1", int(REPAIRED) + 1))
+    result, _ = result_of_run(replace(OPTIONS, nemesis=()), run, seen, requires_stress=False)
+    assert result["outcome"] == outcome
