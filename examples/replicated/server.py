@@ -35,6 +35,7 @@ async def use_second_release(kind, replica, address):
                     await caller.object.note_upgrade(replica.me)
                     break
                 await asyncio.sleep(1)
+    print("the second release is in use", flush=True)
 
 
 @asynccontextmanager

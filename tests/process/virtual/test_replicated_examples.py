@@ -46,6 +46,18 @@ async def test_the_seats_survive_the_kills_of_leaders(examples):
     assert sum("saved a snapshot" in log.read_text() for log in logs) == 3
 
 
+async def test_the_seats_survive_joins_and_a_rolling_upgrade(examples):
+    faults = "--faults=upgrade,membership,kill-leader --fault-interval=3"
+    result = await result_of(examples, f"run seats.py --rate=20 --time-limit=25 {faults}")
+    assert (result["outcome"], result["verdict"]) == ("passed", "linearizable"), result["reason"]
+    assert min(result["faults"]["upgrade"], result["faults"]["membership"]) >= 2
+    logs = "".join(log.read_text() for log in (examples / result["run"]).rglob("n?.log"))
+    assert "the second release is in use" in logs
+    assert "Traceback" not in logs
+    calls = load(examples / result["run"] / "history.jsonl").operations
+    assert {call.node is None for call in calls} == {False, True}  # from outside, and not
+
+
 async def test_followers_that_read_without_asking_the_leader_are_found(examples):
     server = examples / "server.py"
     server.write_text(server.read_text() + STALE_FOLLOWERS)
