@@ -92,3 +92,15 @@ async def test_a_lock_may_stay_with_a_holder_that_has_crashed(autojump_clock):
     acquire = Request("acquire", "lock")
     found = await unserved([acquire], node([acquire], Info, NO_ANSWER), model="mutex")
     assert found == [("acquire", "untested")]
+
+
+@pytest.mark.parametrize(("errors", "is_probed"), [(1, False), (2, True)])
+def test_a_key_that_keeps_failing_is_probed_although_another_was_served(errors, is_probed):
+    workload = gong.Workload(lambda _: PUT, model="kv")
+    recovery = ReplicaRecovery(
+        workload, nodes=1, is_pure=False, has_faults=lambda: False, predictions=lambda: None
+    )
+    for _ in range(errors):
+        recovery.follow(Answered(PUT, Fail(process=0, f="put", error="read-only")))
+    recovery.follow(Answered(Request("put", "other", 1), Ok(process=0, f="put")))
+    assert recovery.has_failures == is_probed
