@@ -5,7 +5,7 @@ from typing import Final, Literal, NamedTuple
 
 from gong.harness.formatting.text import visible
 from gong.harness.stats.sources import Skipped
-from gong.harness.stats.summary import AfterEnd, Limits, Measured
+from gong.harness.stats.summary import AfterEnd, FaultSummary, Limits, Measured
 from gong.harness.stats.tables import seconds_text
 from gong.harness.timeline.availability import Availability, Overlong
 from gong.harness.timeline.recoveries import Aftermath
@@ -89,6 +89,7 @@ def _recoveries(history: Measured, limit_s: float) -> Iterator[tuple[_Outcome, s
     is_measured = False
     for number, fault in enumerate(history.summary.faults):
         since = f"after the end of the {fault.fault} that began at {fault.start_s:.1f} s"
+        other = _possible_fault(history, fault, limit_s)
         aftermaths: dict[str, AfterEnd | Aftermath | None] = {**fault.after_end}
         for shard, kinds in history.by_shard.items():
             for kind, each in kinds.items():
@@ -102,7 +103,9 @@ def _recoveries(history: Measured, limit_s: float) -> Iterator[tuple[_Outcome, s
                 f"{requests} were unavailable for {'' if after.has_ended else 'at least '}"
                 f"{seconds_text(after.seconds)} s {since}"
             )
-            if after.seconds > limit_s:
+            if after.seconds > limit_s and other:
+                yield "undecided", f"{text}, but {other} may have been another fault"
+            elif after.seconds > limit_s:
                 yield "failed", f"{text}; --max-recovery allows {limit_s:g} s"
             elif not after.has_ended:
                 yield "undecided", f"{text}, and then the history ended or another fault began"
@@ -111,6 +114,17 @@ def _recoveries(history: Measured, limit_s: float) -> Iterator[tuple[_Outcome, s
             yield "undecided", f"no write succeeded for {seconds} s {since}, and {_IF_REFUSED}"
     if not is_measured:
         yield "undecided", "no request followed the end of a fault, so it shows no recovery"
+
+
+def _possible_fault(history: Measured, fault: FaultSummary, limit_s: float) -> str | None:
+    """Return an action with an unknown effect that began before a recovery was due."""
+    if fault.seconds is None:
+        return None
+    end_s = fault.start_s + fault.seconds
+    for at_s, name in history.possible_faults:
+        if end_s <= at_s <= end_s + limit_s:
+            return f"the {name} at {at_s:.1f} s"
+    return None
 
 
 def _late_recovery(requests: Availability | None, fault: int, limit_s: float) -> Aftermath | None:

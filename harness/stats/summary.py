@@ -217,6 +217,8 @@ class Measured:
     """A sentence for each set of requests that has stopped working."""
     by_shard: Mapping[str, Mapping[str, Availability]]
     refused_writes: Availability | None
+    possible_faults: list[tuple[float, str]]
+    """The second and the name of each action that threw or did not complete, and may be a fault."""
 
 
 def measure(
@@ -251,6 +253,11 @@ def measure(
         suspects=suspects,
         by_shard=service.by_shard,
         refused_writes=service.refused_writes,
+        possible_faults=[
+            ((mark.time - figures.load.start) / NS_PER_S, mark.f)
+            for mark in figures.timeline.unpaired
+            if mark.may_be_fault and mark.miss
+        ],
     )
 
 

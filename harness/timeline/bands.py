@@ -14,8 +14,8 @@ The faults of one role never close those of another, and the role becomes part o
 """
 
 import re
-from collections import defaultdict
-from collections.abc import Iterable, Iterator, Mapping
+from collections import Counter, defaultdict
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from math import inf
 from typing import Any, Final
@@ -114,6 +114,11 @@ class Mark:
     """Why the action did not happen, if it did not."""
 
     @property
+    def may_be_fault(self) -> bool:
+        """Whether it may have harmed the system, although the history does not show that."""
+        return not self.is_healing and self.miss in (None, Miss.THREW, Miss.UNFINISHED)
+
+    @property
     def remark(self) -> str:
         """The detail, after the reason why the action did not happen."""
         return ": ".join(filter(None, (self.miss, self.detail)))
@@ -186,7 +191,7 @@ class _Open:
 class _Reader:
     """Reads the annotations of one history, in their order."""
 
-    def __init__(self, pairs: Pairs, actions: Iterable[tuple[Event, Event | None]]) -> None:
+    def __init__(self, pairs: Pairs, actions: Sequence[tuple[Event, Event | None]]) -> None:
         self._pairs = pairs
         self._vocabularies = defaultdict[str, Vocabulary](Vocabulary)
         actions_by_word = defaultdict[str, set[str]](set)
@@ -197,6 +202,10 @@ class _Reader:
                 actions_by_word[result].add(f)
         self._nodes = {word for word, names in actions_by_word.items() if len(names) > 1}
         """The words that several actions return, as a kill and a restart return their node."""
+        counts = Counter(event.process for event, _ in actions)
+        completing = {event.process for event, completion in actions if completion is not None}
+        self._only_invoking = {process for process in counts if counts[process] > 1} - completing
+        """The processes that never record a completion, so that a missing one means nothing."""
         self._faults = Faults()
         self._open_by_role = defaultdict[str, list[_Open]](list)
         self._roles: list[tuple[Band, str]] = []
@@ -253,6 +262,8 @@ class _Reader:
         # Without a completion, the value is an argument, which says nothing about the outcome.
         last = completion or structs.replace(event, value=UNSET)
         miss = miss_of(last)
+        if isinstance(last, Invocation) and event.process not in self._only_invoking:
+            miss = Miss.UNFINISHED
         if miss is None and last.value in ({}, []) and meanings and needs_nodes(meanings[-1]):
             miss = Miss.NO_NODE
         if miss is None:

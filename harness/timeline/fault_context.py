@@ -13,7 +13,6 @@ from gong.checker.follow_up.damage import with_damage, with_line
 from gong.checker.follow_up.lost_writes import Recovery
 from gong.harness.formatting.plurals import count_of, duration
 from gong.harness.timeline.faults import Fault, faults_of
-from gong.harness.timeline.results import Miss
 from gong.harness.timeline.timeline import Timeline
 from gong.harness.timeline.warnings import listed
 from gong.history import History, Operation, Outcome
@@ -67,7 +66,7 @@ def with_faults(
     )
     evidence = without_faults(found.explanation) if blamed else found.explanation
     marks = Timeline(history).unpaired
-    unclear = (m.f for m in marks if not m.is_healing and m.miss in (None, Miss.THREW))
+    unclear = (m.f for m in marks if m.may_be_fault)
     if names := [*dict.fromkeys(unclear)]:
         lines.append(f"{_UNKNOWN_EVENTS} {listed(names)}.")
     explained = replace(found, explanation="\n".join((evidence, *lines)))

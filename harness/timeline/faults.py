@@ -222,7 +222,9 @@ def _with_invocations(annotations: Sequence[Event]) -> Sequence[Event]:
     for own in places.values():
         pairs = list(zip(own[::2], own[1::2], strict=False))  # a test may end during an action
         if all(found[first].f == found[second].f for first, second in pairs):
-            for first, _ in pairs:
+            # A lone event with a value may be a result that another tool has recorded.
+            has_invocations = bool(pairs) or found[own[0]].value is None
+            for first in own[::2] if has_invocations else ():
                 fields = asdict(found[first])
                 found[first] = Invocation(
                     **{name: fields[name] for name in Event.__struct_fields__}

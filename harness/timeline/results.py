@@ -15,6 +15,8 @@ class Miss(StrEnum):
 
     THREW = "threw"
     """It may have had a part of its effect, but the history does not show that."""
+    UNFINISHED = "did not complete"
+    """The history ends during the action, so its effect is unknown too."""
     SKIPPED = "was skipped"
     NO_LINK = "cut no link"
     NO_NODE = "hit no node"
