@@ -31,6 +31,15 @@ def early_value(history: History, model: Model, culprit: int) -> EarlyValue | No
     return search(_in_order(_on_key(interpreted(history, model), culprit)), model)
 
 
+def is_about_beginning(history: History, model: Model, culprit: int) -> bool:
+    """Return whether the key of an operation may only have begun with another value than the model."""
+    early = early_value(history, model, culprit)
+    if early is None or not traits_of(model).is_register:
+        return early is not None
+    first = (token(each.value) for each in first_values(history, model, culprit))
+    return token(early.value) in first
+
+
 def first_values(history: History, model: Model, culprit: int) -> list[EarlyValue]:
     """Return the values of a register that operations needed before its first update had completed.
 

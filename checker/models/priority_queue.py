@@ -64,11 +64,12 @@ class PriorityQueue(Collection):
         if action.output is UNKNOWN:
             if action.f == "peek" or not content:
                 return [content]
-            return [_without(content, item) for item in content if rank(item) == rank(content[-1])]
+            first = rank(content[self.next_at])
+            return [_without(content, item) for item in content if rank(item) == first]
         found = token(action.output)
         if not content:
             return [content] if found is None else []
-        if found not in content or rank(found) != rank(content[-1]):
+        if found not in content or rank(found) != rank(content[self.next_at]):
             return []
         return [content if action.f == "peek" else _without(content, found)]
 

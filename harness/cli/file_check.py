@@ -125,6 +125,10 @@ def check_files(
             verdict = _with_extent(
                 verdict, history, specified, engine=engine, budget=budget, started=started
             )
+            if specified.inference:
+                from gong.harness.cli.inferred import assumed_promise  # noqa: PLC0415 - as below
+
+                reviewed["notes"] += assumed_promise(verdict, specified)
         verdict = _with_faults(verdict, history, model, name)
         evidence_s = monotonic() - started - check_s
         warnings = [*specified.warnings, *_warnings(history, model, verdict, [*verdicts])]
@@ -168,8 +172,9 @@ def _reviewed(
     if found.corrected is not None:
         model = specified.model.with_initial(fields["probable_initial"])
         verdict, specified = found.corrected, specified._replace(model=model, initial=found.initial)
-    if found.doubt is None:
+    if found.doubt is None or found.corrected is not None:
         notes += filter(None, [found.remark])
+    if found.doubt is None:
         return verdict, specified, fields
     fields |= {"is_violation_doubted": True, "suspected": as_json(verdict)["counterexample"]}
     findings = verdict.findings if isinstance(verdict, Invalid) else None

@@ -1,7 +1,7 @@
 """`gong check` without `--model`: choose the model, and question its verdict before it is reported."""
 
 import shlex
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from typing import Any, Final, NamedTuple
 
 import msgspec
@@ -11,20 +11,22 @@ from gong.checker import (
     CheckerError,
     Invalid,
     Linearizable,
+    Model,
     NotLinearizable,
     Undecided,
     UnsupportedError,
+    Verdict,
     check,
     find_model,
 )
 from gong.checker.budget import WORK_PER_S, Meter
-from gong.checker.inference.initial import EarlyValue, early_value, first_values
+from gong.checker.inference.initial import EarlyValue, early_value, first_values, is_about_beginning
 from gong.checker.input.beginning import place_of
 from gong.checker.input.interpretation import interpreted
 from gong.checker.models.built_in import traits_of
 from gong.checker.values import token
 from gong.harness.cli import InputError
-from gong.harness.cli.models import Inference, Specification
+from gong.harness.cli.models import Inference, Specification, initial_value
 from gong.harness.formatting.text import name_text
 from gong.history import History, Outcome
 from gong.history.formats.jepsen_store import recorded_test
@@ -57,11 +59,12 @@ def infer(history: History, source: str) -> Inference:
             f"operations ({names}) and their values; pass --model FILE.py:NAME, or a name from "
             "`gong list models`"
         )
+    files = source.split(" + ")
+    command = ("gong", "check", *files, *(["--together"] if files[1:] else []))
     if fit.models[1:]:
-        files = source.split(" + ")
-        command = ["gong", "check", *files, *(["--together"] if files[1:] else []), "--model"]
+        asking = [*command, "--model"]
         choices = (
-            f"for {find_model(name).guarantee(None)}, run `{shlex.join([*command, name])}`"
+            f"for {find_model(name).guarantee(None)}, run `{shlex.join([*asking, name])}`"
             for name in fit.models
         )
         raise SeveralModelsFit(
@@ -74,7 +77,8 @@ def infer(history: History, source: str) -> Inference:
         basis = f"the run's workload is {fit.workload}"
     elif fit.is_from_results:
         basis = "it stands for the checker in results.edn"
-    return Inference(name, basis, _level(name, test.levels), fit.workload is not None, test)
+    level = _level(name, test.levels)
+    return Inference(name, basis, level, fit.workload is not None, test, command)
 
 
 def _level(model_name: str, levels: tuple[str, ...]) -> str | None:
@@ -94,11 +98,11 @@ class Review(NamedTuple):
     remark: str | None = None
     """A sentence about a probable initial value."""
     initial: str | None = None
-    """The argument of `--initial` with which the history is valid."""
+    """The argument of `--initial` that gives the `corrected` verdict, or else a valid one."""
     doubt: str | None = None
     """Why the verdict must be undecided."""
-    corrected: Linearizable | None = None
-    """The verdict with `initial`, if the run shows that its test did not begin as the model does."""
+    corrected: Linearizable | NotLinearizable | None = None
+    """The verdict with `initial`, if that replaces the one with the model's own initial value."""
 
 
 def review(
@@ -110,12 +114,13 @@ def review(
 ) -> Review:
     """Look for another initial value and, if the model was inferred, for other doubts."""
 
-    def check_from(value: object) -> object:
+    def recheck(judged: History, model: Model, **changes: Any) -> Verdict:  # noqa: ANN401 - as above
         budget: Budget = meter.allowing(_RECHECK_WORK, is_excerpt=False).as_budget()
-        return check(
-            history, specified.model, initial=value, budget=budget, shrink=False,
-            consistency=specified.consistency, **options,
-        )  # fmt: skip
+        arguments = {"shrink": False, "consistency": specified.consistency, **options, **changes}
+        return check(judged, model, budget=budget, **arguments)
+
+    def check_from(value: object) -> object:
+        return recheck(history, specified.model, initial=value)
 
     inference, culprit = specified.inference, verdict.counterexample.operation
     found = Review()
@@ -137,16 +142,108 @@ def review(
         return found
     from gong.checker.inference import doubts  # noqa: PLC0415 - it imports the transactions
 
-    doubt = found.doubt
+    doubt, judged = found.doubt, interpreted(history, specified.model)
     if not inference.is_recorded and specified.initial is None:
-        judged = interpreted(history, specified.model)
         doubt = doubt or doubts.doubt_about_workload(judged, specified.model, inference.test)
+    if early and doubt is None and specified.initial is None and not specified.others:
+        found = _from_beginning(early, judged, culprit, specified, recheck) or found
+    if found.corrected is not None:
+        model = specified.model.with_initial(initial_value(str(found.initial)))
+        specified = specified._replace(model=model, initial=found.initial)
+    if not inference.is_recorded and found.doubt is None:
+        reasons = doubt, _doubt_about_reading(judged, specified, recheck)
+        doubt = ". Besides, ".join(filter(None, reasons)) or None
     if specified.is_guarantee_default:
         doubt = doubt or doubts.doubt_about_level(verdict, inference.test)
     if not inference.is_recorded and inference.level is None:
         names = specified.model_name, specified.consistency
         doubt = doubt or doubts.doubt_about_model(*names, inference.test)
     return found._replace(doubt=doubt)
+
+
+def _from_beginning(
+    early: EarlyValue,
+    history: History,
+    culprit: int,
+    specified: Specification,
+    recheck: Callable[..., Verdict],
+) -> Review | None:
+    """Return the violation that remains with a probable initial value, which is the real one."""
+    if not is_about_beginning(history, specified.model, culprit):
+        return None
+    try:
+        text = msgspec.json.encode(early.value).decode()
+        model = specified.model.with_initial(msgspec.json.decode(text))
+        other = recheck(history, specified.model, initial=msgspec.json.decode(text), shrink=True)
+    except (TypeError, ValueError, CheckerError):  # the model cannot begin with this value
+        return None
+    if not isinstance(other, NotLinearizable):
+        return None
+    if is_about_beginning(history, model, other.counterexample.operation):
+        return None  # the operations disagree about the beginning, so neither value is probable
+    remark = (
+        f"gong took the initial value {name_text(text)} (--initial {shlex.quote(text)}), because "
+        f"the {early.operation.f} ({place_of(early.operation)}) found it before any write can have "
+        f"produced it. The history is not {specified.consistency} without that value either."
+    )
+    return Review(remark, text, corrected=other)
+
+
+def _doubt_about_reading(
+    history: History, specified: Specification, recheck: Callable[..., Verdict]
+) -> str | None:
+    """Return the commands for the other readings that fit the whole history, or None."""
+    from gong.checker.inference import readings  # noqa: PLC0415 - it imports more models
+
+    assert specified.inference is not None
+    model, test = specified.model, specified.inference.test
+    others = [*readings.other_readings(history, model, test)] if specified.initial is None else []
+    if specified.is_guarantee_default:
+        others += readings.weaker_readings(history, model, test)
+    choices: dict[str, str] = {}
+    for noun, judged, other, flags in others:
+        if (name := flags.get("--model", "")) in choices:  # the fewest permits are enough
+            continue
+        consistency = flags.get("--consistency", specified.consistency)
+        try:
+            found = recheck(judged, other, consistency=consistency)
+        except CheckerError:  # a heap cannot hold these items, for example
+            continue
+        if isinstance(found, Linearizable | Undecided):
+            which = "fits" if isinstance(found, Linearizable) else "gong could not quickly rule out"
+            choices[name] = f"for {noun}, which {which}, run `{_command(specified, flags)}`"
+    if not choices:
+        return None
+    return (
+        f"the history is not {specified.consistency} under the model {model.name}, but it does not "
+        f"say what its system promises: {'; '.join(choices.values())}; for the model {model.name}, "
+        f"run `{_command(specified, {})}`"
+    )
+
+
+def _command(specified: Specification, flags: Mapping[str, str]) -> str:
+    """Return the command that names the inferred model, with these options replaced or added."""
+    assert specified.inference is not None
+    consistency = None if specified.is_guarantee_default else specified.consistency
+    own = {"--model": specified.model_name, "--initial": specified.initial}
+    given = {**own, "--consistency": consistency, **flags}
+    words = (word for flag, value in given.items() if value is not None for word in (flag, value))
+    return shlex.join((*specified.inference.command, *words))
+
+
+def assumed_promise(verdict: NotLinearizable, specified: Specification) -> list[str]:
+    """Return a note if the violation rests on a guarantee that nobody has named."""
+    inference = specified.inference
+    if inference is None or inference.is_recorded or inference.test.checkers:
+        return []
+    if not (specified.is_guarantee_default and verdict.also.get("sequential")):
+        return []
+    command = _command(specified, {"--consistency": "sequential"})
+    note = (
+        "gong assumed that the system promises linearizability. If it promises only sequential "
+        f"consistency, run `{command}`."
+    )
+    return [note]
 
 
 def doubt_about_pass(specified: Specification) -> str | None:

@@ -36,6 +36,8 @@ class Inference(NamedTuple):
     is_recorded: bool
     """Whether the run records a workload that has this model."""
     test: "RecordedTest"
+    command: tuple[str, ...]
+    """The command that checks the history, without options."""
 
     def __str__(self) -> str:
         level = f" The run records the level {self.level}." if self.level else ""

@@ -41,7 +41,8 @@ def _headline(report: FileReport) -> str:
     parts = [report.words.partition("\n")[0]]
     if result.get("is_model_inferred") and result["operations"]:
         parts.append(f"inferred model {result['model']}")
-    if result["valid"] and "probable_initial" in result:
+    is_decided = result.get("is_model_inferred") and result["valid"] is not None
+    if is_decided and "probable_initial" in result:
         parts.append(f"inferred initial value {value_text(result['probable_initial'])}")
     if reason := result.get("reason") or (result.get("counterexample") or {}).get("anomaly"):
         parts.append(reason.partition("\n")[0])

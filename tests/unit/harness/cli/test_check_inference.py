@@ -199,6 +199,23 @@ def test_a_concurrent_write_does_not_hide_the_initial_value(gong):
 
 def test_an_initial_value_does_not_excuse_another_violation(gong):
     code, result = checked(gong, saved([*FROM_ZERO, *STALE]))
+    assert (code, result["counterexample"]["anomaly"]) == (1, "stale read")
+    assert result["probable_initial"] == 0
+    assert gong("check", RUN, "--certificate", "proof.json").code == 1
+    assert "(--initial 0)" in gong("check", RUN).out
+    assert json.loads(Path("proof.json").read_text())["initial"] == 0
+    assert gong("verify", RUN, "proof.json").code == 0
+
+
+@pytest.mark.parametrize(
+    "steps",
+    [
+        [("write", 1), ("read", "nil", 7), *STALE],
+        [("read", "nil", 7), ("read", "nil", 8), ("write", 1)],
+    ],
+)
+def test_a_value_that_nobody_wrote_is_not_always_taken_for_the_initial_one(gong, steps):
+    code, result = checked(gong, saved(steps))
     assert (code, "probable_initial" in result) == (1, False)
 
 
@@ -282,7 +299,7 @@ REMOVED = ("add", 1), ("remove", 1), ("read", "nil", "[1]")
         ([("read", "nil", 1), ("read", "nil", 2)], 2),
         ([("read", "nil", "{0 1}"), ("write", "{0 2}")], 2),
         (REMOVED, 2),
-        ([ACQUIRE, RELEASE, ACQUIRE, ACQUIRE], 1),
+        ([ACQUIRE, RELEASE, RELEASE], 1),
     ],
 )
 def test_a_test_that_may_differ_from_the_model_is_not_convicted(gong, steps, code):
@@ -292,11 +309,12 @@ def test_a_test_that_may_differ_from_the_model_is_not_convicted(gong, steps, cod
     assert gong("check", RUN, "--model", result["model"]).code == 1
 
 
-@pytest.mark.parametrize(("second", "code"), [(0, 2), (1, 1)])
-def test_a_lock_may_be_reentrant(gong, second, code):
+@pytest.mark.parametrize("second", [0, 1])
+def test_a_lock_may_be_reentrant(gong, second):
     parts = operation(0, "acquire"), operation(10, "acquire", process=second)
     Path("h.edn").write_text(text_of(*parts))
-    assert gong("check", "h.edn").code == code
+    result = gong("check", "h.edn")
+    assert (result.code, "reentrant" in result.out) == (2, second == 0)
 
 
 SET_FULL = "{:workload {:valid? %s, :stable-count 1, :never-read-count 0}, :crash {:valid? false}}"
@@ -327,3 +345,89 @@ def test_an_initial_value_that_was_not_ruled_out_prevents_a_conviction(gong, mon
     monkeypatch.setattr(inferred, "check", lambda *_, **__: Undecided("the limit was reached"))
     code, result = checked(gong, "h.edn")
     assert (code, "could not quickly check" in result["reason"]) == (2, True)
+
+
+def advised(gong, text):
+    """Run each command in a text, and return the exit statuses."""
+    return [gong(*shlex.split(each)[1:]).code for each in re.findall("`(gong .*?)`", text)]
+
+
+def collection(insert, take, order):
+    return [*((insert, n) for n in (2, 3, 1, 4)), *((take, "nil", n) for n in (*order, "nil"))]
+
+
+@pytest.mark.parametrize(
+    ("steps", "noun"),
+    [
+        (collection("push", "pop", (2, 3, 1, 4)), "a FIFO queue"),
+        (collection("push", "pop", (1, 2, 3, 4)), "a min-heap"),
+        (collection("push", "pop", (4, 3, 2, 1)), "a max-heap"),
+        (collection("insert", "poll", (2, 3, 1, 4)), "a FIFO queue"),
+        (collection("insert", "poll", (1, 2, 3, 4)), "a min-heap"),
+        ([("insert", "[1 7]"), ("insert", "[2 5]"), ("poll", "nil", "[1 7]"), ("insert", "[0 9]"),
+          ("poll", "nil", "[0 9]")], "a min-heap"),
+        ([("push", '"a"'), ("push", '"b"'), ("pop", "nil", '"a"')], "a FIFO queue"),
+        ([ACQUIRE] * 3 + [RELEASE] * 3 + [ACQUIRE], "a semaphore with 3 permits"),
+    ],
+)  # fmt: skip
+def test_a_similar_object_is_not_convicted(gong, steps, noun):
+    code, result = checked(gong, saved(steps, "a run"))
+    assert (code, f"for {noun}, which fits" in result["reason"]) == (2, True)
+    assert advised(gong, result["reason"]) == [0, 1]
+    assert gong("check", saved(steps, results=KNOSSOS.replace("true", "false"))).code == 1
+
+
+@pytest.mark.parametrize(
+    ("steps", "similar"),
+    [
+        (collection("push", "pop", (2, 1, 3, 4)), "Queue"),
+        (collection("push", "pop", (2, 3, 1)), "Queue"),
+        (collection("insert", "poll", (1, 2, 2, 3, 4)), "MinHeap"),
+        (collection("insert", "poll", (4, 3, 1, 2)), "MaxHeap"),
+        ([ACQUIRE] * 2 + [RELEASE] * 3, "Semaphore --initial 2"),
+        ([ACQUIRE, ("acquire", "nil", "false"), ACQUIRE], "Semaphore --initial 2"),
+    ],
+)
+def test_a_history_that_fits_no_reading_is_convicted(gong, steps, similar):
+    assert gong("check", saved(steps)).code == 1
+    assert (
+        gong("check", RUN, "--model", *f"gong.checker.models.similar:{similar}".split()).code == 1
+    )
+
+
+@pytest.mark.parametrize("beginning", [(), FROM_ZERO[:1]])
+def test_a_stale_read_is_a_violation_that_names_the_assumed_promise(gong, beginning):
+    steps = *beginning, *STALE
+    result = gong("check", saved(steps))
+    assert (result.code, "assumed that the system promises" in result.out) == (1, True)
+    assert advised(gong, result.out) == [0]
+    code, found = checked(gong, saved(steps, log=" :workload :seq-kv"))
+    assert (code, advised(gong, found["reason"])) == (2, [0, 1])
+    lost = *steps, ("read", "nil", 9)
+    assert gong("check", saved(lost, log=" :workload :seq-kv")).code == 1
+
+
+@pytest.mark.parametrize("is_first", [True, False])
+def test_an_action_without_a_completion_is_no_fault(gong, is_first):
+    writes = [operation(100 * n, "write", n) for n in range(40)]
+    earlier = [] if is_first else [nemesis(1, "stop", ":network-healed")]
+    Path("history.edn").write_text(text_of(*writes, *earlier, nemesis(2, "start", "nil")[:1]))
+    result = gong("stats", "history.edn", "--max-unavailable=2")
+    assert (result.code, "did not complete" in result.out) == (2, True)
+
+
+@pytest.mark.parametrize(("second", "code"), [(3, 2), (5, 1)])
+@pytest.mark.parametrize("has_thrown", [True, False])
+def test_an_action_with_an_unknown_effect_may_delay_a_recovery(gong, has_thrown, second, code):
+    ends = ("fail" if 10 <= n < 70 else "ok" for n in range(90))
+    writes = [operation(100 * n, "write", n, end=end) for n, end in enumerate(ends)]
+    faults = nemesis(1, "kill", '{"n1" :killed}'), nemesis(2, "start", '{"n1" :started}')
+    last = nemesis(second, "kill", 'nil, :error "indeterminate"')[: 1 + has_thrown]
+    Path("history.edn").write_text(text_of(*writes, *faults, last))
+    assert gong("stats", "history.edn", "--max-recovery=2").code == code
+
+
+def test_the_timeline_of_transactions_precedes_their_anomalies(gong):
+    saved([*STALE_LIST, SEEN_LIST], log=" :consistency-models [:strict-serializable]")
+    page = Path(gong("report", RUN).out.strip()).read_text()
+    assert page.index('id="timeline') < page.index('id="anomalies"')
