@@ -4,3 +4,10 @@ Start with `interface`, which defines the events that a core consumes and the `R
 produces. Each subpackage implements one protocol; `multipaxos` is the default. The other modules
 are shared by the protocols.
 """
+
+from typing import TYPE_CHECKING
+
+from gong.on_demand import submodules_of
+
+if not TYPE_CHECKING:
+    __getattr__ = submodules_of(__name__)
