@@ -17,7 +17,7 @@ from contextlib import suppress
 from enum import Enum
 from functools import cache, cached_property, lru_cache, partial
 from gc import get_referents
-from types import CellType, CodeType, FunctionType, ModuleType, SimpleNamespace
+from types import CellType, CodeType, FunctionType, MethodWrapperType, ModuleType, SimpleNamespace
 from typing import Any, Final
 
 _ATOMS: Final = frozenset({type(None), bool, int, float, complex, str, bytes})
@@ -26,6 +26,12 @@ _FIRST_CALLS: Final = 16
 """The number of calls of each method after which the state is always compared."""
 
 _GLOBAL_ACCESSES: Final = frozenset({"LOAD_GLOBAL", "STORE_GLOBAL", "DELETE_GLOBAL"})
+
+_PARTS: Final[dict[type, Callable[[Any], list[object]]]] = {
+    itertools.count: lambda counter: [repr(counter)],
+    MethodWrapperType: lambda method: [id(method), method.__self__],  # as in `count().__next__`
+    partial: lambda call: [id(call), call.args, call.keywords],
+}
 
 _LIBRARY_FOLDERS: Final = ("site-packages", "dist-packages")
 
@@ -192,8 +198,8 @@ class OutsideState:
             return [*dict.keys(value), *dict.values(value)]
         if issubclass(kind, list | tuple | set | frozenset | deque | bytearray):
             return list(value)
-        if kind is itertools.count:
-            return [repr(value)]
+        if kind in _PARTS:
+            return _PARTS[kind](value)
         if kind.__module__ == "random" and kind.__name__ == "Random":
             return [hash(value.getstate()[1])]
         if kind is FunctionType:

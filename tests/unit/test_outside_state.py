@@ -3,6 +3,9 @@
 import copy
 import sys
 import types
+from dataclasses import dataclass, field
+from functools import partial
+from itertools import count
 
 import pytest
 
@@ -97,3 +100,17 @@ def test_a_late_change_is_noticed_too(class_with):
     assert not any(outside.after_call("work") for _ in range(100))
     kind().work()
     assert any(outside.after_call("work") for _ in range(100))
+
+
+@pytest.mark.parametrize(
+    "bind", [lambda ids: ids.__next__, lambda ids: partial(next, ids)], ids=["next", "partial"]
+)
+def test_a_counter_behind_a_default_factory_is_noticed(bind):
+    @dataclass
+    class Job:
+        id: int = field(default_factory=bind(count()))
+
+    outside = OutsideState(Job)
+    assert outside.changed() is None
+    Job()
+    assert outside.changed()
