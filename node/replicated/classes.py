@@ -38,7 +38,9 @@ from gong.node.replicated.models import (
     as_in_old_style,
     model_of,
     parametrized,
+    pydantic_values,
 )
+from gong.node.replicated.sentinels import SentinelName, Sentinels
 
 ROOT: Final = "."
 """The name of the replicated class itself. The names of standard classes begin with it too."""
@@ -98,7 +100,7 @@ _NEWER_CONVERSIONS: Final[dict[type, Conversion]] = {
     re.Pattern: (attrgetter("pattern", "flags"), lambda parts: re.compile(*parts)),
 }
 
-_NEWER: Final = (*_NEWER_CONVERSIONS, *generics.ALIASES)
+_NEWER: Final = (*_NEWER_CONVERSIONS, *generics.ALIASES, SentinelName)
 """The types that `Style.OLD` lacks."""
 
 _BASES: Final[tuple[type, ...]] = (
@@ -223,7 +225,14 @@ class Classes:
         self._by_name[ROOT] = root
         self._names = {kind: name for name, kind in self._by_name.items()}
         modules = [sys.modules.get(base.__module__) for base in root.__mro__ if _is_own(base)]
-        for kind in (*others, *_classes_in([*root.__mro__, *filter(None, modules)])):
+        spaces = [*root.__mro__, *filter(None, modules)]
+        offered = [*others, *_classes_in(spaces)]
+        self._of_pydantic = pydantic_values([root, *offered])
+        for kind in self._of_pydantic:
+            self._by_name[f".{kind.__name__}"] = kind
+            self._names[kind] = f".{kind.__name__}"
+        self.sentinels: Final = Sentinels(root, spaces)
+        for kind in offered:
             if self._by_name.setdefault(_name_of(kind), kind) is kind:
                 self._names.setdefault(kind, _name_of(kind))
         self.style = Style.EXACT
@@ -272,7 +281,7 @@ class Classes:
 
     def _find_name(self, kind: type) -> str | None:
         if self.style is Style.OLD:
-            return None if kind in _NEWER else self._names.get(kind)
+            return None if kind in _NEWER or kind in self._of_pydantic else self._names.get(kind)
         if parametrized(kind):
             # pydantic validates with these arguments, so none of them may be replaced.
             name = generics.written(kind, self._names.get, unnamed="?")
@@ -301,6 +310,8 @@ class Classes:
     def _conversion(self, kind: type) -> Conversion | None:
         if kind is type:
             return self._name, self._class
+        if kind is SentinelName:
+            return str, self.sentinels.by_name.__getitem__
         if kind is datetime and self.style is not Style.OLD:
             return _datetime_text, _datetime_from
         if kind in generics.ALIASES:
@@ -310,7 +321,7 @@ class Classes:
         if issubclass(kind, Enum):
             names = {id(member): member.name for member in kind}
             return lambda it: names.get(id(it)) or _nameless(it), kind.__members__.__getitem__
-        return _CONVERSIONS.get(kind) or _NEWER_CONVERSIONS.get(kind)
+        return _CONVERSIONS.get(kind) or _NEWER_CONVERSIONS.get(kind) or self._of_pydantic.get(kind)
 
     def _describe(self, kind: type) -> Shape | None:
         if (name := self._find_name(kind)) is None:

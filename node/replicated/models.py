@@ -1,12 +1,15 @@
 """What dataclasses, attrs and pydantic declare about a class. Neither library is imported."""
 
 import dataclasses
+import sys
 from collections import Counter, OrderedDict, deque
+from collections.abc import Iterable
 from dataclasses import MISSING
-from datetime import date, timedelta
+from datetime import date, timedelta, tzinfo
 from decimal import Decimal
 from enum import Enum
 from fractions import Fraction
+from functools import partial
 from typing import Any, Final, NamedTuple, get_origin
 
 ATOMS: Final = frozenset({type(None), bool, int, float, str, bytes})
@@ -54,6 +57,28 @@ def parametrized(kind: Any) -> tuple[type, tuple[Any, ...]] | None:  # noqa: ANN
     if not metadata or metadata["origin"] is None:
         return None
     return metadata["origin"], metadata["args"]
+
+
+def pydantic_values(kinds: Iterable[type]) -> dict[type, Any]:
+    """Return conversions for the values of pydantic's own making, if one of these classes is a model."""
+    if not any(_has(kind, FIELDS_SET) for kind in kinds):
+        return {}
+    conversions: dict[type, Any] = {}
+    for name, kind in vars(sys.modules["pydantic_core"]).items():  # early versions lack some
+        if name == "TzInfo":
+            conversions[kind] = _offset_seconds, kind
+        elif name in ("Url", "MultiHostUrl"):
+            conversions[kind] = str, partial(_url, kind)
+    return conversions
+
+
+def _offset_seconds(zone: tzinfo) -> float:
+    return (zone.utcoffset(None) or timedelta()).total_seconds()
+
+
+def _url(kind: Any, text: str) -> object:  # noqa: ANN401 - a class
+    url = kind(text)
+    return url if str(url) == text else kind(text, preserve_empty_path=True)
 
 
 def _of_dataclass(kind: Any) -> Model:  # noqa: ANN401 - any class

@@ -30,6 +30,7 @@ from gong.node.replicated.calls import EXTEND, Calls, Invocation, misfit
 from gong.node.replicated.classes import ROOT, slots_of
 from gong.node.replicated.models import model_of
 from gong.node.replicated.reading import Use
+from gong.node.replicated.sentinels import SentinelName
 
 STARTED, READY, SWITCHED = 0, 1, 2
 
@@ -179,7 +180,7 @@ class Offers:
         yield from ((name, None) for name in arguments)
         if issubclass(shape.kind, Flag):
             yield origin, _bits(parts or ())
-        elif shape.conversion is not None and not issubclass(shape.kind, Enum):
+        elif shape.conversion is not None and not issubclass(shape.kind, Enum | SentinelName):
             yield origin, None
         else:
             yield origin, set(self._own.parts[origin] if parts is None else parts)
@@ -193,6 +194,8 @@ def _offer_of(calls: Calls) -> Offer:
     parts, required = {}, {}
     for name, kind in calls.classes.items():
         parts[name], needed = _parts_of(kind, is_root=name == ROOT)
+        if kind is SentinelName:
+            parts[name] = tuple(calls.classes.sentinels.by_name)
         if needed:
             required[name] = needed
     return Offer(methods, parts, required)

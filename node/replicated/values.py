@@ -164,7 +164,7 @@ class _Writer:
 
     def __init__(self, classes: Classes, constants: Collection[int] = ()) -> None:
         self._classes = classes
-        self._constants = constants
+        self._constants, self._sentinels = constants, classes.sentinels
         self._needs_check = False
         """Whether decoding may fail, because it runs code of the application."""
         self._marks_surrogates = False
@@ -255,6 +255,11 @@ class _Writer:
             self._out.append(values)
             return
         kinds = dict.fromkeys(map(type, values), 0)
+        if self._classes.style is not Style.OLD and not self._sentinels.kinds.isdisjoint(kinds):
+            is_compared = self._classes.style is Style.COMPARED
+            replace = self._sentinels.copied if is_compared else self._sentinels.marked
+            values, self.is_compared_as_it_is = list(map(replace, values)), False
+            kinds = dict.fromkeys(map(type, values), 0)
         if len(kinds) == 1:
             self._instances(values, depth + 1)
             return
@@ -433,7 +438,7 @@ def _explain(classes: Classes, named: dict[str, Any], error: Exception) -> str:
         if type(value) not in ATOMS and id(value) not in seen:
             seen[id(value)] = value
             queue.extend((f"{path}{step}"[:200], part) for step, part in _steps(classes, value))
-    return f"a part of {' or '.join(named)} cannot be encoded, because it is {error}"
+    return f"{' or '.join(named)} cannot be encoded, because a part of it is {error}"
 
 
 def _steps(classes: Classes, value: Any) -> Iterator[tuple[str, object]]:  # noqa: ANN401 - any value

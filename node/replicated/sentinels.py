@@ -1,0 +1,57 @@
+"""Store a constant such as `UNSET = Unset()` by its name, like a member of an enum.
+
+Such an object means nothing but its identity. A copy of it would fail `value is UNSET` on all members
+alike, so no comparison could notice that.
+"""
+
+from collections.abc import Iterable
+from copy import copy
+from types import ModuleType
+from typing import Final
+
+from gong.outside_state import OutsideState
+
+
+class SentinelName(str):
+    """Stands for a sentinel while it is encoded."""
+
+    __slots__ = ()
+
+
+class Sentinels:
+    """The sentinels that the methods of a class can reach. A change of one raises the alarm."""
+
+    def __init__(self, root: type, spaces: Iterable[type | ModuleType]) -> None:
+        reached = {id(value): value for value in OutsideState(root).objects}
+        self.by_name: Final[dict[str, object]] = {}
+        self._names: dict[int, SentinelName] = {}
+        for space in spaces:
+            for name, value in list(vars(space).items()):
+                is_sentinel = id(value) in reached and _is_only_a_label(value)
+                if is_sentinel and self.by_name.setdefault(name, value) is value:
+                    self._names.setdefault(id(value), SentinelName(name))
+        self.kinds: Final = frozenset(map(type, self.by_name.values()))
+
+    def marked(self, value: object) -> object:
+        """Return the name of a sentinel, and any other value as it is."""
+        return self._names.get(id(value), value)
+
+    def copied(self, value: object) -> object:
+        """Return what the members compare, since one may have a copy from a snapshot of 0.7.0."""
+        if id(value) in self._names and type(value) is not object:
+            return copy(value)
+        return self.marked(value)
+
+
+def _is_only_a_label(value: object) -> bool:
+    """Whether a value is compared by identity, and visibly has no state but strings."""
+    kind = type(value)
+    if kind.__eq__ is not object.__eq__ or kind.__base__ is not object or callable(value):
+        return kind is object
+    try:
+        object.__new__(kind)
+    except TypeError:  # it is written in C
+        return False
+    state = object.__getstate__(value)
+    parts = state if type(state) is tuple else (state,)  # the second one has the slots
+    return all(type(it) is str for part in parts if part for it in part.values())
