@@ -225,7 +225,7 @@ class Classes:
         self._by_name[ROOT] = root
         self._names = {kind: name for name, kind in self._by_name.items()}
         modules = [sys.modules.get(base.__module__) for base in root.__mro__ if _is_own(base)]
-        spaces = [*root.__mro__, *filter(None, modules)]
+        spaces: list[type | ModuleType] = [*root.__mro__, *filter(None, modules)]
         offered = [*others, *_classes_in(spaces)]
         self._of_pydantic = pydantic_values([root, *offered])
         for kind in self._of_pydantic:
