@@ -179,8 +179,8 @@ class Summary(Struct, kw_only=True):
     """The faults, in the order of time."""
     unpaired: list[Unpaired]
     """Each other `event` with its `count` and the time of the first, `first_s`. `is_healing` says that
-    it is meant to end a fault. `miss` says why it did not happen: it "threw", "was skipped", "cut no
-    link" or "hit no node". The list is empty for gong's own runs."""
+    it is meant to end a fault. `miss` says why it did not happen: it "threw", "did not complete",
+    "was skipped", "cut no link" or "hit no node". The list is empty for gong's own runs."""
     errors: list[Error]
     """The most frequent kinds of `error`, with their counts `fail` and `info`. `is_answer` says that
     they count as responses of a working system."""
