@@ -7,11 +7,11 @@ entry has it, or no combination gives its result, then there is no linearization
 
 Watching says which entries a call reads. The verifier does not believe that alone: it repeats every run on a plain
 object of the class that has nothing but those entries, and the first run of each call also on one that has other
-entries too. The result and all changes must be the same.
+entries too. The result and all changes must be the same, and the method must have had no way to recognise a stand-in.
 """
 
 from collections import Counter
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from itertools import islice
 from math import inf
 from typing import Final
@@ -20,7 +20,7 @@ from gong.checker.limits import spend
 from gong.checker.model import UNKNOWN
 from gong.checker.models.classes.model import ClassModel
 from gong.checker.models.watching.entries import ABSENT, Content, Escape, Place
-from gong.checker.models.watching.watcher import Effect, Watcher
+from gong.checker.models.watching.watcher import Effect, Watcher, reject_false_marks
 from gong.checker.support.shrink_steps import Layout
 from gong.checker.verifier.items import Item
 
@@ -51,13 +51,14 @@ class TooLargeError(Exception):
 
 
 def refute(
-    items: Iterable[Item], reads: Iterable[Item], model: ClassModel, layout: Layout, most: int
+    items: Sequence[Item], reads: Sequence[Item], model: ClassModel, layout: Layout, most: int
 ) -> None:
     """Return if `items` have no linearization, and the deleted `reads` change nothing.
 
     Raises:
         UnsoundError: that could not be shown.
         TooLargeError: see there.
+        ModelError: a method that is marked with `read_only` changes the object.
         LimitReached: see `gong.checker.limits`.
     """
     try:
@@ -77,6 +78,9 @@ def refute(
     for item in reads:  # only now are all kinds of value known
         if not watcher.is_read(item.action):
             raise UnsoundError(f"operation {item.index} may change the object")
+    calls = [(one, False) for one in items] + [(one, True) for one in reads]
+    calls.sort(key=lambda pair: pair[0].end if pair[0].is_required else pair[0].call)
+    reject_false_marks(model, ((one.action, is_deleted) for one, is_deleted in calls))
 
 
 class _Running:
@@ -198,11 +202,14 @@ class _Entries:
 
     def _watch(self, call: _Running, read: Callable[[Place], Content]) -> None:
         watcher, item = self._watcher, call.item
-        effect = watcher.run(item.action, read)
+        effect = watcher.run_faithfully(item.action, read)
+        different = f"operation {item.index} has another effect on the plain class"
+        if effect is None:
+            raise UnsoundError(different)
         if effect.escape is not None:
             raise UnsoundError(f"operation {item.index} uses more than single entries")
-        is_same = watcher.is_repeatable(item.action, effect, {})
-        if is_same and not call.runs:
+        is_same = True
+        if not call.runs:
             latest = islice(reversed(self._cases.items()), _OTHERS_MAX)
             is_same = watcher.is_repeatable(item.action, effect, {p: c[-1][0] for p, c in latest})
         before: tuple[Content, ...] = ()
@@ -211,7 +218,7 @@ class _Entries:
                 is_same &= call.runs.setdefault(before, place) == place
                 before = (*before, value)
         if not is_same or call.runs.setdefault(before, effect) is not effect:
-            raise UnsoundError(f"operation {item.index} has another effect on the plain class")
+            raise UnsoundError(different)
 
     def _saturate(self, place: Place) -> None:
         """Let the running calls take effect on one entry, in all orders.

@@ -67,7 +67,8 @@ def choose(
 def _is_faithful(trial: _Trial) -> bool:
     """Whether the methods behave as on the plain class. Otherwise the verifier would reject a violation."""
     examples = trial.examples.values()
-    return all(trial.watcher.is_repeatable(action, effect, {}) for action, effect in examples)
+    run = trial.watcher.run_faithfully
+    return all(run(action, effect.reads.__getitem__) is not None for action, effect in examples)
 
 
 def _sample(actions: Sequence[Action]) -> list[Action]:

@@ -23,7 +23,7 @@ from gong.checker.linearizability.witness import validate_order
 from gong.checker.models.classes.model import ClassModel
 from gong.checker.models.classes.snapshots import UncopyableError
 from gong.checker.models.watching.entries import Escape
-from gong.checker.models.watching.watcher import Watcher
+from gong.checker.models.watching.watcher import Watcher, reject_false_marks
 from gong.checker.support.shrink_steps import Pattern
 from gong.history import Operation, Outcome
 
@@ -89,6 +89,10 @@ class EntrySearch:
                     yield Accepted(order)
                     return
             elif is_exact and _are_reads(sweep):
+                ended = (event.ended for event in passed)
+                reject_false_marks(
+                    self._model, ((one.behaviour.action, one in sweep.ignored) for one in ended)
+                )
                 yield Refuted(explained(sweep, stuck, self._part), RULE, None)
             if is_exact:
                 return

@@ -4,18 +4,20 @@ The object has no data but what the caller supplies for each entry that the meth
 deterministic, so it has the same effect on every object in which those entries have the same contents.
 """
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterable, Mapping
+from contextlib import suppress
 from gc import get_referents
 from typing import Any, Final, NoReturn
 
-from msgspec import Struct
+from msgspec import Struct, structs
 
-from gong.checker.errors import ModelError
+from gong.checker.errors import ModelError, StepError
 from gong.checker.limits import spend
-from gong.checker.model import Action
+from gong.checker.model import UNKNOWN, Action
 from gong.checker.models.classes.model import ClassModel, is_match
 from gong.checker.models.classes.results import Raised
-from gong.checker.models.classes.snapshots import restored
+from gong.checker.models.classes.snapshots import UncopyableError, restored, snapshot
+from gong.checker.models.watching.disguise import Disguise
 from gong.checker.models.watching.entries import (
     ABSENT,
     LOG,
@@ -78,6 +80,8 @@ class Watcher:
         self._proofs: dict[tuple[str, int, int], bool] = {}
         if () not in self.fixed:
             raise Escape(())
+        # A deleted read must not create an attribute, which other calls would take for one of the class.
+        self.splitter.tallies.intersection_update(self.fixed[()].detail)
 
     def run(self, action: Action, read: Callable[[Place], Content]) -> Effect:
         """Call the method. `read` is asked once for each entry that it needs, unless that is `fixed`."""
@@ -91,6 +95,15 @@ class Watcher:
         finally:
             call.close()
         return Effect(call.reads, writes, result, is_match(result, action.output))
+
+    def run_faithfully(self, action: Action, read: Callable[[Place], Content]) -> Effect | None:
+        """Like `run`, but return None unless the call escapes or behaves as it does on the plain class."""
+        with Disguise() as disguise:
+            effect = self.run(action, read)
+        if effect.escape is not None:
+            return effect
+        is_faithful = not disguise.may_have_failed and self.is_repeatable(action, effect, {})
+        return effect if is_faithful else None
 
     def is_read(self, action: Action) -> bool:
         """Whether the call changes only tallies, in any object with the kinds of value seen so far."""
@@ -126,6 +139,28 @@ class Watcher:
 
     def _leaves(self, value: object) -> dict[Place, Content]:
         return _leaves_among(self.splitter.entries_of([((), (), value)]))
+
+
+def reject_false_marks(model: ClassModel, calls: Iterable[tuple[Action, bool]]) -> None:
+    """Run the calls in this order on a plain object. Each comes with whether a proof leaves it out.
+
+    Watching never sees such a call to its end, so nothing else would check a `read_only` mark on it.
+
+    Raises:
+        ModelError: a marked method has changed the object.
+    """
+    calls = list(calls)
+    if not any(is_left_out and model.is_observer(action) for action, is_left_out in calls):
+        return
+    value = restored(model.initial)
+    for action, is_left_out in calls:
+        spend(_CALL_WORK)
+        request = structs.replace(action, output=UNKNOWN)
+        with suppress(StepError, UncopyableError):  # the method need not expect this order
+            if is_left_out and model.is_observer(action):
+                model.step(snapshot(value), request)
+            else:
+                model.call(value, request)
 
 
 def _leaves_among(entries: dict[Place, Content]) -> dict[Place, Content]:

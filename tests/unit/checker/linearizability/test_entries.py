@@ -6,7 +6,7 @@ from msgspec import structs
 from benchmarks import entry_classes
 from benchmarks.entries import history_of
 from gong import read_only
-from gong.checker import Budget, Linearizable, NotLinearizable, check, model_of
+from gong.checker import Budget, Linearizable, ModelError, NotLinearizable, check, model_of
 from gong.checker.linearizability.entries.calls import Behaviour, Call, events_of
 from gong.checker.linearizability.entries.hints import hints_of
 from gong.checker.linearizability.entries.layouts import choose
@@ -167,3 +167,54 @@ def test_calls_that_feed_each_other_end_the_search():
     history[:2] = [structs.replace(o, outcome=Outcome.UNKNOWN, return_=None) for o in history[:2]]
     assert searched(Store, history) is None
     assert "too many possible values" in objection(Store, history)
+
+
+class Recognising(Store):
+    def get(self, name):
+        return self.values.get(name) if type(self.values) is dict else None
+
+
+class Catching(Store):
+    def get(self, name):
+        try:
+            return dict.__getitem__(self.values, name)
+        except (KeyError, TypeError):
+            return None
+
+
+@pytest.mark.parametrize("kind", [Recognising, Catching])
+def test_a_method_that_can_recognise_a_stand_in_proves_nothing(kind):
+    history = one_by_one(*(("put", [n, n], None) for n in range(30)), ("get", 0, 0))
+    assert searched(kind, history) is None
+    assert "another effect on the plain class" in objection(kind, history)
+
+
+def test_the_mark_of_a_read_that_is_left_out_is_checked():
+    class Purging(Store):
+        @read_only
+        def count(self):
+            self.values = {name: n for name, n in self.values.items() if n >= 0}
+            return len(self.values)
+
+    puts = [("put", [n, n], None) for n in range(9)]
+    history = one_by_one(*puts, ("put", [0, -1], None), ("count", None, 8), ("get", 0, None))
+    with pytest.raises(ModelError, match=r"count is marked with @gong\.read_only, but it changed"):
+        searched(Purging, history)
+    with pytest.raises(ModelError, match=r"count is marked with @gong\.read_only, but it changed"):
+        objection(Purging, history, deleted=(10,))
+
+
+def test_a_deleted_read_may_not_add_to_an_attribute_that_the_object_lacks_at_first():
+    class Counting(Store):
+        calls = 0
+
+        def touch(self):
+            self.calls += 1
+
+        def touched(self):
+            return self.calls
+
+    history = one_by_one(("touch", None, None), ("touched", None, 1))
+    assert "may change the object" in objection(
+        Counting, history, (0,), Layout(tallied=(("calls",),))
+    )
