@@ -18,6 +18,10 @@ OUTSIDE_STATE: Final = "outside_state"
 SOLE_INSTANCE: Final = "sole_instance"
 """The header field that names the model's class, if one unmodified instance of it got all calls."""
 
+INSTANCE: Final = "instance"
+"""The header field about an object of the model's class or of a subclass. `class` names the model, `first_state`
+has digests of the attributes before the first call, and `unseen_change` describes a change between two calls."""
+
 WAIT_PARAMETERS: Final = frozenset({"block", "blocking", "timeout"})
 """These usually say only how a method waits. They are not in `value`, and a model need not have them."""
 

@@ -11,9 +11,11 @@ from gong.checker.input.exceptions import unchecked_exceptions
 from gong.checker.input.outside import reject_recorded_changes
 from gong.checker.model import Model
 from gong.checker.models.classes.model import ClassModel, class_model
+from gong.checker.models.classes.snapshots import restored
 from gong.checker.verdict import Linearizable, NotLinearizable, Verdict
 from gong.history import History, Operation, Outcome
-from gong.history.python_calls import OUTSIDE_STATE, SOLE_INSTANCE, WAIT_PARAMETERS
+from gong.history.python_calls import INSTANCE, OUTSIDE_STATE, SOLE_INSTANCE, WAIT_PARAMETERS
+from gong.history.recording.unseen import digests
 from gong.history.typed_values import opaque_parts
 
 
@@ -38,6 +40,8 @@ def questioned(
         _reject_identities(recorded)
         if header.get(SOLE_INSTANCE) == own.name:
             _reject_unseen_change(operations, verdict.counterexample.operation, own)
+        if isinstance(instance := header.get(INSTANCE), dict) and instance.get("class") == own.name:
+            _reject_changed_instance(instance, verdict.counterexample.operation, own)
         notes = [next(_dropped_arguments(recorded, own), None)]
     if missing := ", ".join(own.binder.decoder.missing):
         notes.append(
@@ -100,6 +104,26 @@ def _reject_unseen_change(operations: Sequence[Operation], culprit: int, model: 
             "something: the constructor's arguments, a call before it began, or a change to an "
             "attribute, or to an argument or a result that the object shares with its caller"
         )
+
+
+def _reject_changed_instance(instance: Mapping[str, Any], culprit: int, model: ClassModel) -> None:
+    """The model must have begun as the object did, and have seen each of its changes."""
+    problem = f"operation {culprit} does not fit a new {model.name}, but"
+    if change := instance.get("unseen_change"):
+        raise OperationError(
+            f"{problem} the recording has missed {change}. Change the object only with recorded "
+            "methods, and let them copy the values that they keep or return"
+        )
+    recorded = instance.get("first_state") or {}
+    new, again = digests(restored(model.created)), digests(model.new_object())
+    for name, digest in new.items():
+        # An attribute such as a time of creation differs in each object.
+        if digest == again.get(name) and digest != recorded.get(name, digest):
+            raise OperationError(
+                f"{problem} the recorded object began with "
+                f"{f'another value of self.{name}' if name else 'other items'}. Record the calls "
+                "that prepare the object too, or pass its constructor's arguments to gong.model_of"
+            )
 
 
 def _dropped_arguments(operations: Sequence[Operation], model: ClassModel) -> Iterator[str]:

@@ -35,17 +35,20 @@ from gong.history.history import History
 from gong.history.operation import MISMATCH, Operation, Outcome, cas_output
 from gong.history.pairing import NEMESIS
 from gong.history.python_calls import (
+    INSTANCE,
     OUTSIDE_STATE,
     SOLE_INSTANCE,
     PythonCall,
     is_interruption,
     joined,
+    of_invocation,
 )
 from gong.history.ranks import ranks_of
 from gong.history.recording import multiprocess
 from gong.history.recording.calls import DEFERRED_RESULTS, PlainData, Signature, listed
 from gong.history.recording.recorder import Recorder
 from gong.history.recording.stamps import Stamping, StampSlot
+from gong.history.recording.unseen import UnseenChanges
 from gong.history.typed_values import for_file
 from gong.methods import public_methods
 from gong.outside_state import OutsideState, first_seen
@@ -102,6 +105,7 @@ class _Entry(StampSlot):
     """One recorded call. Only its own thread writes to it, and `end` is assigned atomically."""
 
     __slots__ = (
+        "arguments",
         "begin",
         "call",
         "end",
@@ -124,6 +128,8 @@ class _Entry(StampSlot):
         """The list to which the process number is returned after the call."""
         self.node = None if callable(call.node) else call.node
         self.pycall: PythonCall | None = None
+        self.arguments: tuple[Any, ...] = ()
+        """The original arguments, while the call runs."""
         self.begin = 0
         self.end: _Ending = _OPEN
         self.invocation: Invocation | None = None
@@ -196,11 +202,14 @@ class Recording(Generic[T]):
         self._outside: OutsideState | None = None
         self._sole: tuple[type, object] | None = None
         """The model's class and its instance, as long as no other object is recorded."""
+        self._unseen: UnseenChanges | None = None
         self._directory = multiprocess.new_directory()
         """The directory in which other processes write their histories."""
         self._is_in_child = False
         self._recorder: Recorder | None = None
         """The recorder that this copy writes to, if it is in another process."""
+        self._in_file: dict[int, int] = {}
+        """The numbers under which that recorder knows the processes that have had an exception."""
         _RECORDINGS.add(self)
         finalize(self, multiprocess.remove, self._directory, os.getpid())
         self.object: T = self._proxy(target, methods)
@@ -215,6 +224,7 @@ class Recording(Generic[T]):
             first_seen(kind)
             self._outside = OutsideState(kind)
             self._sole = (kind, target) if type(target) is kind else None
+            self._unseen = UnseenChanges(kind, target) if kind in type(target).__mro__ else None
 
     def wrap(self, another: T) -> T:
         """Return a proxy that records another object, such as a thread's client, in this history."""
@@ -271,8 +281,15 @@ class Recording(Generic[T]):
         found = {
             OUTSIDE_STATE: self._outside and self._outside.changes(),
             SOLE_INSTANCE: self._sole_class(),
+            INSTANCE: self._instance(),
         }
         return {**described(self._clock), **{name: v for name, v in found.items() if v}}
+
+    def _instance(self) -> dict[str, Any] | None:
+        if (unseen := self._unseen) is None or unseen.first_state is None:
+            return None
+        found = {"class": unseen.kind.__name__, "first_state": unseen.first_state}
+        return found | ({"unseen_change": unseen.found} if unseen.found else {})
 
     def _sole_class(self) -> str | None:
         """A child process has a copy of the object, and a test may have replaced one of its methods."""
@@ -332,12 +349,17 @@ class Recording(Generic[T]):
             if name not in members and hasattr(type(target), name):
                 members[name] = staticmethod(getattr(target, name))
         members["__getattr__"] = lambda _, name: getattr(target, name)
-        members["__setattr__"] = lambda _, name, value: setattr(target, name, value)
+        members["__setattr__"] = lambda _, name, value: self._assign(target, name, value)
         members["__repr__"] = lambda _: f"<recorded {target!r}>"
         members["__reduce__"] = lambda _: (
             _received, (target, dict(methods), self._clock, self._directory)
         )  # fmt: skip
         return type(f"Recorded{type(target).__name__}", (), members)()
+
+    def _assign(self, target: T, name: str, value: object) -> None:
+        setattr(target, name, value)
+        if self._unseen is not None and self._unseen.target is target:
+            self._unseen.assigned(name)
 
     def _recorded(self, method: Callable[..., Any], call: Call) -> Callable[..., Any]:
         signature = Signature(method)
@@ -415,11 +437,15 @@ class Recording(Generic[T]):
         entry = _Entry(call, process, value, key, here.free)
         entry.pycall = pycall
         if self._is_in_child:
+            in_file = self._in_file.get(process, process)
             entry.invocation = self._own_recorder().invoke(
-                process, call.f, value, key=UNSET if key is None else key, node=entry.node,
-                pycall=for_file(pycall),
+                in_file, call.f, value, key=UNSET if key is None else key, node=entry.node,
+                pycall=of_invocation(for_file(pycall), None if in_file == process else process),
             )  # fmt: skip
             return entry
+        if self._unseen is not None:
+            self._unseen.before_call()
+            entry.arguments = (*args, *kwargs.values())
         entry.begin = self._clock()
         here.entries.append(entry)
         return entry
@@ -427,6 +453,7 @@ class Recording(Generic[T]):
     def _raised(self, entry: _Entry, error: BaseException) -> None:
         """Read the clock, and then record the outcome that the exception implies."""
         end = self._clock()
+        self._follow(entry, None)
         self._end(entry, _ended_by(error, entry.call, end))
 
     def _returned(self, entry: _Entry, found: Any) -> None:  # noqa: ANN401
@@ -434,16 +461,26 @@ class Recording(Generic[T]):
         end = self._clock()
         ending: _Ending = _OPEN
         try:
+            self._follow(entry, found)
             output = found if entry.call.output is None else entry.call.output(found)
             ending = _returned_with(output, entry, end)
         finally:
             self._end(entry, ending)
+
+    def _follow(self, entry: _Entry, found: object) -> None:
+        arguments, entry.arguments = entry.arguments, ()
+        if self._unseen is not None and not self._is_in_child:
+            self._unseen.after_call(entry.call.f, arguments, found)
 
     def _end(self, entry: _Entry, ending: _Ending) -> None:
         entry.end = ending
         if callable(entry.call.node):
             entry.node = entry.call.node()
         if entry.invocation is None or _write_end(self._own_recorder(), entry, entry.invocation):
+            entry.free.append(entry.process)
+        elif ending[4] is not None and ending[4].raised is not None:
+            # The exception may be a result, which the caller's next call follows.
+            self._in_file[entry.process] = self._new_process()
             entry.free.append(entry.process)
 
     def _own_recorder(self) -> Recorder:
@@ -462,6 +499,7 @@ class Recording(Generic[T]):
         self._here = _ThreadState()
         self._process_count = 0
         self._recorder = None
+        self._in_file = {}
         self._is_in_child = True
         self._directory = directory or self._directory
 
@@ -470,6 +508,8 @@ class Recording(Generic[T]):
     def _new_list(self) -> list[_Entry]:
         own: list[_Entry] = []
         with self._lock:
+            if self._unseen is not None and not self._lists:
+                self._unseen.begin()
             self._lists.append(own)
         return own
 

@@ -111,6 +111,16 @@ def test_a_recorded_call_keeps_its_types_and_its_exception(sample, capsys):
         assert checked.code == 0, name
 
 
+@with_samples("counted.jsonl")
+def test_a_recording_keeps_its_caller_and_what_it_knows_about_the_object(sample, capsys):
+    history = load("counted.jsonl")
+    assert {each.process for each in history.operations} == {0}
+    assert history.header["outside_state"] == ["the class attribute Counted.calls"]
+    assert "items" in history.header["instance"]["unseen_change"]
+    checked = caller(capsys)("check", "counted.jsonl", "--model", "recorded_calls.py:Counted")
+    assert "The recording must have missed something" in " ".join(checked.err.split())
+
+
 @with_samples("entries.proof")
 def test_a_certificate_about_the_entries_of_a_class_is_verified(sample, capsys):
     assert '"rule": "entries"' in Path("entries.proof").read_text()

@@ -23,6 +23,7 @@ from gong.checker.models.classes.binding import Binder
 from gong.checker.models.classes.calls import Bound, Parameters, returns_nothing
 from gong.checker.models.classes.orders import observed, without_order
 from gong.checker.models.classes.results import (
+    Acknowledgement,
     Elements,
     Raised,
     Response,
@@ -215,9 +216,8 @@ class ClassModel(Model):
         if call.cas is None or action.output is not True:
             return action.output
         # A client may acknowledge a cas in another way than a model that answers true or false.
-        if not call.is_instance and self._refuses_with_false(action.f):
-            return True
-        return None if call.cas == "null" else action.value
+        returned = None if call.cas == "null" else action.value
+        return Acknowledgement(returned) if self._refuses_with_false(action.f) else returned
 
     def _refuses_with_false(self, f: str) -> bool:
         """Whether the method returns False if it gets arguments that equal nothing."""

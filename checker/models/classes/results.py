@@ -18,7 +18,7 @@ from uuid import UUID
 
 from msgspec import Struct
 
-from gong.checker.values import Value, token
+from gong.checker.values import Value, Wrapped, show, token
 from gong.history.formats.structs import is_zero
 from gong.history.rich_values import (
     Instance,
@@ -50,6 +50,19 @@ class Response(dict[str, Value]):
     """The whole response of a Go or Rust test. A method need not return the fields that are unset."""
 
 
+class Acknowledgement(Wrapped):
+    """None or the arguments, as the result of a `cas`. A method may return the same, or True."""
+
+    def __eq__(self, other: object) -> bool:
+        return type(other) is Acknowledgement and token(self.data) == token(other.data)
+
+    def __hash__(self) -> int:
+        return hash(token(self.data))
+
+    def __repr__(self) -> str:
+        return show(self.data)
+
+
 class Elements(list[Value]):
     """The elements of a view such as `keys()`, which match in any order as those of a set do."""
 
@@ -64,6 +77,9 @@ def as_recorded(result: Value, like: Value) -> Value:
     Raises:
         UnrecordableError: the result is or contains an object without public data.
     """
+    if type(like) is Acknowledgement:
+        found = as_recorded(result, like.data)
+        return like if found is True or token(found) == token(like.data) else found
     if type(like) is Response:
         return _response(result, dict(like))
     return result if type(result) in _PLAIN else _converted(result, like)

@@ -1,4 +1,7 @@
-"""Record a correct queue, whose verdict rests on the type of an argument and on an exception."""
+"""Record a correct queue, whose verdict rests on the type of an argument and on an exception.
+
+The second recording has the header fields that describe an instance of the model.
+"""
 
 import contextlib
 import heapq
@@ -20,6 +23,14 @@ class Heap:
         return heapq.heappop(self.items)
 
 
+class Counted(Heap):
+    calls = 0
+
+    def put(self, item, block=True):
+        Counted.calls += 1
+        super().put(item)
+
+
 if __name__ == "__main__":
     recording = gong.record(queue.PriorityQueue(), Heap)
     recording.object.put((2, "b"))
@@ -28,3 +39,11 @@ if __name__ == "__main__":
         recording.object.get(block=False)
     recording.save("heap.jsonl")
     recording.save("heap.cbor")
+
+    recording = gong.record(Counted(), Counted)
+    with contextlib.suppress(queue.Empty):
+        recording.object.get()
+    recording.object.put(1)
+    recording.object.items = [2]
+    recording.object.get()
+    recording.save("counted.jsonl")

@@ -489,3 +489,112 @@ def test_the_unit_of_a_recording_s_times_is_not_in_doubt():
     quick = [replace(o, call_time=1, return_time=2) for o in recording.operations]
     history = dataclasses.replace(recording.history, operations=quick)
     assert doubt_about_unit(history, Timings(history.operations)) is None
+
+
+@pytest.mark.parametrize("success", [True, None])
+@pytest.mark.parametrize("is_subclass", [True, False])
+def test_none_acknowledges_a_cas_whichever_the_model_returns(check, success, is_subclass):
+    class Register:
+        value = 0
+
+        def cas(self, old, new):
+            if self.value != old:
+                return False
+            self.value = new
+            return success
+
+    class Remote(Register if is_subclass else object):
+        def cas(self, old, new):
+            return None
+
+    recording, register = by_class(Remote(), Register)
+    register.cas(0, 1)
+    assert check(recording, Register)
+    register.cas(0, 2)
+    assert "cas [0, 2] returned null" in check(recording, Register).counterexample.explanation
+
+
+class Shelves:
+    def __init__(self):
+        self.created, self.limit, self.items = os.urandom(8), 3, {"a": [], "job": Job("")}
+
+    def put(self, key, value):
+        self.items[key] = value
+
+    def add(self, key, item):
+        self.items[key].append(item)
+
+    def get(self, key):
+        return self.items[key]
+
+    def copied(self, key):
+        return list(self.items[key])
+
+    def state(self):
+        return repr([self.limit, self.items])
+
+    def pause(self):
+        pass
+
+
+class Overlapping(Shelves):
+    """Another call runs during `pause`."""
+
+    def pause(self):
+        self.other()
+
+    def other(self):
+        pass
+
+
+def changed_argument(shelves):
+    shelves.put("b", {"items": (items := [])})
+    shelves.get("a")
+    items.append(1)
+
+
+@pytest.mark.parametrize("record", [by_class, by_fixture])
+@pytest.mark.parametrize(
+    ("change", "words"),
+    [
+        (lambda shelves: setattr(shelves, "limit", 4), "an assignment to the attribute limit"),
+        (changed_argument, "a change to an argument of put"),
+        (lambda shelves: shelves.get("a").append(1), "a change to a result of get"),
+        (None, r"began with another value of self\.items"),
+    ],
+)
+def test_an_unseen_change_convicts_no_object_whose_calls_overlap(record, check, change, words):
+    recording, shelves = record(target := Overlapping(), Shelves)
+    target.other = lambda: shelves.copied("a")
+    if change is None:
+        target.items["b"] = 1
+    shelves.pause()
+    if change is not None:
+        change(shelves)
+    shelves.state()
+    with pytest.raises(OperationError, match=words):
+        check(recording, Shelves)
+
+
+def test_changes_that_the_model_sees_or_that_have_no_effect_hide_no_violation(check):
+    class Lying(Shelves):
+        def state(self):
+            return ""
+
+    recording, shelves = by_class(Lying(), Shelves)
+    shelves.limit = 3
+    shelves.put("b", [])
+    shelves.get("b")
+    shelves.add("b", 1)
+    shelves.copied("b").clear()
+    shelves.state()
+    shelves.limit = 4
+    assert not check(recording, Shelves)
+
+
+def test_a_change_to_an_object_that_a_method_has_returned_is_noticed():
+    recording, shelves = by_class(Overlapping(), Shelves)
+    shelves.get("job").name = "new"
+    shelves.state()
+    with pytest.raises(OperationError, match="a change to a result of get"):
+        gong.check(recording, gong.model_of(Shelves))

@@ -6,6 +6,7 @@ import os
 import signal
 import time
 from collections.abc import Callable
+from contextlib import suppress
 from functools import partial
 from pathlib import Path
 from typing import Any
@@ -140,3 +141,19 @@ def test_files_of_other_processes_are_removed_with_the_recording(tmp_path: Path)
     del recording
     gc.collect()  # the methods of the object lead back to the recording
     assert not directory.exists()
+
+
+def test_a_child_keeps_its_process_across_an_exception() -> None:
+    class Picky:
+        def take(self, number):
+            return 1 // number
+
+    def take_all():
+        for number in (0, 0, 1):
+            with suppress(ZeroDivisionError):
+                recording.object.take(number)
+
+    recording = record(Picky(), Picky)
+    os.waitpid(forked(take_all), 0)
+    assert len(recording.operations) == 3
+    assert len({one.process for one in recording.operations}) == 1
