@@ -258,7 +258,7 @@ def command(
     if certificate_path or html_path:
         from gong.harness.cli.outputs import write_files  # noqa: PLC0415 - if asked
 
-        write_files(judged, report, files, certificate_path, html_path, keyed=options.keyed)
+        write_files(judged, report, files, certificate_path, html_path, reading=options.reading())
     return report.code
 
 
@@ -291,6 +291,24 @@ class CheckOptions(NamedTuple):
             files, format_name=self.format_name, keyed=self.keyed, key_fields=self.key_fields
         )
 
+    def reading(self) -> list[str]:
+        """Return the flags with which another command reads the history in the same way."""
+        flags = [] if self.format_name == "auto" else ["--format", self.format_name]
+        if self.key_fields:
+            flags += ["--key-fields", ",".join(self.key_fields)]
+        if self.keyed is not None:
+            flags.append("--keyed" if self.keyed else "--no-keyed")
+        return flags
+
+    def _flags(self) -> list[str]:
+        """Return the flags of `reading`, and those that declare facts about the system."""
+        flags = [*self.reading(), *(f"--{name}" for name in self.assumptions)]
+        if self.trust_stamps is not None:
+            flags.append("--trust-stamps" if self.trust_stamps else "--no-trust-stamps")
+        if self.effect_within_s is not None:
+            flags += ["--effect-within", str(self.effect_within_s)]
+        return flags
+
     def checker(self, loaded: History | None = None) -> Callable[[Sequence[str]], Checked]:
         """Load the model, and return a function that checks the history in some files.
 
@@ -317,7 +335,7 @@ class CheckOptions(NamedTuple):
         if named is None and header.get("model") is None:
             from gong.harness.cli.inferred import infer  # noqa: PLC0415 - only without a model
 
-            inference = infer(history, source)
+            inference = infer(history, source, self._flags(), self.initial, self.consistency)
             level = header.get("consistency") or inference.level
             header = {**header, "model": inference.model_name, "consistency": level}
         specified = specification(

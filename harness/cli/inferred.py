@@ -1,7 +1,7 @@
 """`gong check` without `--model`: choose the model, and question its verdict before it is reported."""
 
 import shlex
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Sequence
 from typing import Any, Final, NamedTuple
 
 import msgspec
@@ -22,6 +22,7 @@ from gong.checker import (
 from gong.checker.budget import WORK_PER_S, Meter
 from gong.checker.inference.initial import EarlyValue, early_value, first_values, is_about_beginning
 from gong.checker.input.beginning import place_of
+from gong.checker.input.guarantee_lists import guarantees
 from gong.checker.input.interpretation import interpreted
 from gong.checker.models.built_in import traits_of
 from gong.checker.values import token
@@ -42,8 +43,16 @@ class SeveralModelsFit(InputError):
     """The models that fit a history promise different things."""
 
 
-def infer(history: History, source: str) -> Inference:
-    """Return the model that fits a history.
+def infer(
+    history: History,
+    source: str,
+    flags: Sequence[str],
+    initial: str | None,
+    consistency: str | None,
+) -> Inference:
+    """Return the model that fits a history and the guarantee that the user has asked for, if any.
+
+    The commands that gong advises repeat `initial`, `consistency` and the user's other `flags`.
 
     Raises:
         InputError: no model fits, or those that fit promise different things.
@@ -60,18 +69,20 @@ def infer(history: History, source: str) -> Inference:
             "`gong list models`"
         )
     files = source.split(" + ")
-    command = ("gong", "check", *files, *(["--together"] if files[1:] else []))
-    if fit.models[1:]:
-        asking = [*command, "--model"]
+    command = ("gong", "check", *files, *(["--together"] if files[1:] else []), *flags)
+    models = [name for name in fit.models if _offers(name, consistency)] or fit.models
+    if models[1:]:
+        given = _words({"--initial": initial, "--consistency": consistency})
         choices = (
-            f"for {find_model(name).guarantee(None)}, run `{shlex.join([*asking, name])}`"
-            for name in fit.models
+            f"for {find_model(name).guarantee(None)}, run "
+            f"`{shlex.join([*command, '--model', name, *given])}`"
+            for name in models
         )
         raise SeveralModelsFit(
             f"{source}: the history does not name a model, and those that fit promise different "
             f"things: {'; '.join(choices)}"
         )
-    (name,) = fit.models
+    (name,) = models
     basis = f"it fits the operations ({names})" if names else "the history has no operations"
     if fit.workload:
         basis = f"the run's workload is {fit.workload}"
@@ -79,6 +90,18 @@ def infer(history: History, source: str) -> Inference:
         basis = "it stands for the checker in results.edn"
     level = _level(name, test.levels)
     return Inference(name, basis, level, fit.workload is not None, test, command)
+
+
+def _offers(model_name: str, consistency: str | None) -> bool:
+    try:
+        guarantees(find_model(model_name), consistency)
+    except CheckerError:
+        return False
+    return True
+
+
+def _words(options: Mapping[str, str | None]) -> list[str]:
+    return [word for flag, value in options.items() if value is not None for word in (flag, value)]
 
 
 def _level(model_name: str, levels: tuple[str, ...]) -> str | None:
@@ -227,8 +250,7 @@ def _command(specified: Specification, flags: Mapping[str, str]) -> str:
     consistency = None if specified.is_guarantee_default else specified.consistency
     own = {"--model": specified.model_name, "--initial": specified.initial}
     given = {**own, "--consistency": consistency, **flags}
-    words = (word for flag, value in given.items() if value is not None for word in (flag, value))
-    return shlex.join((*specified.inference.command, *words))
+    return shlex.join((*specified.inference.command, *_words(given)))
 
 
 def assumed_promise(verdict: NotLinearizable, specified: Specification) -> list[str]:

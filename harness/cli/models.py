@@ -37,7 +37,7 @@ class Inference(NamedTuple):
     """Whether the run records a workload that has this model."""
     test: "RecordedTest"
     command: tuple[str, ...]
-    """The command that checks the history, without options."""
+    """The command that checks the history, without the model, initial value and guarantee."""
 
     def __str__(self) -> str:
         level = f" The run records the level {self.level}." if self.level else ""

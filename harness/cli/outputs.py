@@ -27,10 +27,10 @@ def write_files(
     certificate_path: Path | None,
     html_path: Path | None,
     *,
-    keyed: bool | None,
+    reading: Sequence[str],
     excerpt: "Excerpt | None" = None,
 ) -> None:
-    """Write the files that have a path. `files` are the command's arguments."""
+    """Write the files that have a path. `files` and `reading` are the command's arguments."""
     specified = judged.specification
     if specified is None:
         echo("no file was written, because the history was not loaded", err=True)
@@ -40,7 +40,7 @@ def write_files(
     if html_path is not None:
         if run := report.result.get("run"):
             judged.result["warnings"].append(f"the run did not pass: {run['reason']}")
-        _write_html(html_path, judged, specified, files, keyed=keyed, excerpt=excerpt)
+        _write_html(html_path, judged, specified, files, reading=reading, excerpt=excerpt)
 
 
 def _write_certificate(path: Path, judged: Checked, initial: str | None) -> None:
@@ -76,7 +76,7 @@ def _write_html(
     specified: Specification,
     files: Sequence[str],
     *,
-    keyed: bool | None,
+    reading: Sequence[str],
     excerpt: "Excerpt | None",
 ) -> None:
     """Write a report of the history and its verdict."""
@@ -90,10 +90,7 @@ def _write_html(
     if result["consistency"] != "linearizable":
         again += ["--consistency", result["consistency"]]
     again += flags_for(Assumptions(**result.get("assumptions") or {}), history.header)
-    if history.key_fields:
-        again += ["--key-fields", ",".join(history.key_fields)]
-    if keyed is not None:
-        again.append("--keyed" if keyed else "--no-keyed")
+    again += reading
     with as_input_error(ReportError):
         write_history_report(
             path,

@@ -178,7 +178,7 @@ def _write_history(
         write_report(page, history, None, excerpt=excerpt, why_unchecked=str(why))
     else:
         report = quiet_report(options, judged, file)
-        write_files(judged, report, [file], None, page, keyed=options.keyed, excerpt=excerpt)
+        write_files(judged, report, [file], None, page, reading=options.reading(), excerpt=excerpt)
     return report._replace(result=report.result | {"page": str(page)}), obstacle
 
 

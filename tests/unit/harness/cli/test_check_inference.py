@@ -431,3 +431,25 @@ def test_the_timeline_of_transactions_precedes_their_anomalies(gong):
     saved([*STALE_LIST, SEEN_LIST], log=" :consistency-models [:strict-serializable]")
     page = Path(gong("report", RUN).out.strip()).read_text()
     assert page.index('id="timeline') < page.index('id="anomalies"')
+
+
+def test_advised_commands_repeat_the_options(gong):
+    flags = "--format", "jepsen-edn", "--no-keyed"
+    saved([("write", "[1 2]"), ("write", "[3 4]"), ("read", "nil", "[1 2]")])
+    text = gong("check", RUN, *flags, "--html", "page.html").out
+    assert (" ".join(flags) in text, advised(gong, text)) == (True, [0])
+    assert Path("page.html").read_text().count("--format jepsen-edn --no-keyed") > 1
+    saved([("read", "nil", 5), ("add", 1), ("read", "nil", 6)])
+    # The weaker counters refuse an initial value. Without it, they would find a violation.
+    assert advised(gong, gong("check", RUN, "--initial", "5").err) == [0, 254, 254]
+    assert gong("check", RUN, "--effect-within", "5").err.count("--effect-within 5") == 3
+
+
+def test_advised_commands_repeat_the_fields_of_the_key(gong):
+    steps = ("add", "1, :box 1"), ("add", "1, :box 2"), ("read", "nil, :box 1", "1, :box 1")
+    assert advised(gong, gong("check", saved(steps), "--key-fields", "box").err)[0] == 0
+
+
+def test_a_guarantee_chooses_among_the_models_that_fit(gong):
+    code, result = checked(gong, saved(COUNTER), "--consistency", "linearizable")
+    assert (code, result["model"]) == (1, "counter")
