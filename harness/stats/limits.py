@@ -1,13 +1,14 @@
 """Judge the availability of histories by the limits that the user has set."""
 
 from collections.abc import Iterator, Sequence
+from math import inf
 from typing import Final, Literal, NamedTuple
 
 from gong.harness.formatting.text import visible
 from gong.harness.stats.sources import Skipped
-from gong.harness.stats.summary import AfterEnd, FaultSummary, Limits, Measured
+from gong.harness.stats.summary import FaultSummary, Limits, Measured
 from gong.harness.stats.tables import seconds_text
-from gong.harness.timeline.availability import Availability, Overlong
+from gong.harness.timeline.availability import KINDS, Availability, Overlong
 from gong.harness.timeline.recoveries import Aftermath
 
 _Outcome = Literal["passed", "failed", "undecided"]
@@ -58,6 +59,8 @@ def _findings(history: Measured, limits: Limits) -> Iterator[tuple[_Outcome, str
         return
     if not summary.faults and any(each.miss and not each.is_healing for each in summary.unpaired):
         yield "undecided", "none of its faults happened"
+    if summary.faults and not history.has_confirmed_fault:
+        yield "undecided", "it does not show that any of its faults happened"
     if limits.unavailable_s is not None:
         yield from _outages(history, limits.unavailable_s)
     if limits.recovery_s is not None:
@@ -90,20 +93,19 @@ def _recoveries(history: Measured, limit_s: float) -> Iterator[tuple[_Outcome, s
     for number, fault in enumerate(history.summary.faults):
         since = f"after the end of the {fault.fault} that began at {fault.start_s:.1f} s"
         other = _possible_fault(history, fault, limit_s)
-        aftermaths: dict[str, AfterEnd | Aftermath | None] = {**fault.after_end}
-        for shard, kinds in history.by_shard.items():
-            for kind, each in kinds.items():
-                if late := _late_recovery(each, number, limit_s):
-                    aftermaths[f"{kind} of shard {shard}"] = late
-        for requests, after in aftermaths.items():
-            if after is None:
-                continue
-            is_measured = True
+        if healing := _possible_healing(history, fault, limit_s):
+            text = f"{healing} may have ended the {fault.fault}, and the outage went on"
+            yield "undecided", f"{text} for longer than --max-recovery allows"
+        for requests, after in _aftermaths(history, number, limit_s):
+            is_measured |= not after.is_overlapped
             text = (
                 f"{requests} were unavailable for {'' if after.has_ended else 'at least '}"
                 f"{seconds_text(after.seconds)} s {since}"
             )
-            if after.seconds > limit_s and other:
+            if after.is_overlapped:
+                if after.seconds > limit_s:
+                    yield "undecided", f"{text}, but another fault was still in place"
+            elif after.seconds > limit_s and other:
                 yield "undecided", f"{text}, but {other} may have been another fault"
             elif after.seconds > limit_s:
                 yield "failed", f"{text}; --max-recovery allows {limit_s:g} s"
@@ -116,14 +118,35 @@ def _recoveries(history: Measured, limit_s: float) -> Iterator[tuple[_Outcome, s
         yield "undecided", "no request followed the end of a fault, so it shows no recovery"
 
 
+def _aftermaths(history: Measured, fault: int, limit_s: float) -> Iterator[tuple[str, Aftermath]]:
+    """Yield what followed a fault for each kind of request, and for each shard that was late."""
+    for kind in KINDS:
+        if kind in history.by_kind and (after := history.by_kind[kind].after_ends[fault]):
+            yield kind, after
+    for shard, kinds in history.by_shard.items():
+        for kind, each in kinds.items():
+            if late := _late_recovery(each, fault, limit_s):
+                yield f"{kind} of shard {shard}", late
+
+
 def _possible_fault(history: Measured, fault: FaultSummary, limit_s: float) -> str | None:
-    """Return an action with an unknown effect that began before a recovery was due."""
+    """Return an action with an unknown effect that may have delayed the recovery from a fault."""
     if fault.seconds is None:
         return None
     end_s = fault.start_s + fault.seconds
-    for at_s, name in history.possible_faults:
-        if end_s <= at_s <= end_s + limit_s:
-            return f"the {name} at {at_s:.1f} s"
+    for each in history.uncertain:
+        if not each.is_healing and each.start_s <= end_s + limit_s and each.end_s >= end_s:
+            return f"the {each.name} at {each.start_s:.1f} s"
+    return None
+
+
+def _possible_healing(history: Measured, fault: FaultSummary, limit_s: float) -> str | None:
+    """Return a healing with an unknown effect, if the fault had no other and its outage went on."""
+    recoveries = (s for kind, s in fault.recovery_s.items() if fault.met_requests[kind])
+    served_s = fault.start_s + max((inf if s is None else s for s in recoveries), default=0)
+    for each in history.uncertain if fault.seconds is None else ():
+        if each.is_healing and fault.start_s <= each.start_s < served_s - limit_s:
+            return f"the {each.name} at {each.start_s:.1f} s"
     return None
 
 

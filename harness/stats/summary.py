@@ -12,6 +12,8 @@ from gong.harness.timeline.access import Access
 from gong.harness.timeline.availability import KINDS, Availability, Overlong
 from gong.harness.timeline.client_errors import error_groups
 from gong.harness.timeline.figures import Figures, Performance
+from gong.harness.timeline.recoveries import Aftermath
+from gong.harness.timeline.results import Miss
 from gong.harness.timeline.shards import victims_of
 from gong.harness.timeline.successes import column_of
 from gong.harness.timeline.suspects import describe
@@ -94,6 +96,16 @@ class AfterEnd(Struct):
 
     seconds: float
     has_ended: bool
+
+
+class Uncertain(NamedTuple):
+    """An action that threw or did not complete, and so may have had its effect."""
+
+    name: str
+    start_s: float
+    end_s: float
+    """When the fault would have ended."""
+    is_healing: bool
 
 
 class FaultSummary(Struct, kw_only=True):
@@ -217,8 +229,9 @@ class Measured:
     """A sentence for each set of requests that has stopped working."""
     by_shard: Mapping[str, Mapping[str, Availability]]
     refused_writes: Availability | None
-    possible_faults: list[tuple[float, str]]
-    """The second and the name of each action that threw or did not complete, and may be a fault."""
+    by_kind: Mapping[str, Availability]
+    uncertain: list[Uncertain]
+    has_confirmed_fault: bool
 
 
 def measure(
@@ -253,12 +266,21 @@ def measure(
         suspects=suspects,
         by_shard=service.by_shard,
         refused_writes=service.refused_writes,
-        possible_faults=[
-            ((mark.time - figures.load.start) / NS_PER_S, mark.f)
-            for mark in figures.timeline.unpaired
-            if mark.may_be_fault and mark.miss
-        ],
+        by_kind=figures.by_kind,
+        uncertain=_uncertain(figures),
+        has_confirmed_fault=any(not b.is_unconfirmed for b in figures.timeline.annotations.bands),
     )
+
+
+def _uncertain(figures: Figures) -> list[Uncertain]:
+    def seconds(time: float) -> float:
+        return (time - figures.load.start) / NS_PER_S
+
+    return [
+        Uncertain(mark.f, seconds(mark.time), seconds(mark.until or mark.time), mark.is_healing)
+        for mark in figures.timeline.unpaired
+        if mark.miss in (Miss.THREW, Miss.UNFINISHED)
+    ]
 
 
 def summarize(figures: Figures, *, name: str, outcome: str | None, is_virtual: bool) -> Summary:
@@ -299,6 +321,14 @@ def summarize(figures: Figures, *, name: str, outcome: str | None, is_virtual: b
     )
 
 
+def _after_end(after: Aftermath | None, most_s: float) -> AfterEnd | None:
+    if after is None or after.is_overlapped or (after.seconds and most_s < 0):
+        return None
+    if after.seconds > most_s >= 0:
+        return AfterEnd(round(most_s, 3), has_ended=False)
+    return AfterEnd(round(after.seconds, 3), after.has_ended)
+
+
 def fault_summaries(figures: Figures) -> list[FaultSummary]:
     """Return the faults of a history that has times, with the recovery from each."""
 
@@ -311,11 +341,11 @@ def fault_summaries(figures: Figures) -> list[FaultSummary]:
 
     def after_end(number: int) -> dict[str, AfterEnd | None]:
         found = {kind: each.after_ends[number] for kind, each in figures.by_kind.items()}
-        return {
-            kind: after and AfterEnd(round(after.seconds, 3), after.has_ended)
-            for kind in KINDS
-            for after in [found.get(kind)]
-        }
+        end = timeline.faults[number].end
+        # A fault that threw may have happened, so it limits the figure as any other fault does.
+        starts = (m.time for m in timeline.unpaired if m.until is not None and m.until >= end)
+        most_s = (min(starts, default=inf) - end) / NS_PER_S
+        return {kind: _after_end(found.get(kind), most_s) for kind in KINDS}
 
     timeline = figures.timeline
     if not (timeline.history.has_times and timeline.faults):

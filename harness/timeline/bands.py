@@ -15,7 +15,7 @@ The faults of one role never close those of another, and the role becomes part o
 
 import re
 from collections import Counter, defaultdict
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from math import inf
 from typing import Any, Final
@@ -36,6 +36,7 @@ from gong.harness.timeline.declared import declared_by, family_of, is_crash, lab
 from gong.harness.timeline.results import (
     Miss,
     is_node,
+    lacks_result,
     listed_nodes,
     miss_of,
     modernized,
@@ -83,6 +84,8 @@ class Band:
     """For a fault without an ID, `crash`, `pause`, `partition` or `clock`, if that is known."""
     in_place: int | None = field(default=None, repr=False, compare=False)
     """When the action that began the fault completed, if the history records that separately."""
+    is_unconfirmed: bool = field(default=False, repr=False, compare=False)
+    """Whether the action names no node and has no result, so that it may have done nothing."""
 
     @property
     def fault(self) -> str:
@@ -112,6 +115,8 @@ class Mark:
     """Whether it is meant to end a fault. Without a `miss`, there was none for it to end."""
     miss: Miss | None = field(default=None, compare=False)
     """Why the action did not happen, if it did not."""
+    until: float | None = field(default=None, compare=False)
+    """For a fault that threw or did not complete, when it would have ended if it had happened."""
 
     @property
     def may_be_fault(self) -> bool:
@@ -208,6 +213,8 @@ class _Reader:
         """The processes that never record a completion, so that a missing one means nothing."""
         self._faults = Faults()
         self._open_by_role = defaultdict[str, list[_Open]](list)
+        self._possible = defaultdict[str, dict[int, Opening]](dict)
+        """For each role, the faults that may be in place, by the position of their mark."""
         self._roles: list[tuple[Band, str]] = []
         """The bands that belong to a role."""
         self._leading: dict[str, int] = {}
@@ -239,11 +246,12 @@ class _Reader:
                 self._close(each, role, time)
             self._faults.marks += [] if ended else [replace(mark, is_healing=True)]
         elif missed := self._missed(mark, event, completion):
-            self._faults.marks.append(missed)
+            self._add_missed(missed, _result_of(completion))
         elif name in self._pairs or name in self._pairs.values():
             self._follow_pairs(band, mark, role)
         else:
             result = _result_of(completion)
+            band.is_unconfirmed = lacks_result(event, completion) and not _nodes_of(band)
             self._interpret(band, mark, role, result, is_for_all=_target(event) == _ALL)
 
     def finish(self) -> Faults:
@@ -273,8 +281,28 @@ class _Reader:
         cause = mark.detail if last.error is None else detail_text(last.error)
         return replace(mark, detail=cause, is_healing=is_healing, miss=miss)
 
+    def _add_missed(self, mark: Mark, result: object) -> None:
+        """List an action that does not count. If it may be a fault, it lasts until its healing."""
+        role, f = _role_and_fault(mark.f)
+        if mark.may_be_fault:
+            meanings = meanings_of(f, result, self._vocabularies[role])
+            opening = next((each for each in meanings if isinstance(each, Opening)), None)
+            if mark.f in self._pairs:
+                opening = opening_of(mark.f) if self._pairs[mark.f] else None
+            mark = replace(mark, until=inf if opening else mark.time)
+            if opening:
+                self._possible[role][len(self._faults.marks)] = opening
+        self._faults.marks.append(mark)
+
+    def _end_possible(self, role: str, time: int, ends: Callable[[Mark, Opening], bool]) -> None:
+        marks, possible = self._faults.marks, self._possible[role]
+        for place in [place for place in possible if ends(marks[place], possible[place])]:
+            marks[place] = replace(marks[place], until=time)
+            del possible[place]
+
     def _follow_pairs(self, band: Band, mark: Mark, role: str) -> None:
         """Read an annotation that the user has named. It may end one fault and begin another."""
+        self._end_possible(role, mark.time, lambda other, _: self._pairs.get(other.f) == mark.f)
         ended = [
             (each, its_role)
             for its_role, opened in self._open_by_role.items()
@@ -308,13 +336,16 @@ class _Reader:
 
     def _heal(self, closing: Closing, nodes: set[str], role: str, time: int) -> bool:
         """End the matching faults on these nodes, or on all. Return whether there were any."""
-        found = [
-            each
-            for each in self._open_by_role[role]
-            if self._vocabularies[role].ends(closing, each.opening)
-            and each.opening.subject not in self._pairs
-            and (not nodes or not each.nodes or nodes & each.nodes)
-        ]
+
+        def ends(opening: Opening, hit: set[str]) -> bool:
+            return (
+                self._vocabularies[role].ends(closing, opening)
+                and opening.subject not in self._pairs
+                and (not nodes or not hit or bool(nodes & hit))
+            )
+
+        self._end_possible(role, time, lambda mark, opening: ends(opening, _nodes_of(mark)))
+        found = [each for each in self._open_by_role[role] if ends(each.opening, each.nodes)]
         for each in found:
             if closing.subject == "" and not nodes and each.opening.effect == "crash":
                 each.band.heal = time
@@ -381,7 +412,7 @@ def _role_and_fault(name: str) -> tuple[str, str]:
     return "", name
 
 
-def _nodes_of(band: Band) -> set[str]:
+def _nodes_of(band: Band | Mark) -> set[str]:
     """Return the `node_number` of each target. A keyword such as `:majority` names no node."""
     names = () if band.target == CLUSTER else band.target.split(", ")
     return {node_number(name) for name in names if not name.startswith(":") or name[-1].isdigit()}

@@ -100,6 +100,8 @@ class Aftermath(NamedTuple):
 
     seconds: float
     has_ended: bool = True
+    is_overlapped: bool = False
+    """Whether another fault was in place for all that time, and may have been the cause."""
 
 
 def aftermaths_of(
@@ -108,10 +110,12 @@ def aftermaths_of(
     """Return what followed each fault's end, or None if it had none, or no request followed it.
 
     The outage may also begin with the healing, as it does if a restarted node causes an election. It
-    is not counted beyond the start of the next fault, and not at all while another is in place.
+    is not counted beyond the start of the next fault. If another fault is in place, the outage is left
+    to that one, unless it ends before any other fault begins or ends.
     """
     starts, successes = [fault.start for fault in faults], timings.ok_returns
     latest_ends = [-inf, *accumulate((fault.end for fault in faults), max)]
+    ends = [*sorted(fault.end for fault in faults), inf]
 
     def after(end: float) -> Aftermath | None:
         later = bisect_right(starts, end)
@@ -122,7 +126,10 @@ def aftermaths_of(
             if not served or successes[served - 1] <= end + threshold_s * NS_PER_S:
                 has_ended = wait.has_ended and wait.end <= until
                 found = Aftermath((min(wait.end, until) - end) / NS_PER_S, has_ended)
-                return None if latest_ends[later] > end else found
+                if latest_ends[later] <= end:
+                    return found
+                is_last = wait.end < min(until, ends[bisect_right(ends, end)])
+                return found._replace(is_overlapped=True) if is_last else None
         is_served = bisect_right(successes, until) > bisect_right(successes, end)
         return Aftermath(0.0) if is_served else None
 

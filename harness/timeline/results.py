@@ -6,8 +6,9 @@ from enum import StrEnum
 from typing import Final
 
 from gong.harness.formatting.text import name_text
-from gong.history import Event, Fail, HistoryError
+from gong.history import Event, Fail, HistoryError, Info
 from gong.history.formats import edn
+from gong.history.formats.jepsen import is_nothing
 
 
 class Miss(StrEnum):
@@ -61,6 +62,19 @@ def miss_of(completion: Event) -> Miss | None:
         case result:
             misses = [_miss_in(part) for part in by_node(result).values() or [result]]
             return misses[0] if all(misses) else None
+
+
+def lacks_result(invocation: Event, completion: Event | None) -> bool:
+    """Return whether a nemesis returned nil, or only the choice of nodes that it was given.
+
+    Jepsen's default nemesis does nothing, and returns the invocation. So do some that act. A nil for
+    one node is a result: `db/kill!` has returned on that node, and would have thrown if it had failed.
+    """
+    if not isinstance(completion, Info):
+        return False
+    result = completion.value
+    is_choice = isinstance(result, str) and result.startswith(":") and result == invocation.value
+    return is_choice or is_nothing(result)
 
 
 def _miss_in(part: object) -> Miss | None:

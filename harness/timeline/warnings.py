@@ -55,6 +55,13 @@ def _idle_actions(timeline: Timeline) -> Iterator[str]:
     ):
         if counts:
             yield f"{headline}: {listed([f'{what} {times(n)}' for what, n in counts.items()])}"
+    bands = timeline.annotations.bands
+    if kinds := [*dict.fromkeys(band.kind for band in bands if band.is_unconfirmed)]:
+        yield (
+            f"the nemesis returned no result for these faults, so it may have done nothing: "
+            f"{listed(kinds)}; if they happened, name their actions with --pair START=END in "
+            "gong stats or gong report"
+        )
 
 
 def listed(names: Sequence[str]) -> str:

@@ -99,7 +99,8 @@ def test_a_fault_without_a_success_has_a_warning(
 @pytest.mark.parametrize("name", ["[:{role} :{f}]", "[:{f} :{role}]"])
 def test_faults_with_a_role_are_recognized(gong: Gong, tmp_path: Path, name: str) -> None:
     def nemesis(role: str, f: str) -> str:
-        return f":nemesis\t:info\t{name.format(role=role, f=f)}\tnil\n" * 2
+        head = f":nemesis\t:info\t{name.format(role=role, f=f)}"
+        return f"{head}\tnil\n{head}\t:done\n"
 
     def write(end: str) -> str:
         return f"0\t:invoke\t:write\t1\n0\t:{end}\t:write\t1\n"
