@@ -60,7 +60,8 @@ def load(context):
     return gong.Request("add", value=[name, context.random.randrange(1, 1000)])
 
 workload = gong.Workload(load, model=Totals)
-test = gong.Test(system=Redis, workload=workload, faults=["kill"], rate=30, time_limit_s=8)
+# Each kill leaves one addition of each client unknown, and a certificate must rule out all their sums.
+test = gong.Test(system=Redis, workload=workload, faults=["kill"], clients=3, rate=30, time_limit_s=8)
 """
 
 
