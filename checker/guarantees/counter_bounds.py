@@ -10,8 +10,12 @@ from collections.abc import Sequence
 from operator import attrgetter
 from typing import ClassVar, Final
 
-from gong.checker.guarantee import GuaranteeModel
-from gong.checker.guarantees.eventual_counter import running_sums, total_of
+from gong.checker.guarantees.eventual_counter import (
+    WeakCounter,
+    initial_remark,
+    running_sums,
+    total_of,
+)
 from gong.checker.guarantees.final_reads import READS
 from gong.checker.guarantees.rows import Row, by_key, rows_of
 from gong.checker.guarantees.tally import Tally
@@ -24,11 +28,10 @@ OUT_OF_BOUNDS: Final = "read out of bounds"
 
 
 @has_record(BUILT_IN["counter-bounds"])
-class CounterBounds(GuaranteeModel):
-    """`add` adds an integer to a counter that starts at zero, and `read` returns the total."""
+class CounterBounds(WeakCounter):
+    """`add` adds an integer to a counter, and `read` returns the total."""
 
     name = "counter-bounds"
-    operations: ClassVar[tuple[str, ...]] = ("add", *READS)
     guarantees: ClassVar[tuple[str, ...]] = ("within-bounds",)
 
     def decide(self, history: History, guarantee: str, engine: str) -> Valid | Invalid | Undecided:
@@ -37,7 +40,7 @@ class CounterBounds(GuaranteeModel):
         groups = by_key(rows_of(history, self))
         tally = Tally()
         for group in groups:
-            _check_counter(group, tally)
+            _check_counter(group, self.initial or 0, tally)
         if not tally.count("after_an_add"):
             tally.lacks(None, "no read succeeded after an add, so the history proves nothing")
         tally.add("out_of_bounds", tally.counts.get(OUT_OF_BOUNDS, 0))
@@ -45,7 +48,7 @@ class CounterBounds(GuaranteeModel):
         return tally.verdict(guarantee, len(groups))
 
 
-def _check_counter(group: Sequence[Row], tally: Tally) -> None:
+def _check_counter(group: Sequence[Row], initial: int, tally: Tally) -> None:
     adds = [o for o in group if o.f == "add" and o.outcome is not Outcome.FAILED]
     done = sorted((add for add in adds if add.is_ok), key=attrgetter("end"))
     reads = [o for o in group if o.f in READS and o.is_ok]
@@ -56,8 +59,8 @@ def _check_counter(group: Sequence[Row], tally: Tally) -> None:
     tally.add("after_an_add", sum(read.call > returns[0] for read in reads) if done else 0)
     for read in watched(reads):
         before, started = bisect_left(returns, read.call), bisect_left(calls, read.end)
-        least = done_positive[before] + started_negative[started]
-        most = done_negative[before] + started_positive[started]
+        least = initial + done_positive[before] + started_negative[started]
+        most = initial + done_negative[before] + started_positive[started]
         total = total_of(read)
         if not least <= total <= most and tally.is_first(OUT_OF_BOUNDS):
             bound = f"at least {least}" if total < least else f"at most {most}"
@@ -69,7 +72,8 @@ def _check_counter(group: Sequence[Row], tally: Tally) -> None:
                 [*steps, (read, f"a read returned {total}")],
                 "The adds that were acknowledged before the read started sum to "
                 f"{done_negative[before] + done_positive[before]}. The other adds that may have "
-                f"taken effect before it returned allow only totals from {least} to {most}.",
+                f"taken effect before it returned allow only totals from {least} to {most}."
+                + initial_remark(initial),
             )
 
 

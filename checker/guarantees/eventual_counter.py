@@ -14,6 +14,7 @@ from math import gcd
 from operator import attrgetter
 from typing import ClassVar, Final
 
+from gong.checker.errors import ModelError
 from gong.checker.explain.explanation import Anomaly
 from gong.checker.explain.wording.phrases import count_of
 from gong.checker.guarantee import GuaranteeModel
@@ -22,6 +23,7 @@ from gong.checker.guarantees.rows import Row, by_key, rows_of
 from gong.checker.guarantees.tally import Tally, integer
 from gong.checker.limits import check_limits, watched
 from gong.checker.models.built_in import BUILT_IN, has_record
+from gong.checker.values import Value, show
 from gong.checker.verdict import Invalid, Undecided, Valid
 from gong.history import History, Outcome
 
@@ -33,12 +35,25 @@ _SUMS_MAX: Final = 1 << 19
 """The largest number of sums that is held as a set, if their range is too large for a bit set."""
 
 
+class WeakCounter(GuaranteeModel):
+    """A counter of integers that is not linearizable. It starts at zero, or at `--initial`."""
+
+    operations: ClassVar[tuple[str, ...]] = ("add", *READS)
+
+    def parse_initial(self, value: Value) -> int:
+        """Accept an integer, or null for zero."""
+        if value is not None and type(value) is not int:
+            raise ModelError(
+                f"the initial value of {self.name} must be an integer, not {show(value)}"
+            )
+        return value or 0
+
+
 @has_record(BUILT_IN["eventual-counter"])
-class EventualCounter(GuaranteeModel):
+class EventualCounter(WeakCounter):
     """`add` adds an integer, and `read` returns the total that one node has."""
 
     name = "eventual-counter"
-    operations: ClassVar[tuple[str, ...]] = ("add", *READS)
     guarantees: ClassVar[tuple[str, ...]] = ("eventually-consistent",)
 
     def decide(self, history: History, guarantee: str, engine: str) -> Valid | Invalid | Undecided:
@@ -46,16 +61,18 @@ class EventualCounter(GuaranteeModel):
         del engine
         groups = by_key(rows_of(history, self))
         declared = declared_final(history, groups)
+        initial: int = self.initial or 0
         tally = Tally(figures={"totals": []})
         for group in groups:
             adds = [o for o in group if o.f == "add" and o.outcome is not Outcome.FAILED]
             finals = final_reads(group, declared)
             if adds and not finals:
                 tally.lacks(group[0].key, NO_FINAL_READ)
-            _check_final_reads(group[0], adds, finals, tally)
+            _check_final_reads(group[0], adds, finals, initial, tally)
             skipped = {read.index for read in finals}
             reads = [o for o in group if o.f in READS and o.is_ok]
-            _check_bounds(adds, [read for read in reads if read.index not in skipped], tally)
+            earlier = [read for read in reads if read.index not in skipped]
+            _check_bounds(adds, earlier, initial, tally)
         if not tally.count("acknowledged"):
             tally.lacks(None, "no add was acknowledged, so the reads prove nothing")
         tally.summarize("Adds", "acknowledged", "unknown")
@@ -64,6 +81,7 @@ class EventualCounter(GuaranteeModel):
             tally.summary.append(
                 f"The acknowledged adds sum to {totals['acknowledged']}, and "
                 f"{count_of(len(totals['final_reads']), 'final read')} returned {values}."
+                + initial_remark(initial)
             )
         return tally.verdict(guarantee, len(groups))
 
@@ -80,6 +98,11 @@ def total_of(read: Row) -> int:
     return integer(read, read.output, "return an integer")
 
 
+def initial_remark(initial: int) -> str:
+    """Return a sentence to append to an explanation, unless the counter started at zero."""
+    return f" The counter started at {initial}." if initial else ""
+
+
 def running_sums(adds: Sequence[Row]) -> tuple[list[int], list[int]]:
     """Return the sums of the negative and of the positive amounts of the first n adds, for each n."""
     amounts = _amounts(adds)
@@ -90,13 +113,13 @@ def running_sums(adds: Sequence[Row]) -> tuple[list[int], list[int]]:
 
 
 def _check_final_reads(
-    first: Row, adds: Sequence[Row], finals: Sequence[Row], tally: Tally
+    first: Row, adds: Sequence[Row], finals: Sequence[Row], initial: int, tally: Tally
 ) -> None:
     acknowledged = [add for add in adds if add.is_ok]
     unknown = _amounts(add for add in adds if not add.is_ok)
     certain = sum(_amounts(acknowledged))
     sums = _SubsetSums(unknown)
-    least, most = certain + sums.least, certain + sums.most
+    least, most = initial + certain + sums.least, initial + certain + sums.most
     tally.add("acknowledged", len(acknowledged))
     tally.add("unknown", len(unknown))
     tally.figures["totals"].append({
@@ -105,7 +128,7 @@ def _check_final_reads(
     })  # fmt: skip
     for read in watched(finals):
         total = total_of(read)
-        is_possible = sums.contains(total - certain)
+        is_possible = sums.contains(total - initial - certain)
         if is_possible is None:
             tally.cannot_pass(
                 first.key,
@@ -116,6 +139,7 @@ def _check_final_reads(
             reason = (
                 f"The sum of the {count_of(len(acknowledged), 'acknowledged add')} is {certain}."
             )
+            reason += initial_remark(initial)
             if unknown:
                 reason += (
                     f" With the {count_of(len(unknown), 'add')} of unknown outcome, the total can "
@@ -132,19 +156,20 @@ def _check_final_reads(
             )
 
 
-def _check_bounds(adds: Sequence[Row], reads: Sequence[Row], tally: Tally) -> None:
+def _check_bounds(adds: Sequence[Row], reads: Sequence[Row], initial: int, tally: Tally) -> None:
     calls = [add.call for add in adds]
-    least, most = running_sums(adds)
+    negative, positive = running_sums(adds)
     for read in watched(reads):
         started, total = bisect_left(calls, read.end), total_of(read)
-        if not least[started] <= total <= most[started] and tally.is_first(Anomaly.OVERCOUNT):
+        least, most = initial + negative[started], initial + positive[started]
+        if not least <= total <= most and tally.is_first(Anomaly.OVERCOUNT):
             tally.explain(
                 Anomaly.OVERCOUNT,
                 read.key,
                 f"a read returned {total}, which the adds before it cannot produce",
                 [(read, f"a read returned {total}")],
                 "The adds that had started when it returned allow only totals from "
-                f"{least[started]} to {most[started]}.",
+                f"{least} to {most}.{initial_remark(initial)}",
             )
 
 

@@ -4,6 +4,7 @@ import shlex
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any, Final, NamedTuple
 
+import click
 import msgspec
 
 from gong.checker import (
@@ -27,7 +28,7 @@ from gong.checker.input.interpretation import interpreted
 from gong.checker.models.built_in import traits_of
 from gong.checker.values import token
 from gong.harness.cli import InputError
-from gong.harness.cli.models import Inference, Specification, initial_value
+from gong.harness.cli.models import Inference, Specification, initial_value, named_model
 from gong.harness.formatting.text import name_text
 from gong.history import History, Outcome
 from gong.history.formats.jepsen_store import recorded_test
@@ -72,12 +73,7 @@ def infer(
     command = ("gong", "check", *files, *(["--together"] if files[1:] else []), *flags)
     models = [name for name in fit.models if _offers(name, consistency)] or fit.models
     if models[1:]:
-        given = _words({"--initial": initial, "--consistency": consistency})
-        choices = (
-            f"for {find_model(name).guarantee(None)}, run "
-            f"`{shlex.join([*command, '--model', name, *given])}`"
-            for name in models
-        )
+        choices = (_choice(name, command, initial, consistency) for name in models)
         raise SeveralModelsFit(
             f"{source}: the history does not name a model, and those that fit promise different "
             f"things: {'; '.join(choices)}"
@@ -90,6 +86,17 @@ def infer(
         basis = "it stands for the checker in results.edn"
     level = _level(name, test.levels)
     return Inference(name, basis, level, fit.workload is not None, test, command)
+
+
+def _choice(name: str, command: Sequence[str], initial: str | None, consistency: str | None) -> str:
+    """Return the advice for one of the models that fit. A command that would be refused is none."""
+    guarantee = find_model(name).guarantee(None)
+    try:
+        named_model(name, initial)
+    except click.UsageError as why:
+        return f"for {guarantee}, gong refuses {why.message}"
+    given = _words({"--model": name, "--initial": initial, "--consistency": consistency})
+    return f"for {guarantee}, run `{shlex.join([*command, *given])}`"
 
 
 def _offers(model_name: str, consistency: str | None) -> bool:

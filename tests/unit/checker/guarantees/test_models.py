@@ -3,7 +3,7 @@
 import pytest
 
 import gong
-from gong.checker import Invalid, OperationError, Undecided, Valid
+from gong.checker import Invalid, ModelError, OperationError, Undecided, Valid
 
 
 @pytest.fixture
@@ -220,6 +220,19 @@ def test_the_bounds_of_a_counter_count_unknown_adds_but_not_failed_or_later_ones
         "0 add 9 -> fail", f"1 read nil -> ok {total}", "0 add 9 -> ok",
     )  # fmt: skip
     assert outcome(verdict) == ("valid" if 2 <= total <= 8 else "read out of bounds")
+
+
+@pytest.mark.parametrize("model", ["eventual-counter", "counter-bounds"])
+@pytest.mark.parametrize(("early", "final"), [(0, 2), (-1, 2), (3, 2), (0, 1), (0, 3)])
+def test_the_initial_value_of_a_counter_shifts_its_reads(check, model, early, final):
+    def verdict(initial):
+        first, last = (f"1 read nil -> ok {initial + total}" for total in (early, final))
+        return check(model, first, "0 add 2 -> ok", last, initial=initial)
+
+    assert outcome(verdict(-7)) == outcome(verdict(0)) == outcome(verdict(5))
+    assert (outcome(verdict(5)) == "valid") == ((early, final) == (0, 2))
+    with pytest.raises(ModelError, match="must be an integer"):
+        verdict(0.5)
 
 
 TRANSFER = "0 transfer {:from 0, :to 1, :amount 3} -> ok"

@@ -440,9 +440,14 @@ def test_advised_commands_repeat_the_options(gong):
     assert (" ".join(flags) in text, advised(gong, text)) == (True, [0])
     assert Path("page.html").read_text().count("--format jepsen-edn --no-keyed") > 1
     saved([("read", "nil", 5), ("add", 1), ("read", "nil", 6)])
-    # The weaker counters refuse an initial value. Without it, they would find a violation.
-    assert advised(gong, gong("check", RUN, "--initial", "5").err) == [0, 254, 254]
+    assert advised(gong, gong("check", RUN, "--initial", "5").err) == [0, 0, 0]
     assert gong("check", RUN, "--effect-within", "5").err.count("--effect-within 5") == 3
+
+
+def test_no_command_is_advised_for_a_model_that_refuses_the_initial_value(gong):
+    result = gong("check", saved([("add", 1), ("read", "nil", "[1 9]")]), "--initial", "[9]")
+    assert (result.code, advised(gong, result.err)) == (254, [0])
+    assert "the model eventual-set takes no initial state" in result.err
 
 
 def test_advised_commands_repeat_the_fields_of_the_key(gong):
