@@ -6,7 +6,7 @@ from typing import Final, Literal, NamedTuple
 
 from gong.harness.formatting.text import visible
 from gong.harness.stats.sources import Skipped
-from gong.harness.stats.summary import FaultSummary, Limits, Measured
+from gong.harness.stats.summary import FaultSummary, Limits, Measured, Uncertain
 from gong.harness.stats.tables import seconds_text
 from gong.harness.timeline.availability import KINDS, Availability, Overlong
 from gong.harness.timeline.recoveries import Aftermath
@@ -92,7 +92,7 @@ def _recoveries(history: Measured, limit_s: float) -> Iterator[tuple[_Outcome, s
     is_measured = False
     for number, fault in enumerate(history.summary.faults):
         since = f"after the end of the {fault.fault} that began at {fault.start_s:.1f} s"
-        other = _possible_fault(history, fault, limit_s)
+        other = _possible_fault(history, history.healed_s[number], limit_s)
         if healing := _possible_healing(history, fault, limit_s):
             text = f"{healing} may have ended the {fault.fault}, and the outage went on"
             yield "undecided", f"{text} for longer than --max-recovery allows"
@@ -102,7 +102,10 @@ def _recoveries(history: Measured, limit_s: float) -> Iterator[tuple[_Outcome, s
                 f"{requests} were unavailable for {'' if after.has_ended else 'at least '}"
                 f"{seconds_text(after.seconds)} s {since}"
             )
-            if after.is_overlapped:
+            if after.seconds <= limit_s < after.most_s:
+                text = f"{requests} were unavailable for {seconds_text(after.most_s)} s {since}"
+                yield "undecided", f"{text}, but that includes the time that the healing took"
+            elif after.is_overlapped:
                 if after.seconds > limit_s:
                     yield "undecided", f"{text}, but another fault was still in place"
             elif after.seconds > limit_s and other:
@@ -112,7 +115,7 @@ def _recoveries(history: Measured, limit_s: float) -> Iterator[tuple[_Outcome, s
             elif not after.has_ended:
                 yield "undecided", f"{text}, and then the history ended or another fault began"
         if late := _late_recovery(history.refused_writes, number, limit_s):
-            seconds = seconds_text(late.seconds)
+            seconds = seconds_text(late.most_s)
             yield "undecided", f"no write succeeded for {seconds} s {since}, and {_IF_REFUSED}"
     if not is_measured:
         yield "undecided", "no request followed the end of a fault, so it shows no recovery"
@@ -129,14 +132,11 @@ def _aftermaths(history: Measured, fault: int, limit_s: float) -> Iterator[tuple
                 yield f"{kind} of shard {shard}", late
 
 
-def _possible_fault(history: Measured, fault: FaultSummary, limit_s: float) -> str | None:
+def _possible_fault(history: Measured, end_s: float, limit_s: float) -> str | None:
     """Return an action with an unknown effect that may have delayed the recovery from a fault."""
-    if fault.seconds is None:
-        return None
-    end_s = fault.start_s + fault.seconds
     for each in history.uncertain:
         if not each.is_healing and each.start_s <= end_s + limit_s and each.end_s >= end_s:
-            return f"the {each.name} at {each.start_s:.1f} s"
+            return _named(each)
     return None
 
 
@@ -146,8 +146,13 @@ def _possible_healing(history: Measured, fault: FaultSummary, limit_s: float) ->
     served_s = fault.start_s + max((inf if s is None else s for s in recoveries), default=0)
     for each in history.uncertain if fault.seconds is None else ():
         if each.is_healing and fault.start_s <= each.start_s < served_s - limit_s:
-            return f"the {each.name} at {each.start_s:.1f} s"
+            return _named(each)
     return None
+
+
+def _named(action: Uncertain) -> str:
+    text = f"the {action.name} at {action.start_s:.1f} s"
+    return f"{text}, which you can declare with --pair," if action.is_unknown else text
 
 
 def _late_recovery(requests: Availability | None, fault: int, limit_s: float) -> Aftermath | None:
@@ -155,4 +160,6 @@ def _late_recovery(requests: Availability | None, fault: int, limit_s: float) ->
     if requests is None:
         return None
     confirmed = requests.confirmed_after_ends[fault]
-    return requests.after_ends[fault] if confirmed and confirmed.seconds > limit_s else None
+    if confirmed is None or confirmed.most_s <= limit_s:
+        return None
+    return requests.after_ends[fault] if confirmed.seconds > limit_s else confirmed

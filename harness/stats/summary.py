@@ -99,13 +99,14 @@ class AfterEnd(Struct):
 
 
 class Uncertain(NamedTuple):
-    """An action that threw or did not complete, and so may have had its effect."""
+    """An action that may have had an effect: it threw, did not complete, or has an unknown name."""
 
     name: str
     start_s: float
     end_s: float
     """When the fault would have ended."""
     is_healing: bool
+    is_unknown: bool = False
 
 
 class FaultSummary(Struct, kw_only=True):
@@ -231,6 +232,8 @@ class Measured:
     refused_writes: Availability | None
     by_kind: Mapping[str, Availability]
     uncertain: list[Uncertain]
+    healed_s: list[float]
+    """For each fault, when its healing completed, or infinity."""
     has_confirmed_fault: bool
 
 
@@ -267,20 +270,26 @@ def measure(
         by_shard=service.by_shard,
         refused_writes=service.refused_writes,
         by_kind=figures.by_kind,
-        uncertain=_uncertain(figures),
+        uncertain=[*_uncertain(figures)],
+        healed_s=[_seconds(figures, fault.healed) for fault in figures.timeline.faults],
         has_confirmed_fault=any(not b.is_unconfirmed for b in figures.timeline.annotations.bands),
     )
 
 
-def _uncertain(figures: Figures) -> list[Uncertain]:
-    def seconds(time: float) -> float:
-        return (time - figures.load.start) / NS_PER_S
+def _seconds(figures: Figures, time: float) -> float:
+    return (time - figures.load.start) / NS_PER_S
 
-    return [
-        Uncertain(mark.f, seconds(mark.time), seconds(mark.until or mark.time), mark.is_healing)
-        for mark in figures.timeline.unpaired
-        if mark.miss in (Miss.THREW, Miss.UNFINISHED)
-    ]
+
+def _uncertain(figures: Figures) -> Iterator[Uncertain]:
+    for mark in figures.timeline.unpaired:
+        start_s = _seconds(figures, mark.time)
+        if mark.miss in (Miss.THREW, Miss.UNFINISHED):
+            end_s = _seconds(figures, mark.until or mark.time)
+            yield Uncertain(mark.f, start_s, end_s, mark.is_healing)
+        elif mark.is_unknown:
+            # It may be a fault that nothing ends, or the healing of another one.
+            yield Uncertain(mark.f, start_s, inf, is_healing=False, is_unknown=True)
+            yield Uncertain(mark.f, start_s, start_s, is_healing=True, is_unknown=True)
 
 
 def summarize(figures: Figures, *, name: str, outcome: str | None, is_virtual: bool) -> Summary:
@@ -341,7 +350,7 @@ def fault_summaries(figures: Figures) -> list[FaultSummary]:
 
     def after_end(number: int) -> dict[str, AfterEnd | None]:
         found = {kind: each.after_ends[number] for kind, each in figures.by_kind.items()}
-        end = timeline.faults[number].end
+        end = timeline.faults[number].healed
         # A fault that threw may have happened, so it limits the figure as any other fault does.
         starts = (m.time for m in timeline.unpaired if m.until is not None and m.until >= end)
         most_s = (min(starts, default=inf) - end) / NS_PER_S

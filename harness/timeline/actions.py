@@ -127,6 +127,16 @@ class Vocabulary:
             return True
         return ("crash", program) in self.hit and (bool(program) or "stop" not in self.names)
 
+    def is_same_program(self, first: Opening, second: Opening) -> bool | None:
+        """Return whether two faults hit the same program, or None if the history does not show that."""
+        if first.processes and second.processes:
+            return bool(first.processes & second.processes)
+        programs = {first.program, second.program}
+        if len(programs) == 1 or programs <= {*_WHOLE_NODE}:
+            return True
+        are_programs = all((each.effect, each.program) in self.healed for each in (first, second))
+        return False if are_programs and programs.isdisjoint(_ANY_PROGRAM) else None
+
     def ends(self, closing: Closing, fault: Opening) -> bool:
         """Return whether a healing ends a fault that is in place on its nodes."""
         if closing.processes and fault.processes and not closing.processes & fault.processes:

@@ -7,7 +7,7 @@ The user can name further pairs, and `actions` interprets the remaining annotati
 and their names. An annotation without a target closes every matching band, except that a general heal
 leaves a killed replica down until its own restart, if it has one. Any other annotation is a single
 event, and `leader` annotations mark the start of a leadership. An action that did not happen is a
-single event too: it opens no band, and closes none.
+single event too: it opens no band, and closes none. The restart of a killed program also ends its pause.
 
 Jepsen names the faults of a system with several roles `[role fault]`, which gong reads as `db kill`.
 The faults of one role never close those of another, and the role becomes part of the target.
@@ -32,10 +32,12 @@ from gong.harness.timeline.actions import (
     needs_nodes,
     opening_of,
 )
-from gong.harness.timeline.declared import declared_by, family_of, is_crash, label_of
+from gong.harness.timeline.declared import declared_by, family_of, is_crash, label_of, words_of
 from gong.harness.timeline.results import (
     Miss,
+    by_node,
     is_node,
+    keywords_in,
     lacks_result,
     listed_nodes,
     miss_of,
@@ -84,6 +86,10 @@ class Band:
     """For a fault without an ID, `crash`, `pause`, `partition` or `clock`, if that is known."""
     in_place: int | None = field(default=None, repr=False, compare=False)
     """When the action that began the fault completed, if the history records that separately."""
+    healed: int | None = field(default=None, repr=False, compare=False)
+    """When the action that ended the fault completed. `end` is when it was invoked."""
+    certain_until: float = field(default=inf, repr=False, compare=False)
+    """For a pause, the time of the first restart that may have replaced the paused process."""
     is_unconfirmed: bool = field(default=False, repr=False, compare=False)
     """Whether the action names no node and has no result, so that it may have done nothing."""
 
@@ -117,6 +123,11 @@ class Mark:
     """Why the action did not happen, if it did not."""
     until: float | None = field(default=None, compare=False)
     """For a fault that threw or did not complete, when it would have ended if it had happened."""
+
+    @property
+    def is_unknown(self) -> bool:
+        """Whether it happened, and gong cannot tell whether it begins or ends a fault."""
+        return not (self.is_healing or self.miss)
 
     @property
     def may_be_fault(self) -> bool:
@@ -221,6 +232,8 @@ class _Reader:
         """The position of each shard's leader among all leaders, until it is killed."""
         self._closing: set[str] = set()
         """The names that have closed a band. A `start` that restarts nodes never opens one."""
+        self._completed = 0
+        """When the action that is being read completed."""
 
     def read(self, event: Event, completion: Event | None, *, name: str, time: int) -> None:
         """Interpret the next annotation."""
@@ -229,6 +242,7 @@ class _Reader:
         value = event.value if isinstance(event.value, Mapping) else {}
         band = Band(kind=f, target=target or CLUSTER, start=time, detail=detail, value=value)
         band.in_place = None if completion is None else completion.time
+        self._completed = band.in_place or time
         mark = Mark(f=name, target=band.target, time=time, detail=detail)
         if "starts" in value:
             self._open(band, opening_of(f), role)
@@ -289,20 +303,21 @@ class _Reader:
             opening = next((each for each in meanings if isinstance(each, Opening)), None)
             if mark.f in self._pairs:
                 opening = opening_of(mark.f) if self._pairs[mark.f] else None
-            mark = replace(mark, until=inf if opening else mark.time)
+            is_single_action = mark.f in self._pairs and not opening
+            mark = replace(mark, until=self._completed if is_single_action else inf)
             if opening:
                 self._possible[role][len(self._faults.marks)] = opening
         self._faults.marks.append(mark)
 
-    def _end_possible(self, role: str, time: int, ends: Callable[[Mark, Opening], bool]) -> None:
+    def _end_possible(self, role: str, ends: Callable[[Mark, Opening], bool]) -> None:
         marks, possible = self._faults.marks, self._possible[role]
         for place in [place for place in possible if ends(marks[place], possible[place])]:
-            marks[place] = replace(marks[place], until=time)
+            marks[place] = replace(marks[place], until=self._completed)
             del possible[place]
 
     def _follow_pairs(self, band: Band, mark: Mark, role: str) -> None:
         """Read an annotation that the user has named. It may end one fault and begin another."""
-        self._end_possible(role, mark.time, lambda other, _: self._pairs.get(other.f) == mark.f)
+        self._end_possible(role, lambda other, _: self._pairs.get(other.f) == mark.f)
         ended = [
             (each, its_role)
             for its_role, opened in self._open_by_role.items()
@@ -311,10 +326,12 @@ class _Reader:
         ]
         for each, its_role in ended:
             self._close(each, its_role, mark.time)
+            self._end_pauses(each, each.nodes, set(), its_role, mark.time)
         if mark.f in self._pairs:
             opened = self._open(band, opening_of(band.kind)._replace(subject=mark.f), role)
             if self._pairs[mark.f] is None:
-                self._close(opened, role, band.in_place or mark.time)
+                self._close(opened, role, self._completed)
+                self._end_pauses(opened, opened.nodes, set(), role, self._completed)
         elif not ended:
             self._faults.marks.append(replace(mark, is_healing=True))
 
@@ -324,7 +341,7 @@ class _Reader:
         """Read an annotation by its result and its name."""
         for meaning in meanings_of(band.kind, result, self._vocabularies[role]):
             if isinstance(meaning, Closing):
-                if self._heal(meaning, _nodes_of(band), role, mark.time):
+                if self._heal(meaning, _nodes_of(band), result, role, mark.time):
                     self._closing.add(mark.f)
                     return
                 mark = replace(mark, is_healing=True)
@@ -334,7 +351,9 @@ class _Reader:
                 return
         self._faults.marks.append(mark)
 
-    def _heal(self, closing: Closing, nodes: set[str], role: str, time: int) -> bool:
+    def _heal(
+        self, closing: Closing, nodes: set[str], result: object, role: str, time: int
+    ) -> bool:
         """End the matching faults on these nodes, or on all. Return whether there were any."""
 
         def ends(opening: Opening, hit: set[str]) -> bool:
@@ -344,16 +363,40 @@ class _Reader:
                 and (not nodes or not hit or bool(nodes & hit))
             )
 
-        self._end_possible(role, time, lambda mark, opening: ends(opening, _nodes_of(mark)))
+        self._end_possible(role, lambda mark, opening: ends(opening, _nodes_of(mark)))
         found = [each for each in self._open_by_role[role] if ends(each.opening, each.nodes)]
+        healed = [(each, each.nodes & nodes or each.nodes or nodes) for each in found]
         for each in found:
             if closing.subject == "" and not nodes and each.opening.effect == "crash":
-                each.band.heal = time
-            elif nodes and each.nodes - nodes:
-                each.nodes -= nodes
+                each.band.heal, each.band.healed = time, self._completed
             else:
-                self._close(each, role, time)
+                self._close_on(each, nodes, role, time)
+        for each, its_nodes in healed:
+            replaced = _replaced(each, its_nodes, result) if closing.effect == "crash" else set()
+            self._end_pauses(each, its_nodes, replaced, role, time)
         return bool(found)
+
+    def _end_pauses(
+        self, fault: _Open, nodes: set[str], replaced: set[str], role: str, time: int
+    ) -> None:
+        """If a crash has ended on these nodes, end their pauses, because a new process is not paused.
+
+        That is certain only for the same program on the `replaced` nodes. Any other pause that the
+        crash may have hit stays open, but is no longer certain.
+        """
+        if fault.opening.effect != "crash":
+            return
+        for each in [*self._open_by_role[role]]:
+            if each.opening.effect != "pause" or "starts" in each.band.value:
+                continue
+            is_same = self._vocabularies[role].is_same_program(fault.opening, each.opening)
+            hit = nodes & each.nodes
+            if is_same is False or (nodes and each.nodes and not hit):
+                continue
+            if is_same and hit and hit <= replaced and each.opening.subject not in self._pairs:
+                self._close_on(each, hit, role, time)
+            else:
+                each.band.certain_until = min(each.band.certain_until, time)
 
     def _add_leader(self, leader: Leader) -> None:
         leaders, place = self._faults.leaders, self._leading.get(leader.shard)
@@ -392,9 +435,25 @@ class _Reader:
                     return
         self._open(band, opening, role)
 
+    def _close_on(self, opened: _Open, nodes: set[str], role: str, time: int) -> None:
+        """End a fault on these nodes, or on all. Its band lasts until no node is left."""
+        if nodes and opened.nodes - nodes:
+            opened.nodes = opened.nodes - nodes
+        else:
+            self._close(opened, role, time)
+
     def _close(self, opened: _Open, role: str, time: int) -> None:
-        opened.band.end = time
+        opened.band.end, opened.band.healed = time, self._completed
         self._open_by_role[role].remove(opened)
+
+
+def _replaced(crash: _Open, nodes: set[str], result: object) -> set[str]:
+    """Return the nodes on which a restart with this result has certainly started a new process."""
+    if "kill" not in words_of(crash.band.kind):  # a paused process cannot shut down on request
+        return set()
+    parts = {node_number(node): part for node, part in by_node(result).items()}
+    killed = nodes & _nodes_of(crash.band)
+    return {n for n in killed if ":already-running" not in keywords_in(parts.get(n, result))}
 
 
 def _result_of(completion: Event | None) -> object:

@@ -38,6 +38,10 @@ class Fault:
     """When the fault had certainly begun. Jepsen records that separately."""
     end: float
     """Infinity if nothing ended the fault."""
+    healing: float = 0
+    """How long the action took that was invoked at `end`. The fault ended at some time during it."""
+    certain_until: float = inf
+    """When another action may have ended the fault before its `end`."""
     value: Mapping[str, Any]
     steps: tuple[float, ...] = ()
     """When it struck again after its start, as a fault does that kills one node after another."""
@@ -59,6 +63,11 @@ class Fault:
     """Whether a power cut has discarded anything on disk. It is None for other faults."""
     has_effect: bool = True
     """It is false if the disk has reported that the fault hit no operation."""
+
+    @property
+    def healed(self) -> float:
+        """When the fault had certainly ended."""
+        return self.end + self.healing
 
     @property
     def exact_name(self) -> str:
@@ -132,12 +141,15 @@ def _fault_of(bands: Sequence[Band], size: int) -> Fault:
     points = [band.value.get("crash_point") for band in bands]
     losses = [band.results[name] for band in bands for name in _LOSSES if name in band.results]
     excusing = [b for b in bands if declared_by(name_text(b.fault), b.value).excuses_crashes]
+    end = max(inf if band.end is None else band.end for band in bands)
     return Fault(
         name=name_text(first.fault),
         nodes=_nodes(bands, size),
         start=first.start,
         in_place=first.in_place or first.start,
-        end=max(inf if band.end is None else band.end for band in bands),
+        end=end,
+        healing=max(0, *((band.healed or 0) - end for band in bands)),
+        certain_until=first.certain_until,
         value=first.value,
         steps=tuple(band.start for band in bands[1:]),
         is_crash=first.effect == "crash" or is_crash(first.kind, first.value),

@@ -96,12 +96,19 @@ def first_successes(faults: Sequence[Fault], timings: Timings) -> list[float | N
 
 
 class Aftermath(NamedTuple):
-    """How long an outage went on after a fault had ended. That is 0 if there was none."""
+    """How long an outage went on after a fault's healing completed. That is 0 if there was none."""
 
     seconds: float
     has_ended: bool = True
     is_overlapped: bool = False
     """Whether another fault was in place for all that time, and may have been the cause."""
+    since_invocation_s: float = 0.0
+    """How long an outage went on after the healing was invoked, if that was earlier."""
+
+    @property
+    def most_s(self) -> float:
+        """The length of the recovery if the healing took effect at the least favourable time."""
+        return max(self.seconds, self.since_invocation_s)
 
 
 def aftermaths_of(
@@ -111,10 +118,11 @@ def aftermaths_of(
 
     The outage may also begin with the healing, as it does if a restarted node causes an election. It
     is not counted beyond the start of the next fault. If another fault is in place, the outage is left
-    to that one, unless it ends before any other fault begins or ends.
+    to that one, unless it ends before any other fault begins or ends, or that fault may be over.
     """
     starts, successes = [fault.start for fault in faults], timings.ok_returns
     latest_ends = [-inf, *accumulate((fault.end for fault in faults), max)]
+    certain_ends = [-inf, *accumulate((min(f.end, f.certain_until) for f in faults), max)]
     ends = [*sorted(fault.end for fault in faults), inf]
 
     def after(end: float) -> Aftermath | None:
@@ -129,11 +137,18 @@ def aftermaths_of(
                 if latest_ends[later] <= end:
                     return found
                 is_last = wait.end < min(until, ends[bisect_right(ends, end)])
-                return found._replace(is_overlapped=True) if is_last else None
+                is_left_to_other = certain_ends[later] > end and not is_last
+                return None if is_left_to_other else found._replace(is_overlapped=True)
         is_served = bisect_right(successes, until) > bisect_right(successes, end)
         return Aftermath(0.0) if is_served else None
 
-    return [None if fault.end == inf else after(fault.end) for fault in faults]
+    def after_healing(fault: Fault) -> Aftermath | None:
+        late = after(fault.healed)
+        if not fault.healing or (early := after(fault.end)) is None:
+            return late
+        return (late or early._replace(seconds=0.0))._replace(since_invocation_s=early.seconds)
+
+    return [None if fault.end == inf else after_healing(fault) for fault in faults]
 
 
 def _may_cause(fault: Fault, wait: Wait, served: float, slack: float) -> bool:

@@ -33,7 +33,7 @@ def doubts_about(timeline: Timeline) -> Iterator[str]:
     if doubt := doubt_about_unit(timeline.history, timeline.timings):
         yield doubt
     yield from _idle_actions(timeline)
-    unknown = (mark.f for mark in timeline.unpaired if not (mark.is_healing or mark.miss))
+    unknown = (mark.f for mark in timeline.unpaired if mark.is_unknown)
     if names := [*dict.fromkeys(unknown)]:
         yield (
             f"gong cannot tell whether these events begin or end a fault: {listed(names)}; pass "

@@ -14,10 +14,10 @@ def operation(ms, f, value="nil", *, end="ok", result=None, error=None, process=
     ]
 
 
-def nemesis(second, f, result, value="nil"):
+def nemesis(second, f, result, value="nil", took=30):
     return [
         (second * 1000 + ms, f":type :info, :process :nemesis, :f :{f}, :value {each}")
-        for ms, each in ((10, value), (40, result))
+        for ms, each in ((10, value), (10 + took, result))
     ]
 
 

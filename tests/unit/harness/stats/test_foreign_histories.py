@@ -85,7 +85,7 @@ def test_a_recovery_without_an_end_is_explained(gong, seconds, is_cut_short):
 
 def test_a_fault_has_its_own_operations_and_a_recovery_after_its_end(gong):
     (fault,) = stats(gong, saved(*writes(15, down=(5, 12)), *KILL))["faults"]
-    assert fault["after_end"] == {"reads": None, "writes": {"seconds": 1.995, "has_ended": True}}
+    assert fault["after_end"] == {"reads": None, "writes": {"seconds": 1.965, "has_ended": True}}
     assert (fault["during"]["ok"], fault["during"]["fail"]) == (0, 50)
     (fault,) = stats(gong, saved(*writes(15, down=(5, 6)), *KILL))["faults"]
     assert fault["after_end"]["writes"] == {"seconds": 0, "has_ended": True}

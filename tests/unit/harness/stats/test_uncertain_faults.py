@@ -8,7 +8,7 @@ import pytest
 from tests.support.command_line import caller
 from tests.support.harness.jepsen_histories import nemesis, operation, text_of
 
-N1, THROWN = '{"n1" ""}', 'nil, :error "indeterminate"'
+N1, N2, THROWN = '{"n1" ""}', '{"n2" ""}', 'nil, :error "indeterminate"'
 PARTITION = (
     (1, "start-partition", '[:isolated {"n1" #{"n2"}}]'),
     (3, "stop-partition", ":network-healed"),
@@ -73,7 +73,7 @@ def test_a_kill_that_threw_may_last_until_its_restart(
     "actions",
     [
         [(4, "bump-clock", '{"n1" 5}'), (5, "kill", N1), (6, "start", N1)],
-        [(4, "pause", N1), (5, "kill", N1), (6, "start", N1), (12, "resume", N1)],
+        [(4, "pause", N2), (5, "kill", N1), (6, "start", N1), (12, "resume", N2)],
         [(5, "kill", N1), (6, "start", THROWN)],
     ],
 )
@@ -85,3 +85,61 @@ def test_an_outage_is_left_to_the_fault_that_ends_it(stats):
     actions = (1, "pause", '{"n2" ""}'), (2, "kill", N1), (3, "start", N1), (9, "resume", "nil")
     assert stats(range(1, 10), actions).code == 0
     assert stats(range(1, 12), actions).code == 1
+
+
+@pytest.mark.parametrize(
+    ("pause", "kill", "start", "flags", "code"),
+    [
+        (("pause", N1), ("kill", N1), ("start", N1), (), 1),
+        (("pause", N1), ("kill", N1), ("start", "nil"), (), 1),
+        (("pause-a", N1), ("kill-a", N1), ("start-a", N1), (), 1),
+        (("pause-a", N1), ("kill-b", N1), ("start-b", N1), (), 0),
+        (("pause", '{"n1" "", "n2" ""}'), ("kill", N1), ("start", N1), (), 0),
+        (("pause-a", N1), ("kill", N1), ("start", N1), (), 2),
+        (("pause", ":done"), ("kill", N1), ("start", N1), (), 2),
+        (("pause", N1), ("kill", ":done"), ("start", N1), (), 2),
+        (("pause", N1), ("stop-node", N1), ("start-node", N1), (), 2),
+        (("pause", N1), ("kill", N1), ("start", '{"n1" :already-running}'), (), 2),
+        (("pause", N1), ("kill", N1), ("start", N1), ("--pair=kill=start",), 2),
+        (("pause", N1), ("kill", N1), ("start", N1), ("--pair=pause=resume",), 2),
+    ],
+)
+def test_a_restart_ends_the_pause_of_the_killed_process(stats, *, pause, kill, start, flags, code):
+    resume = pause[0].replace("pause", "resume"), pause[1]
+    actions = (1, *pause), (2, *kill), (3, *start), (9, *resume)
+    assert stats(range(1, 10), actions, *flags).code == code
+    assert stats(range(1, 4), actions, *flags).code == 0
+
+
+@pytest.mark.parametrize("flags", [(), ("--pair=kill=start",)])
+@pytest.mark.parametrize(
+    ("down", "code", "seconds"),
+    [
+        (range(1, 4), 0, 0),
+        (range(1, 6), 2, 0),
+        (range(1, 8), 2, 1),
+        (range(1, 10), 1, 3),
+        (range(6, 10), 1, 3),
+    ],
+)
+def test_the_time_that_a_healing_takes_fails_no_limit(stats, flags, down, code, seconds):
+    found = stats(down, [(1, "kill", N1), (3, "start", N1, "nil", 4000)], "--json", *flags)
+    (fault,) = json.loads(found.out)["histories"][0]["faults"]
+    assert (found.code, round(fault["after_end"]["writes"]["seconds"])) == (code, seconds)
+
+
+@pytest.mark.parametrize("result", [N1, THROWN])
+@pytest.mark.parametrize(("second", "code"), [(0, 2), (2, 2), (4, 2), (7, 1)])
+def test_an_unknown_event_may_have_delayed_a_recovery(stats, result, second, code):
+    actions = *PARTITION, (second, "evict", result)
+    assert stats(range(1, 9), actions).code == code
+    assert stats(range(1, 4), actions).code == 0
+    if second == 0:
+        assert stats(range(1, 9), actions, "--pair=evict").code == 1
+
+
+def test_an_unknown_event_may_have_been_the_healing(stats):
+    actions = *PARTITION, (5, "kill", N1), (6, "revive", N1)
+    found = stats(range(5, 11), actions)
+    assert (found.code, "declare with --pair, may have ended the kill" in found.out) == (2, True)
+    assert stats(range(5, 7), actions).code == 0

@@ -62,8 +62,10 @@ class Nemesis:
         at = self.record(f, result)
         found = [fault for fault in self.in_place(name) if not nodes or fault[2] & {*nodes}]
         self.idle_healings += not found
-        for fault in found:
-            fault[2] -= {*nodes}
+        restarted = {node for fault in found for node in fault[2] if node in nodes}
+        paused = self.in_place(name.replace("kill", "pause")) if name.startswith("kill") else []
+        for fault in found + paused:
+            fault[2] -= restarted
             fault[4] = inf if fault[2] else at
 
     def partition(self, *, fails):
