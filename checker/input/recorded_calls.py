@@ -4,7 +4,8 @@ from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 from itertools import pairwise
-from typing import Any
+from math import inf
+from typing import Any, NoReturn
 
 from gong.checker.errors import OperationError
 from gong.checker.input.exceptions import unchecked_exceptions
@@ -12,10 +13,10 @@ from gong.checker.input.outside import reject_recorded_changes
 from gong.checker.model import Model
 from gong.checker.models.classes.model import ClassModel, class_model
 from gong.checker.models.classes.snapshots import restored
-from gong.checker.verdict import Linearizable, NotLinearizable, Verdict
+from gong.checker.verdict import Counterexample, Linearizable, NotLinearizable, Verdict
 from gong.history import History, Operation, Outcome
 from gong.history.python_calls import INSTANCE, OUTSIDE_STATE, SOLE_INSTANCE, WAIT_PARAMETERS
-from gong.history.recording.unseen import digests
+from gong.history.recording.unseen import Change, digests
 from gong.history.typed_values import opaque_parts
 
 
@@ -38,11 +39,16 @@ def questioned(
         if changed := header.get(OUTSIDE_STATE):
             reject_recorded_changes(own, operations, changed)
         _reject_identities(recorded)
+        changes: list[Change] = []
         if header.get(SOLE_INSTANCE) == own.name:
             _reject_unseen_change(operations, verdict.counterexample.operation, own)
         if isinstance(instance := header.get(INSTANCE), dict) and instance.get("class") == own.name:
-            _reject_changed_instance(instance, verdict.counterexample.operation, own)
+            changes = [Change(**fields) for fields in instance.get("unseen_changes", ())]
+            _reject_other_beginning(instance.get("first_state") or {}, verdict.counterexample, own)
+            _reject_earlier_change(changes, operations, verdict.counterexample, own)
         notes = [next(_dropped_arguments(recorded, own), None)]
+        if any(o.pycall and o.pycall.arguments is not None for o in recorded):
+            notes.append(_assumption(changes, own))
     if missing := ", ".join(own.binder.decoder.missing):
         notes.append(
             f"The model got only the fields of the arguments of the type {missing}, because its "
@@ -106,24 +112,62 @@ def _reject_unseen_change(operations: Sequence[Operation], culprit: int, model: 
         )
 
 
-def _reject_changed_instance(instance: Mapping[str, Any], culprit: int, model: ClassModel) -> None:
-    """The model must have begun as the object did, and have seen each of its changes."""
-    problem = f"operation {culprit} does not fit a new {model.name}, but"
-    if change := instance.get("unseen_change"):
-        raise OperationError(
-            f"{problem} the recording has missed {change}. Change the object only with recorded "
-            "methods, and let them copy the values that they keep or return"
-        )
-    recorded = instance.get("first_state") or {}
+def _reject_other_beginning(
+    recorded: Mapping[str, str], found: Counterexample, model: ClassModel
+) -> None:
+    """The model must have begun as the object did."""
     new, again = digests(restored(model.created)), digests(model.new_object())
     for name, digest in new.items():
         # An attribute such as a time of creation differs in each object.
         if digest == again.get(name) and digest != recorded.get(name, digest):
-            raise OperationError(
-                f"{problem} the recorded object began with "
-                f"{f'another value of self.{name}' if name else 'other items'}. Record the calls "
-                "that prepare the object too, or pass its constructor's arguments to gong.model_of"
+            other = f"another value of self.{name}" if name else "other items"
+            _doubt(
+                found,
+                f"the recorded object began with {other} than a new {model.name}",
+                "Record the calls that prepare the object too, or let the model begin as the "
+                "object does; gong.model_of takes the constructor's arguments",
             )
+
+
+def _reject_earlier_change(
+    changes: Sequence[Change],
+    operations: Sequence[Operation],
+    found: Counterexample,
+    model: ClassModel,
+) -> None:
+    """A violation rests on the calls that began before its culprit returned. No later change can explain it."""
+    cut = max(o.return_time or inf for o in operations if o.index == found.operation)
+    end = max(o.return_time or o.call_time for o in operations if o.call_time <= cut)
+    for change in changes:
+        if change.after < end and _concerns(change, model):
+            _doubt(
+                found,
+                change.what,
+                "Change the object only with recorded methods of recording.object, and let them "
+                "copy the values that they keep or return",
+            )
+
+
+def _concerns(change: Change, model: ClassModel) -> bool:
+    """An attribute that the model lacks, such as a subclass's statistics, is presumably no part of its state."""
+    return change.attribute is None or hasattr(restored(model.created), change.attribute)
+
+
+def _doubt(found: Counterexample, reason: str, advice: str) -> NoReturn:
+    raise OperationError(
+        f"gong cannot tell whether operation {found.operation} is wrong, because {reason}. "
+        f"{advice}. If the model has missed nothing that matters, this violation is real:\n"
+        f"{found.explanation}"
+    )
+
+
+def _assumption(changes: Sequence[Change], model: ClassModel) -> str:
+    """A recording cannot observe every change, and observes none in an object of another class."""
+    others = [change.what for change in changes if not _concerns(change, model)]
+    return (
+        f"This assumes that the object began like a new {model.name}, and that all changes to it "
+        f"were recorded{f'; however, {others[0]}' if others else ''}"
+    )
 
 
 def _dropped_arguments(operations: Sequence[Operation], model: ClassModel) -> Iterator[str]:

@@ -289,7 +289,8 @@ class Recording(Generic[T]):
         if (unseen := self._unseen) is None or unseen.first_state is None:
             return None
         found = {"class": unseen.kind.__name__, "first_state": unseen.first_state}
-        return found | ({"unseen_change": unseen.found} if unseen.found else {})
+        changes = [change._asdict() for change in list(unseen.found.values())]
+        return found | ({"unseen_changes": changes} if changes else {})
 
     def _sole_class(self) -> str | None:
         """A child process has a copy of the object, and a test may have replaced one of its methods."""
@@ -357,9 +358,9 @@ class Recording(Generic[T]):
         return type(f"Recorded{type(target).__name__}", (), members)()
 
     def _assign(self, target: T, name: str, value: object) -> None:
-        setattr(target, name, value)
         if self._unseen is not None and self._unseen.target is target:
-            self._unseen.assigned(name)
+            self._unseen.before_assignment(name, value, self._clock())
+        setattr(target, name, value)
 
     def _recorded(self, method: Callable[..., Any], call: Call) -> Callable[..., Any]:
         signature = Signature(method)
@@ -444,7 +445,7 @@ class Recording(Generic[T]):
             )  # fmt: skip
             return entry
         if self._unseen is not None:
-            self._unseen.before_call()
+            self._unseen.before_call(entry)
             entry.arguments = (*args, *kwargs.values())
         entry.begin = self._clock()
         here.entries.append(entry)
@@ -470,10 +471,12 @@ class Recording(Generic[T]):
     def _follow(self, entry: _Entry, found: object) -> None:
         arguments, entry.arguments = entry.arguments, ()
         if self._unseen is not None and not self._is_in_child:
-            self._unseen.after_call(entry.call.f, arguments, found)
+            self._unseen.after_call(entry.call.f, arguments, found, entry.begin)
 
     def _end(self, entry: _Entry, ending: _Ending) -> None:
         entry.end = ending
+        if self._unseen is not None and not self._is_in_child:
+            self._unseen.at_end(entry, ending[0])
         if callable(entry.call.node):
             entry.node = entry.call.node()
         if entry.invocation is None or _write_end(self._own_recorder(), entry, entry.invocation):

@@ -1,13 +1,13 @@
 """Notice changes of a recorded object that bypass its recorded methods, and that a model therefore cannot repeat.
 
 This runs none of the user's code, because even reading a container can change it, as it does an LRU cache. It
-takes no lock either. A change that an overlapping call makes to a value which it shares with a caller looks like
-one of the caller's. The recorded copy of such a value cannot be trusted anyway.
+takes no lock either. It compares the attributes only across moments at which no call runs, and only their top level,
+so it can miss a change. It cannot tell which thread has made one.
 """
 
 import sys
 from collections import Counter, deque
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from datetime import date, timedelta
 from enum import Enum
 from gc import get_referents
@@ -15,8 +15,9 @@ from hashlib import sha256
 from numbers import Number
 from operator import is_
 from types import FunctionType, ModuleType
-from typing import Any, Final
+from typing import Any, Final, NamedTuple
 
+from gong.history.recording.calls import is_same
 from gong.history.rich_values import fields_in
 
 _ATOMS: Final = frozenset({type(None), bool, int, float, str, bytes})
@@ -32,12 +33,34 @@ _HARMLESS_MAX: Final = 5
 
 _DEPTH_MAX: Final = 6
 
+_ITEMS_MAX: Final = 200
+"""Of a longer container in an attribute, only the length is compared, so that the cost of a call is bounded."""
+
+
+class Change(NamedTuple):
+    """A change that the model may not have seen."""
+
+    what: str
+    """A clause that describes it."""
+    after: int
+    """A time up to which it has affected no call that had returned."""
+    attribute: str | None = None
+
+
+class _Rest(NamedTuple):
+    """The object at a moment when no call ran."""
+
+    latest: object
+    """The call that had begun last. If another has begun since, `parts` means nothing."""
+    time: int
+    parts: dict[str, Sequence[object]]
+
 
 class _Followed:
     """A mutable value that a caller has passed or received."""
 
-    def __init__(self, value: object, source: str) -> None:
-        self.value, self.source = value, source
+    def __init__(self, value: object, source: str, since: int) -> None:
+        self.value, self.source, self.since = value, source, since
         self.contents = get_referents(value)
 
     def has_changed(self) -> bool:
@@ -55,41 +78,103 @@ class UnseenChanges:
         self.target: Final = target
         self.first_state: dict[str, str] | None = None
         """The `digests` of the object before the first call."""
-        self.found: str | None = None
-        """A noun phrase for the first change between two calls."""
-        self._assigned: str | None = None
+        self.found: Final[dict[str, Change]] = {}
+        """The first change of each attribute, and of the arguments and the results of each method."""
         self._followed: deque[_Followed] = deque(maxlen=_FOLLOWED_MAX)
         self._harmless = Counter[str]()
+        self._running = set[object]()
+        self._latest: object = None
+        self._rest: _Rest | None = None
 
     def begin(self) -> None:
         """Note the state. No call may have started."""
-        self.first_state, self._assigned = digests(self.target), None
+        self.first_state = digests(self.target)
+        self.found.clear()
 
-    def assigned(self, name: str) -> None:
-        """Note an assignment. It matters only if a call follows."""
-        self._assigned = f"an assignment to the attribute {name}"
+    def before_assignment(self, name: str, value: object, time: int) -> None:
+        """Note an assignment through the proxy, which is certain even while calls run."""
+        attributes = _attributes(self.target)
+        if name not in attributes or not is_same(attributes[name], value):
+            self.found.setdefault(name, Change(f"self.{name} was assigned", time, name))
 
-    def before_call(self) -> None:
+    def before_call(self, call: object) -> None:
         """Look for changes since the latest call."""
-        self.found = self.found or self._assigned
-        for one in () if self.found else tuple(self._followed):
-            if one.has_changed() and self._harmless[one.source] < _HARMLESS_MAX:
+        self._compare_with_rest()
+        # `at_end` relies on this order.
+        self._running.add(call)
+        self._latest = call
+        for one in tuple(self._followed):
+            is_open = one.source not in self.found and self._harmless[one.source] < _HARMLESS_MAX
+            if is_open and one.has_changed():
                 if _refers_to(self.target, one.value):
-                    self.found = (
-                        f"a change to {one.source}, which the object shares with its caller"
-                    )
-                    return
-                self._harmless[one.source] += 1
+                    what = f"{one.source}, which the object shares with its caller, has changed"
+                    self.found.setdefault(one.source, Change(what, one.since))
+                else:
+                    self._harmless[one.source] += 1
 
-    def after_call(self, f: str, arguments: Iterable[object], result: object) -> None:
-        """Accept the changes that the call has made, and follow the values that it may share."""
-        if self.found:
-            return
+    def after_call(self, f: str, arguments: Iterable[object], result: object, begin: int) -> None:
+        """Accept the changes that the call has made, and follow the values that it may share.
+
+        An overlapping call's change to such a value looks like one of the caller's.
+        """
         for one in tuple(self._followed):
             one.contents = get_referents(one.value)
         for role, values in (("an argument", arguments), ("a result", (result,))):
-            for part in _mutable_parts(values):
-                self._followed.append(_Followed(part, f"{role} of {f}"))
+            if (source := f"{role} of {f}") not in self.found:
+                for part in _mutable_parts(values):
+                    self._followed.append(_Followed(part, source, begin))
+
+    def at_end(self, call: object, time: int | None) -> None:
+        """Note the state if no other call runs. The result must have been copied, which can change it."""
+        self._running.discard(call)
+        latest = self._latest
+        if time is not None and not self._running:
+            self._rest = _Rest(latest, time, _top_level(self.target))
+
+    def _compare_with_rest(self) -> None:
+        rest, self._rest = self._rest, None
+        if rest is None or rest.latest is not self._latest:
+            return
+        now = _top_level(self.target)
+        if rest.latest is not self._latest:
+            return
+        for name in rest.parts | now:
+            before, after = rest.parts.get(name, ()), now.get(name, ())
+            if len(before) != len(after) or not (
+                all(map(is_, before, after)) or all(map(is_same, before, after))
+            ):
+                part = f"self.{name}" if name else "its length"
+                what = f"{part} changed while no recorded call ran"
+                self.found.setdefault(name, Change(what, rest.time, name or None))
+
+
+def _attributes(target: object) -> dict[str, object]:
+    """Copy the attributes in one step, because another thread may be adding one."""
+    state: Any = object.__getstate__(target)
+    in_dict, in_slots = state if isinstance(state, tuple) else (state, {})
+    return {**(in_dict or {}), **in_slots}
+
+
+def _top_level(target: object) -> dict[str, Sequence[object]]:
+    """Return the value, the length and the items of each attribute. The object's own length has the name ""."""
+    parts: dict[str, Sequence[object]] = {}
+    for name, value in _attributes(target).items():
+        if issubclass(type(value), _MUTABLE):
+            length = _length(value)
+            parts[name] = value, length, *(get_referents(value) if length <= _ITEMS_MAX else ())
+        else:
+            parts[name] = (value,)
+    if issubclass(type(target), _MUTABLE):
+        parts[""] = (_length(target),)
+    return parts
+
+
+def _length(container: Any) -> int:  # noqa: ANN401 - any container
+    """Bypass the `__len__` of a subclass."""
+    if type(container) in _MUTABLE:
+        return len(container)
+    base: Any = next(one for one in _MUTABLE if issubclass(type(container), one))
+    return int(base.__len__(container))
 
 
 def _mutable_parts(values: Iterable[object]) -> list[object]:

@@ -116,7 +116,7 @@ def test_a_recording_keeps_its_caller_and_what_it_knows_about_the_object(sample,
     history = load("counted.jsonl")
     assert {each.process for each in history.operations} == {0}
     assert history.header["outside_state"] == ["the class attribute Counted.calls"]
-    assert "items" in history.header["instance"]["unseen_change"]
+    assert history.header["instance"]["unseen_changes"][0]["attribute"] == "items"
     checked = caller(capsys)("check", "counted.jsonl", "--model", "recorded_calls.py:Counted")
     assert "The recording must have missed something" in " ".join(checked.err.split())
 

@@ -108,7 +108,7 @@ def test_a_recording_knows_whether_an_order_is_that_of_a_set(kind):
         with pytest.raises(ModelError, match="returned a set with the same elements"):
             gong.check(recording, gong.model_of(Box))
     else:
-        assert gong.check(recording, gong.model_of(Box)).caveat is None
+        assert gong.check(recording, gong.model_of(Box)).caveat.startswith("This assumes that")
 
 
 def test_a_list_in_a_file_may_stand_for_a_set():

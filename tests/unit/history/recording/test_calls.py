@@ -546,6 +546,9 @@ class Overlapping(Shelves):
     def other(self):
         pass
 
+    def grow(self):
+        self.limit += 1
+
 
 def changed_argument(shelves):
     shelves.put("b", {"items": (items := [])})
@@ -557,9 +560,12 @@ def changed_argument(shelves):
 @pytest.mark.parametrize(
     ("change", "words"),
     [
-        (lambda shelves: setattr(shelves, "limit", 4), "an assignment to the attribute limit"),
-        (changed_argument, "a change to an argument of put"),
-        (lambda shelves: shelves.get("a").append(1), "a change to a result of get"),
+        (lambda shelves: setattr(shelves, "limit", 4), r"self\.limit was assigned"),
+        (changed_argument, "an argument of put, which the object shares"),
+        (lambda shelves: shelves.get("a").append(1), "a result of get, which the object shares"),
+        (lambda shelves: shelves.items.pop("a"), r"self\.items changed while no recorded call"),
+        (lambda shelves: shelves.items.update(a=[1]), r"self\.items changed while no recorded"),
+        (lambda shelves: shelves.grow(), r"self\.limit changed while no recorded call"),
         (None, r"began with another value of self\.items"),
     ],
 )
@@ -572,15 +578,48 @@ def test_an_unseen_change_convicts_no_object_whose_calls_overlap(record, check, 
     if change is not None:
         change(shelves)
     shelves.state()
-    with pytest.raises(OperationError, match=words):
+    with pytest.raises(OperationError, match=f"(?s){words}.*is real:.*state returned"):
         check(recording, Shelves)
 
 
-def test_changes_that_the_model_sees_or_that_have_no_effect_hide_no_violation(check):
-    class Lying(Shelves):
-        def state(self):
-            return ""
+class Lying(Overlapping):
+    def state(self):
+        return ""
 
+
+def test_a_change_after_a_violation_does_not_hide_it(check):
+    recording, shelves = by_class(Lying(), Shelves)
+    shelves.state()
+    shelves.items.clear()
+    shelves.limit = 4
+    shelves.state()
+    assert check(recording, Shelves).counterexample.operation == 0
+
+
+def test_an_assignment_that_cannot_affect_the_model_hides_no_violation(check):
+    recording, shelves = by_class(Lying(), Shelves)
+    shelves.pause()
+    shelves.limit, shelves.verbose = 3, True
+    shelves.state()
+    assert "self.verbose was assigned" in check(recording, Shelves).caveat
+
+
+def test_the_changes_of_overlapping_calls_are_not_unseen(check):
+    recording, shelves = by_class(target := Lying(), Shelves)
+    target.other = lambda: (shelves.copied("a"), target.grow(), shelves.copied("a"))
+    shelves.pause()
+    shelves.state()
+    assert not check(recording, Shelves)
+
+
+def test_a_violation_says_that_it_assumes_that_all_changes_were_recorded(check):
+    recording, jobs = by_class(target := queue.PriorityQueue(), Heap)
+    target.put(1)
+    jobs.get()
+    assert "all changes to it were recorded" in check(recording, Heap).caveat
+
+
+def test_changes_that_the_model_sees_or_that_have_no_effect_hide_no_violation(check):
     recording, shelves = by_class(Lying(), Shelves)
     shelves.limit = 3
     shelves.put("b", [])
@@ -596,5 +635,5 @@ def test_a_change_to_an_object_that_a_method_has_returned_is_noticed():
     recording, shelves = by_class(Overlapping(), Shelves)
     shelves.get("job").name = "new"
     shelves.state()
-    with pytest.raises(OperationError, match="a change to a result of get"):
+    with pytest.raises(OperationError, match="a result of get, which the object shares"):
         gong.check(recording, gong.model_of(Shelves))
