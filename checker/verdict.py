@@ -135,6 +135,8 @@ class Counterexample:
     lost_writes: tuple[tuple[Operation, Any], ...] = field(default=(), compare=False, repr=False)
     """The acknowledged writes that the last reads miss, each with its key. Commands and runs add them.
     """
+    fault_lines: int = field(default=0, compare=False, repr=False, kw_only=True)
+    """How many lines about the faults commands and runs have appended to `explanation`."""
 
     def __post_init__(self) -> None:
         """Accept operations in place of their indices."""

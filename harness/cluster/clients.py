@@ -94,6 +94,8 @@ class Client:
         """What the latest operation has raised."""
         self.last_failure: Response | None = None
         """The latest response that was an error or a timeout."""
+        self.pause_s: float = PAUSE_S
+        """The pause after a failure."""
         self.refusals = 0
         """The number of operations that the node promptly answered with an error."""
         self.keys: Final = keys_of(system, node)
@@ -129,7 +131,7 @@ class Client:
             await self.close()
         if not isinstance(response, Ok) and response.error != MISMATCH:
             self.last_failure = response
-            await trio.sleep(PAUSE_S)
+            await trio.sleep(self.pause_s)
         return response
 
     def retire_process(self) -> None:

@@ -21,13 +21,21 @@ _UNNAMED: Final = ""
 
 
 def led_shards(answer: object) -> Led:
-    """Interpret a result of `leads`. Anything but a collection of names is a truth value."""
+    """Interpret a result of `leads`: a collection of names, or a truth value.
+
+    Raises TypeError for other collections. Both `{0: False}` and the rows `[(False,)]` are true.
+    """
     if isinstance(answer, Iterator):  # even an empty one is true
         answer = [*answer]
-    is_single = isinstance(answer, str | bytes | Mapping)
-    if isinstance(answer, Collection) and not is_single and all(map(is_shard_name, answer)):
-        return tuple(sorted({str(each) for each in answer}))
-    return (_UNNAMED,) if answer else ()
+    if isinstance(answer, str | bytes) or not isinstance(answer, Collection):
+        return (_UNNAMED,) if answer else ()
+    if (isinstance(answer, Mapping) and answer) or not all(map(is_shard_name, answer)):
+        # The value would make each poll's message a new one.
+        raise TypeError(
+            f"gong cannot interpret this {type(answer).__name__}; return a boolean, or a list of "
+            "the shards that the node leads, as strings or integers"
+        )
+    return tuple(sorted({str(each) for each in answer}))
 
 
 def is_shard_name(value: object) -> bool:

@@ -30,7 +30,7 @@ from gong.harness.run.result import VIOLATED, FindingKind, Latency, RunResult, S
 from gong.harness.run.untested import ruled_out_line, untested_line
 from gong.harness.timeline.client_errors import ErrorGroup
 from gong.harness.timeline.coverage import Coverage
-from gong.harness.timeline.fault_context import with_fewer_faults, without_faults
+from gong.harness.timeline.fault_context import with_fewer_faults
 
 REFRESH_S: Final = 0.25
 LINE_EVERY_S: Final = 5.0
@@ -203,12 +203,12 @@ def _wrapped(texts: list[str], *, hanging: int = 2) -> list[str]:
 def _explanation(result: RunResult, detail: _Detail) -> list[str]:
     story, texts = result.details.get("story", ()), []
     if result.counterexample:
-        text = result.counterexample.explanation
-        if (
-            result.layout.story_has_fault and not detail.is_verbose
-        ):  # the list of faults then adds little
-            text = without_faults(text)
-        texts = text.split("\n")
+        lines = result.counterexample.explanation.split("\n")
+        end = len(lines) - result.layout.fault_lines
+        texts = lines[:end]
+        # The list of faults adds little to a story that has one.
+        if detail.is_verbose or not result.layout.story_has_fault:
+            texts += _shortened(lines[end:], detail)
     if story and not detail.has_reasoning:
         texts = texts[:1]
     elif story and not detail.has_steps:
@@ -216,13 +216,15 @@ def _explanation(result: RunResult, detail: _Detail) -> list[str]:
         endings = tuple(step["text"] for step in steps)
         texts = [line for line in texts if not line.endswith(endings)]
     if result.cause:
-        texts.insert(1, visible_lines(result.cause))
-    if texts and detail.faults:
-        texts = [with_fewer_faults("\n".join(texts), detail.faults)]
+        texts[1:1] = _shortened(visible_lines(result.cause).split("\n"), detail)
     omitted = () if detail.is_verbose else result.layout.routine
     texts += (line for index, line in enumerate(result.summary) if index not in omitted)
     rows = zip_longest(story, result.layout.story_columns, fillvalue=())
     return [indent(each, "  ") for each in (*texts, *starmap(_fitted, rows))]
+
+
+def _shortened(faults: list[str], detail: _Detail) -> list[str]:
+    return with_fewer_faults(faults, detail.faults) if detail.faults else faults
 
 
 def _fitted(line: str, columns: Sequence[int]) -> str:

@@ -33,6 +33,7 @@ from gong.harness.planning.options import RunOptions
 from gong.harness.run.checks.history import budget_of, check_model, guarantees_of
 from gong.harness.run.checks.judged import Account
 from gong.harness.run.result import MISSED_WRITE
+from gong.harness.timeline.fault_context import without_faults
 from gong.history import History, Operation, Outcome
 
 UNDECIDED: Final = "a part of the history that gong could not check"
@@ -62,15 +63,16 @@ def sightings_in(verdict: Verdict, history: History, model: Model | None) -> Ite
         return
     found = verdict.counterexample
     cited = _cited(found, history.operations)
+    evidence = without_faults(found)  # a regular expression must not match the name of a fault
     is_dated = model is not None and holds_values(model) and found.anomaly in MISSED_WRITE
     yield Sighting(
         anomaly=str(found.anomaly),
-        text=found.explanation,
+        text=evidence,
         seen_at=max(map(end_of, cited), default=inf),
         since=min(each.call_time for each in cited) if is_dated and cited else -inf,
     )
     for each in findings_json(verdict).get("anomalies", ()):
-        text = str(each.get("explanation", found.explanation))
+        text = str(each.get("explanation", evidence))
         yield Sighting(anomaly=each["name"], text=text, count=each.get("count", 1))
 
 

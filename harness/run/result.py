@@ -289,6 +289,8 @@ class Layout(Struct, frozen=True, kw_only=True, omit_defaults=True):
 
     routine: list[int] = []
     """The indices of the lines of `summary` that only `--verbose` shows."""
+    fault_lines: int = 0
+    """How many lines at the end of the counterexample's explanation are about the faults."""
     story_has_fault: bool = False
     story_columns: list[tuple[int, ...]] = []
     """For each line of the story, where its text and its response begin, if it may be shortened."""

@@ -107,7 +107,7 @@ def judge(
     if run.original is not None:
         result = replace(result, answer=why_no_fix(run.original, result))
     if result.outcome != "failed" and checked is rest:
-        result = replace(result, counterexample=_violation(verdict))
+        result = _with_violation(result, verdict)
     if result.outcome == "failed":
         result = _with_cause(result, ended)
     if (model := model_used(run.test.own_workload, history)) is not None:
@@ -177,7 +177,7 @@ def _with_cause(result: RunResult, run: EndedRun) -> RunResult:
         return result
     is_of_state = run.observed.has_broken_invariant
     verdict = with_faults(run.verdict, run.history, is_of_state=is_of_state, blamed=story.blamed)
-    return replace(result, counterexample=_violation(verdict))
+    return _with_violation(result, verdict)
 
 
 def _conclusion(verdict: Verdict, found: list[Finding], observed: Observed) -> RunResult:
@@ -193,23 +193,23 @@ def _conclusion(verdict: Verdict, found: list[Finding], observed: Observed) -> R
         for index, line in enumerate(summary)
         if isinstance(line, Routine) and line.is_shown_if_passed is not (outcome == "passed")
     ]
-    return RunResult(
+    result = RunResult(
         outcome=outcome,
         verdict="undecided" if outcome == "undecided" else verdict.kind.value,
         reason=reason,
-        counterexample=_violation(verdict) if worst.level is Level.VIOLATION else None,
         summary=[*map(str, summary)],
         layout=Layout(routine=routine),
         violated=details.pop("violated", None),
         details=details,
     ).with_findings(each.stored(observed.last_words) for each in found if outcome in each.outcomes)
+    return _with_violation(result, verdict) if worst.level is Level.VIOLATION else result
 
 
-def _violation(verdict: Verdict) -> Violation:
+def _with_violation(result: RunResult, verdict: Verdict) -> RunResult:
     assert isinstance(verdict, NotLinearizable | Invalid)
     found = verdict.counterexample
     is_confirmed = verdict.is_confirmed if isinstance(verdict, NotLinearizable) else None
-    return Violation(
+    violation = Violation(
         operations=list(found.operations),
         operation=found.operation,
         key=found.key,
@@ -217,6 +217,8 @@ def _violation(verdict: Verdict) -> Violation:
         confirmed=UNSET if is_confirmed is None else is_confirmed,
         **explanation_json(found),
     )
+    layout = replace(result.layout, fault_lines=found.fault_lines)
+    return replace(result, counterexample=violation, layout=layout)
 
 
 def _with_figures(result: RunResult, run: EndedRun) -> RunResult:

@@ -23,6 +23,7 @@ from gong.harness.report import write_run_report
 from gong.harness.run.job import Job
 from gong.harness.run.result import DistinctFailure, FindingKind, Found, RunResult
 from gong.harness.run.stored.directory import RunDirectory
+from gong.harness.run.user_tests.references import UNNAMED
 from gong.harness.search.planning import Trial
 from gong.harness.search.record.recorder import Recorder, recording
 from gong.harness.search.retries import Retry
@@ -327,7 +328,7 @@ def _move(result: RunResult, folder: Path, out: Path, *, is_latest: bool = True)
     old, new = (msgspec.json.encode(str(path))[1:-1] for path in (result.run, directory.path))
     text = msgspec.json.encode(result.as_json()).replace(old, new)
     moved = RunResult.of(msgspec.json.decode(text))
-    if not str(moved.replay).startswith("gong.run("):
+    if directory.read_options().test != UNNAMED:  # otherwise only Python can replay it
         moved = replace(moved, replay=shlex.join(["gong", "replay", str(directory.path)]))
     directory.write_result(moved)
     return moved

@@ -284,7 +284,8 @@ class ManualFaults:
         if failure != "corrupt":
             await disk.inject(failure, delay_s)
         kind = _DISK_FAULTS.get(failure, DiskErrors)
-        self._failing[node] = self._begin(kind, node, keeps_down=may_exit), failure
+        fault = self._begin(kind, node, keeps_down=may_exit, details={"fault": failure})
+        self._failing[node] = fault, failure
 
     async def repair_disk(self, node: int = 1) -> None:
         """End the fault of a node's disk. Call `start` afterwards, in case the server has exited.
@@ -295,13 +296,25 @@ class ManualFaults:
         self._require(node)
         if node not in self._failing:
             raise Misuse(f"the disk of node {node} has not failed")
-        (fault, failure), disk = self._failing.pop(node), self._target.disks[node]
-        if failure != "corrupt":
-            await disk.heal(failure)
+        fault = await self._heal_disk(node)
         self.cluster.allow_exit(node, is_allowed=False)
         if not self._is_running(node):
-            await disk.repair()
+            await self._target.disks[node].repair()
         self._end(fault)
+
+    async def _heal_disk(self, node: int) -> _Begun:
+        """Note what a disk fault has affected. One without any effect does not excuse an exit."""
+        fault, failure = self._failing.pop(node)
+        if failure != "corrupt":
+            hits = await self._target.disks[node].heal(failure)
+            fault.record.results["affected_operations"] = hits
+        return fault
+
+    async def _end_disk_faults(self) -> None:
+        """End those that the test has left in place, because only their end shows their effect."""
+        self.cluster.check_alive()  # an exit counts from when it is noticed
+        for node in [*self._failing]:
+            self._end(await self._heal_disk(node))
 
     def skew_clock(
         self,

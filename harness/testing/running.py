@@ -298,6 +298,8 @@ class RunningSystem(ManualFaults):
         if probes and not (observed.problem or observed.stuck or self._has_active_fault()):
             for tested in self._loads:
                 await tested.probe_recovery()
+        if probes:
+            await self._end_disk_faults()
         topology, run_class = assembly_for(self.cluster.system)
         for tested in self._loads or [run_class(self.cluster, self.run.context, topology)]:
             tested.end()

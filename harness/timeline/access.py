@@ -20,7 +20,7 @@ _WRITES: Final = frozenset(
 )
 _LOG_READS: Final = frozenset({"poll", "final-poll", "list-committed-offsets"})
 _CLIENT_CONTROL: Final = frozenset({"assign", "subscribe", "crash", "debug-topic-partitions"})
-_READ_STEPS: Final = ("r", ":r", "rp", ":rp", "read", ":read")
+READ_STEPS: Final = ("r", ":r", "rp", ":rp", "read", ":read")
 
 
 class Access(IntEnum):
@@ -115,4 +115,4 @@ def _knows_observers(model: Model) -> bool:
 
 
 def _is_read_step(step: object) -> bool:
-    return isinstance(step, list | tuple) and len(step) > 0 and step[0] in _READ_STEPS
+    return isinstance(step, list | tuple) and len(step) > 0 and step[0] in READ_STEPS

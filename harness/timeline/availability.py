@@ -29,7 +29,8 @@ from gong.harness.timeline.recoveries import (
     recoveries_of,
     requests_met,
 )
-from gong.harness.timeline.shards import shards_of
+from gong.harness.timeline.shards import recorded_shards, shards_of
+from gong.harness.timeline.steps import OF_STEPS, steps_of
 from gong.harness.timeline.successes import column_of, names_of, operations_at
 from gong.harness.timeline.suspects import Part, Requests, Suspect, suspects_in
 from gong.harness.timeline.timeline import Timeline
@@ -219,7 +220,28 @@ class Service:
             labels=self._labels,
             failures=self.failures,
         )
-        return suspects_in(requests, self.timeline.faults, under_faults_s=under_faults_s)
+        faults = self.timeline.faults
+        found = suspects_in(requests, faults, under_faults_s=under_faults_s)
+        if TXN in self.timeline.names:
+            steps = steps_of(requests, self.timeline.history, self._find_shard)
+            found += suspects_in(steps, faults, under_faults_s=under_faults_s, parts=OF_STEPS)
+        return found
+
+    def serves_within(self, start: float, end: float) -> bool:
+        """Return whether any request got a response between these times."""
+        returns = self._proven.ok_returns
+        return bisect_left(returns, start) < bisect_right(returns, end)
+
+    def serves_after(self, time: float, f: str | None = None) -> bool:
+        """Return whether a request was served that was called later, and has the name `f` if given."""
+        outcomes, first = self._proven.outcomes, bisect_right(self._proven.calls, time)
+        served = (place for place in range(first, self.size) if not outcomes[place])  # OK is 0
+        return any(f is None or self.names[place] == f for place in served)
+
+    def left_unserved(self) -> Iterator[Operation]:
+        """Yield the last request of each key, if it was not served."""
+        last = dict(zip(self._labels("key") or (), count(), strict=False))
+        return (self.failures[place] for place in last.values() if self._proven.outcomes[place])
 
     @cached_property
     def recorded(self) -> Timings:
@@ -332,10 +354,16 @@ class Service:
         if shard_of is None:
             shards = shards_of(history)
             return None if shards is None else self.in_order(shards)
+        return [*map(self._find_shard, self.in_order(column_of(history, "key")))]
+
+    @cached_property
+    def _find_shard(self) -> Callable[[object], str | None]:
+        shard_of = self._shard_of
+        if shard_of is None:
+            recorded = recorded_shards(self.timeline.history)
+            return lambda key: recorded.get(repr(key))
         find = shard_of.get if isinstance(shard_of, Mapping) else shard_of
-        keys = self.in_order(column_of(history, "key"))
-        found = (None if key is None else find(key) for key in keys)
-        return [None if shard is None else str(shard) for shard in found]
+        return lambda key: None if key is None or (shard := find(key)) is None else str(shard)
 
     @cached_property
     def _shard_places(self) -> dict[str, list[int]]:

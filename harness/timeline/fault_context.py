@@ -1,6 +1,5 @@
 """Add to the explanation of a violation what the faults of its history say about it."""
 
-import re
 from collections import Counter
 from collections.abc import Iterable, Sequence
 from dataclasses import replace
@@ -25,10 +24,6 @@ LISTED_MAX: Final = 6
 _UNKNOWN_TIME: Final = (
     "The damage may be older than these operations, and gong cannot tell its time."
 )
-_UNKNOWN_EVENTS: Final = "gong cannot tell whether these events were faults:"
-_BEGINNING: Final = re.compile(
-    rf"\n(?:Faults at |Faults active|No fault was|{_UNKNOWN_TIME}|{_UNKNOWN_EVENTS})"
-)
 _ITEM: Final = "  - "
 
 
@@ -52,6 +47,7 @@ def with_faults(
     found: Any = getattr(verdict, "counterexample", None)
     if found is None:
         return verdict
+    found = replace(found, explanation=without_faults(found), fault_lines=0)
     if model is not None:
         recovery = _recovery(history)
         found = with_damage(found, history, model, recovery)
@@ -64,31 +60,27 @@ def with_faults(
     lines = faults_in_words(
         found, history, is_of_state=is_of_state, blamed=blamed, is_in_order=is_in_order
     )
-    evidence = without_faults(found.explanation) if blamed else found.explanation
     marks = Timeline(history).unpaired
     unclear = (m.f for m in marks if m.may_be_fault)
     if names := [*dict.fromkeys(unclear)]:
-        lines.append(f"{_UNKNOWN_EVENTS} {listed(names)}.")
-    explained = replace(found, explanation="\n".join((evidence, *lines)))
+        lines.append(f"gong cannot tell whether these events were faults: {listed(names)}.")
+    text = "\n".join((found.explanation, *lines))
+    added = text.count("\n") - found.explanation.count("\n")
+    explained = replace(found, explanation=text, fault_lines=added)
     return replace(verdict, counterexample=explained)
 
 
-def without_faults(explanation: str) -> str:
+def without_faults(found: Counterexample) -> str:
     """Return an explanation without what `with_faults` has appended."""
-    return _BEGINNING.split(explanation, maxsplit=1)[0]
+    return found.explanation.rsplit("\n", found.fault_lines)[0]
 
 
-def with_fewer_faults(explanation: str, most: int) -> str:
-    """Return an explanation that lists only this many faults. The likeliest causes come first."""
-    padded = f"\n{explanation}"  # the faults may come first
-    evidence = without_faults(padded)
-    lines = padded.removeprefix(evidence).split("\n")
+def with_fewer_faults(lines: Sequence[str], most: int) -> list[str]:
+    """Shorten the lines of `faults_in_words` or `faults_around`. The likeliest causes come first."""
     items = [number for number, line in enumerate(lines) if line.startswith(_ITEM)]
     if len(items) <= most:
-        return explanation
-    kept = lines[: items[most - 1] + 1]
-    shortened = evidence + "\n".join((*kept, f"{_ITEM}other faults, which the report lists"))
-    return shortened.removeprefix("\n")
+        return [*lines]
+    return [*lines[: items[most - 1] + 1], f"{_ITEM}other faults, which the report lists"]
 
 
 def _recovery(history: History) -> Recovery:

@@ -22,7 +22,7 @@ def shards_of(history: History) -> list[str | None] | None:
 
         hashed = cache(lambda key: str(shard_of(key, count)))
         return [hashed(key) if isinstance(key, str) else None for key in column_of(history, "key")]
-    known = _recorded_shards(history)
+    known = recorded_shards(history)
     if not known and (history.columns is None or history.columns.native.stamp is not None):
         known = {repr(each.key): str(each.stamp[0]) for each in operations if each.stamp}
     if len({*known.values()}) < 2:
@@ -30,7 +30,7 @@ def shards_of(history: History) -> list[str | None] | None:
     return [known.get(repr(key)) for key in column_of(history, "key")]
 
 
-def _recorded_shards(history: History) -> dict[str, str]:
+def recorded_shards(history: History) -> dict[str, str]:
     """Return the shard of the `repr` of each key that an annotation lists."""
     return {
         repr(key): str(shard)

@@ -103,11 +103,15 @@ class _Period(NamedTuple):
 
 
 def suspects_in(
-    requests: Requests, faults: Sequence[Fault], *, under_faults_s: float
+    requests: Requests,
+    faults: Sequence[Fault],
+    *,
+    under_faults_s: float,
+    parts: Sequence[Part] = (),
 ) -> list[Suspect]:
-    """Return the largest sets that have stopped. See `Service.suspects`."""
+    """Return the largest sets that have stopped, by default of any part. See `Service.suspects`."""
     search, found = _Search(requests, faults), dict[tuple[Part | None, _Set, bool], Suspect]()
-    for part in (None, *_PARTS):
+    for part in parts or (None, *_PARTS):
         for period in search.periods(under_faults_s, is_of_node=part == "node"):
             for suspect in search.suspects(period, part):
                 found.setdefault((part, (suspect.kind, suspect.name), period.is_final), suspect)

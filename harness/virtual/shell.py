@@ -21,8 +21,10 @@ from msgspec import Meta, Struct
 
 from gong.harness.formatting.secret_values import may_hold_secret
 
+_OF_THE_USER: Final = re.compile("PATH|HOME|SHELL|USER|LOGNAME|HOSTNAME|MAIL|EDITOR|VISUAL|PAGER")
+"""These describe the user and the machine, so the check of a fix does not compare them."""
 _PUBLIC: Final = re.compile(
-    "PATH|HOME|SHELL|USER|LOGNAME|HOSTNAME|MAIL|EDITOR|VISUAL|PAGER|TZ|LANG|LANGUAGE|CI"
+    f"{_OF_THE_USER.pattern}|TZ|LANG|LANGUAGE|CI"
     "|LC_(ALL|COLLATE|CTYPE|MESSAGES|MONETARY|NUMERIC|TIME)"
 )
 """The variables whose values are stored."""
@@ -111,13 +113,11 @@ def unlike_the_run(shell: Shell, own: Mapping[str, str]) -> list[str]:
     now, words = shell_of(own, ()), _words_in(shell.files)
 
     def differs(name: str) -> bool:
-        if name not in shell.lengths:
-            return name in words
         has_other_value = name in shell.hashes and shell.hashes[name] != now.hashes.get(name)
-        return has_other_value or shell.lengths[name] != now.lengths.get(name)
+        return has_other_value or shell.lengths.get(name) != now.lengths.get(name)
 
-    # The other public variables describe the user and the machine.
-    names = [n for n in shell.lengths | now.lengths if n == "TZ" or not _PUBLIC.fullmatch(n)]
+    # A new variable counts too, because a library or a compiled program may read it.
+    names = [n for n in shell.lengths | now.lengths if not _OF_THE_USER.fullmatch(n)]
     return sorted(filter(differs, names), key=lambda name: name not in words)
 
 

@@ -251,7 +251,8 @@ def _about_shards(run: EndedRun) -> Iterator[Finding]:
             Level.NOTE,
             f"The system has {len(shards):,} shards with their own leaders, but the outages and "
             "recoveries are those of the whole system. For those of each shard, the adapter needs "
-            "`shard_of`, and the load needs keys in several shards.",
+            "`shard_of`, and the load needs keys in several shards. A transaction has no "
+            "single key.",
         )
 
 

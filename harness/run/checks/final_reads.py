@@ -21,9 +21,10 @@ from gong.harness.run.checks.refusals import predictions_of
 from gong.harness.run.observations import FinalReads
 from gong.harness.run.result import FindingKind
 from gong.harness.timeline.access import Access, Accesses
+from gong.harness.timeline.availability import Service
 from gong.harness.workloads.custom import model_of
 from gong.harness.workloads.order import FAILURES_MAX
-from gong.history import MISMATCH, History, Operation, Outcome
+from gong.history import History, Operation, Outcome
 
 _REMOVALS: Final = ("delete", "delete-range", "remove")
 
@@ -54,7 +55,7 @@ def check_final_reads(run: EndedRun) -> Iterator[Finding]:
     model = find_model(name) if name in BUILT_IN_NAMES else None
     model = model_of(workload) if workload else model
     if workload and model and not (reads.has_successes or reads.has_failures):
-        yield from _unread(run.history.operations)
+        yield from _unread(run)
     waited = f"gong repeated the final reads for {reads.waited_s:.0f} s. " if reads.waited_s else ""
     # In pytest, only the history says which guarantee the load has asked for.
     guarantee = run.options.consistency or run.history.header.get("consistency")
@@ -102,10 +103,11 @@ def _request_of(operation: Operation) -> str:
     return repr((operation.f, operation.key, operation.value))
 
 
-def _unread(operations: Sequence[Operation]) -> Iterator[Finding]:
+def _unread(run: EndedRun) -> Iterator[Finding]:
     """Warn if a key was left failing. Without final reads, nothing shows that it works again."""
-    for last in {repr(each.key): each for each in operations}.values():
-        if last.outcome is not Outcome.OK and last.error != MISMATCH:
+    predictions = predictions_of(run.test.own_workload, run.history, run.verdict)
+    for last in Service(run.timeline).left_unserved():
+        if not (predictions and predictions.refuses_alike(last)):
             place = "" if last.key is None else f" on key {show(last.key)}"
             text = (
                 f"the last request{place} did not succeed (line {last.line}), and the workload has "
@@ -115,6 +117,18 @@ def _unread(operations: Sequence[Operation]) -> Iterator[Finding]:
             kind = FindingKind.LOST_DATA
             yield Finding(Level.WARNING, text, UNLESS_FAILED, kind=kind, subject="not read")
             return
+
+
+def serves_refused_reads(history: History, reads: FinalReads) -> bool:
+    """Return whether the node that was read last has served a request after refusing it."""
+    finals = [each for each in history.operations if each.call_time >= reads.began]
+    refused = set[str]()
+    for each in (each for each in finals if each.node == finals[-1].node):
+        if each.outcome is Outcome.FAILED:
+            refused.add(_request_of(each))
+        elif each.outcome is Outcome.OK and _request_of(each) in refused:
+            return True
+    return False
 
 
 def may_have_losses(reads: FinalReads, model: Model | None, options: RunOptions) -> bool:

@@ -5,20 +5,22 @@ run only if gong has kept its connection open and waited on; see `gong.harness.s
 """
 
 import re
-from bisect import bisect_left, bisect_right
 from collections.abc import Iterator, Mapping, Sequence
 from math import inf
 from typing import Final
 
+from gong.harness.cluster.clients import NO_ANSWER
 from gong.harness.formatting.plurals import count_of
 from gong.harness.run.checks.findings import UNLESS_FAILED, EndedRun, Finding, Level
 from gong.harness.run.result import FindingKind
+from gong.harness.timeline.availability import Service
 from gong.harness.timeline.faults import Fault
 from gong.harness.timeline.suspects import AFTERMATH_S
 from gong.history import Operation, Outcome
 from gong.history.analysis import NS_PER_S
 
-_TIMEOUT: Final = re.compile(r"no answer in time|timed? ?out|deadline", re.IGNORECASE)
+_TIMEOUT: Final = re.compile(r"timed? ?out|deadline", re.IGNORECASE)
+"""How clients say that they have stopped waiting."""
 _WAITED_MIN_S: Final = 0.4
 """A quicker error that mentions a timeout is a response, and not the lack of one."""
 _IN_REAL_TIME_MIN: Final = 3
@@ -35,19 +37,13 @@ def check_hangs(run: EndedRun) -> Iterator[Finding]:
     workload = run.test.own_workload
     has_model = workload is None or workload.model is not None
     must_respond = not (has_model or run.topology.spare_nodes(len(run.nodes)))
-    until = run.timeline.repeated_outages_at
-    operations = [each for each in run.history.operations if each.call_time < until]
-    for f, hung in hung_requests(operations, faults).items():
+    service = Service(run.timeline)
+    for f, hung in hung_requests(service, faults, run.timeline.repeated_outages_at).items():
         may_wait = has_model and not (workload and workload.accesses.is_read(f))
-        if not may_wait and (
-            text := _never_answered(hung, operations, run.observed.never_answered)
-        ):
+        if not may_wait and (text := _never_answered(hung, service, run.observed.never_answered)):
             yield Finding(Level.FAILURE, text, kind=FindingKind.HUNG, subject=f)
             continue
-        is_lasting = not any(
-            each.outcome is Outcome.OK and each.call_time > hung[-1].call_time
-            for each in reversed(run.history.operations)
-        )
+        is_lasting = not service.serves_after(hung[-1].call_time)
         if len(hung) < _IN_REAL_TIME_MIN and not (is_virtual or is_lasting):
             continue
         first = hung[0]
@@ -64,13 +60,12 @@ def check_hangs(run: EndedRun) -> Iterator[Finding]:
 
 
 def _never_answered(
-    hung: Sequence[Operation], operations: Sequence[Operation], waits_s: Mapping[str, float]
+    hung: Sequence[Operation], service: Service, waits_s: Mapping[str, float]
 ) -> str:
     """Describe a request that the service has kept for minutes, while it served later ones."""
-    served = [each for each in operations if each.f == hung[0].f and each.outcome is Outcome.OK]
     for error, waited_s in waits_s.items():
         first = next((each for each in hung if error in str(each.error)), None)
-        if first and served and served[-1].call_time > first.call_time:
+        if first and service.serves_after(first.call_time, first.f):
             return (
                 f"hung request: {error.rpartition(': ')[0]} in more than {waited_s:.0f} s, "
                 f"although no fault was injected and later requests of {first.f} succeeded. In "
@@ -88,22 +83,20 @@ def calm_since(faults: Sequence[Fault], time: float) -> float:
 
 
 def hung_requests(
-    operations: Sequence[Operation], faults: Sequence[Fault]
+    service: Service, faults: Sequence[Fault], until: float = inf
 ) -> dict[str, list[Operation]]:
     """Return the timeouts of each operation that neither a fault nor a slow start explains."""
-    served: list[float] = []
-    timeouts: list[Operation] = []
-    for each in operations:
-        if each.outcome is Outcome.OK:
-            served.append(each.return_time or each.call_time)
-        elif each.outcome is Outcome.UNKNOWN and _TIMEOUT.search(str(each.error)):
-            timeouts.append(each)
-    served.sort()
+    unknown = (each for each in service.failures.values() if each.outcome is Outcome.UNKNOWN)
+    timeouts = (each for each in unknown if each.call_time < until and _has_timed_out(each))
     hung: dict[str, list[Operation]] = {}
     for each in timeouts:
         start, end = each.call_time, each.return_time or each.call_time
         calm_from = calm_since(faults, end)
-        was_serving = bisect_left(served, calm_from) < bisect_right(served, end)
+        was_serving = service.serves_within(calm_from, end)
         if start >= calm_from and was_serving and end - start >= _WAITED_MIN_S * NS_PER_S:
             hung.setdefault(each.f, []).append(each)
     return hung
+
+
+def _has_timed_out(operation: Operation) -> bool:
+    return operation.error == NO_ANSWER or bool(_TIMEOUT.search(str(operation.error)))

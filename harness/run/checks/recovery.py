@@ -114,7 +114,8 @@ def _is_decided(suspect: Suspect, run: EndedRun) -> bool:
     observed, last = run.observed, suspect.last
     if (reads := observed.final_reads) and reads.began <= last.call_time <= reads.ended:
         return True
-    if any(each.f == last.f and each.attempts for each in observed.unserved):
+    reported = (each for each in observed.unserved if each.f == last.f and each.attempts)
+    if any(not each.keys or any(key in each.keys for key in suspect.keys) for each in reported):
         return True
     if observed.probed is None or not suspect.is_final:
         return False

@@ -18,7 +18,7 @@ def with_stalls(verdict: Verdict, history: History) -> Verdict:
     found = verdict.counterexample
     operations = [history.operations[index] for index in found.operations]
     until = max((each.return_time or each.call_time for each in operations), default=inf)
-    evidence = without_faults(found.explanation)
+    evidence = without_faults(found)
     lines = "\n".join((evidence, *stalls_in_words(stalls, operations, until=until)))
     explanation = lines + found.explanation.removeprefix(evidence)
     return replace(verdict, counterexample=replace(found, explanation=explanation))

@@ -17,7 +17,12 @@ from gong.harness.cluster.nodes import SystemCluster
 from gong.harness.cluster.polling import polling
 from gong.harness.cluster.terms import terms_of
 from gong.harness.planning.options import RunOptions
-from gong.harness.run.checks.final_reads import Extent, losses_in, may_have_losses
+from gong.harness.run.checks.final_reads import (
+    Extent,
+    losses_in,
+    may_have_losses,
+    serves_refused_reads,
+)
 from gong.harness.run.observations import DRAINING, Quiet
 from gong.harness.run.phases import half_open
 from gong.harness.run.phases.leaders import record_shards, recording_leaders
@@ -50,6 +55,8 @@ HEAL_TIMEOUT_S: Final = 30.0
 """The least time that nodes get to serve requests after healing, before the system is stuck."""
 _FIRST_WRITE_S: Final = 15.0
 """A cluster that is healthy may still have to elect its first leader."""
+_LIMITED_PAUSE_S: Final = 1.0
+"""The pause after a refusal by a system that may limit its rate. Most such limits are per second."""
 _READ_S: Final = 0.1
 """The additional time for each final read. It is a guess; most reads take about 1 ms."""
 _HEALTH_PAUSE_S: Final = 0.1
@@ -320,8 +327,7 @@ class AdapterRun(Loading):
             if not once or played.ok < played.failed + played.unknown:
                 return played
             # There are many write-once keys, so the node's clients share them.
-            readers = [c for c in self._regulars if c.node.number == client.node.number] or [client]
-            async with closing_all(readers):
+            async with closing_all(readers := self._readers_beside(client)):
                 return await play_final(self.workload.final(once), *map(self._worker, readers))
 
         reading = trio.CancelScope()
@@ -351,6 +357,7 @@ class AdapterRun(Loading):
                 clients, partial(read_all, counts_retries=False), limit_s
             ):
                 problem = None  # the check of the final reads names the keys
+            problem = problem and await self._read_slowly(problem, clients, read_all, limit_s)
             has_changed = results and results_of(self._context.recorder.events[recorded:]) - results
             if has_changed and observed.quiet and observed.quiet.ending == "quiet":
                 observed.quiet = replace(observed.quiet, ending="changing")
@@ -360,6 +367,11 @@ class AdapterRun(Loading):
                 observed.add_problems([f"even before any fault, {self._early_error}"])
             return problem
         return self._node_down()
+
+    def _readers_beside(self, client: Client) -> list[Client]:
+        """Return the clients that share a client's reads. Together they would exceed a rate limit."""
+        helpers = self._regulars if client.pause_s < _LIMITED_PAUSE_S else ()
+        return [each for each in helpers if each.node.number == client.node.number] or [client]
 
     async def _read_healthy_nodes(
         self,
@@ -403,6 +415,29 @@ class AdapterRun(Loading):
             final.waited_s = trio.current_time() - began
             pause_s *= 2
         return problem
+
+    async def _may_limit_its_rate(self) -> bool:
+        """Return whether a node that seems stuck has served a final read that it had refused."""
+        if (final := self._context.observed.final_reads) is None:
+            return False
+        history = await trio.to_thread.run_sync(self._context.history)
+        return serves_refused_reads(history, final)
+
+    async def _read_slowly(
+        self,
+        problem: str,
+        clients: Sequence[Client],
+        read_all: Callable[[Client], Awaitable[Played]],
+        limit_s: float,
+    ) -> str | None:
+        """Perform the final reads again, with long pauses, if the problem may be a rate limit."""
+        if not await self._may_limit_its_rate():
+            return problem
+        for client in clients:
+            client.retire_process()  # the time limit may have cancelled a request
+            client.pause_s = _LIMITED_PAUSE_S
+        limit_s += len(self._keys) * _LIMITED_PAUSE_S
+        return await self._read_until_complete(clients, read_all, limit_s)
 
     async def _has_only_lost_keys(
         self,

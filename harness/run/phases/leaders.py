@@ -15,8 +15,10 @@ from gong.harness.cluster.polling import polling
 from gong.harness.cluster.run_keys import keys_of
 from gong.harness.concurrency.waiting import move_on_when, until
 from gong.harness.run.system_under_test import RunContext
+from gong.harness.timeline.access import TXN
 from gong.harness.timeline.bands import KEY_SHARDS, NO_LEADERS
 from gong.harness.timeline.shards import in_order
+from gong.harness.timeline.steps import keys_in
 from gong.harness.timeline.successes import column_of
 from gong.harness.user_code import raised_by
 
@@ -57,7 +59,9 @@ async def record_shards(cluster: SystemCluster, context: RunContext) -> None:
     if not system.implements("shard_of"):
         return
     history = await trio.to_thread.run_sync(context.history)
-    known = [*dict.fromkeys(k for k in column_of(history, "key") if isinstance(k, str | int))]
+    keys = [key for key in column_of(history, "key") if isinstance(key, str | int)]
+    keys += (key for each in history.operations if each.f == TXN for key in keys_in(each.value))
+    known = [*dict.fromkeys(keys)]
     unique = keys_of(system, cluster.places[0])
     shards: list[object] = []
     try:

@@ -14,7 +14,7 @@ from gong.harness.concurrency.waiting import note_disturbance
 from gong.harness.faults.cues import Cues
 from gong.harness.faults.interface import ClientBarrier
 from gong.harness.faults.traits import Need
-from gong.harness.run.checks.refusals import predictions_of
+from gong.harness.run.checks.refusals import has_own_operations, predictions_of
 from gong.harness.run.observations import FinalReads
 from gong.harness.run.phases.never_worked import FirstSuccesses
 from gong.harness.run.phases.recovery import Recovery
@@ -47,7 +47,7 @@ class Loading:
         self._stop = trio.Event()
         self._gate = Gate()
         self._recovery = Recovery()
-        self._first_successes = FirstSuccesses(context.progress.worked)
+        self._first_successes = FirstSuccesses(context.progress.worked, self._is_predicted)
         self.cues = Cues()
         self.played = Played(keeps_latencies=False)  # the history has them
 
@@ -120,6 +120,16 @@ class Loading:
         elif not client.defects and (problem := first.misread(request.f, now)):
             client.defects.append(problem)  # this ends the final reads
 
+    def _is_predicted(self, f: str) -> bool:
+        """Return whether the user's model has the latest error of an operation too."""
+        workload = self._context.test.own_workload
+        if not has_own_operations(workload):
+            return False
+        history = self._context.history()
+        failed = [each for each in history.operations if each.f == f and each.error]
+        predictions = predictions_of(workload, history, None)
+        return bool(predictions and failed and predictions.refuses_alike(failed[-1]))
+
     def _give_up(self, problem: str | None) -> None:
         observed = self._context.observed
         if problem and not observed.problem:
@@ -136,6 +146,7 @@ class Loading:
             is_pure=context.test.own_workload is None,
             has_faults=lambda: bool(context.observed.fault_stats.faults),
             predictions=lambda: predictions_of(workload, context.history(), None),
+            has_known_failures=bool(context.options.known_failures),
         )
 
     @property

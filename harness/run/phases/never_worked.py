@@ -7,6 +7,7 @@ another matter, because the fault may be the cause.
 
 from collections.abc import Callable
 from dataclasses import dataclass
+from functools import cache
 from typing import Final
 
 from gong.harness.cluster.interface import MISREADINGS
@@ -41,9 +42,14 @@ class _Failing:
 class FirstSuccesses:
     """Follows each kind of operation until it has succeeded once."""
 
-    def __init__(self, worked: set[str]) -> None:
-        """Several loads on one system share `worked`, the operations that have succeeded."""
+    def __init__(self, worked: set[str], is_predicted: Callable[[str], bool]) -> None:
+        """Several loads on one system share `worked`, the operations that have succeeded.
+
+        `is_predicted` says whether the model has the latest error of an operation too. A reward
+        may need many purchases first. It is asked once, just before the client would be blamed.
+        """
         self._worked = worked
+        self._is_predicted = cache(is_predicted)
         self._failing: dict[str, _Failing] = {}
 
     def add(
@@ -77,7 +83,8 @@ class FirstSuccesses:
         for f, failing in self._failing.items() if self._worked else ():
             patience_s = _MISREAD_S if failing.is_misread else _ELECTION_S
             has_lasted = failing.attempts >= _ATTEMPTS_MIN and now - failing.since >= patience_s
-            if has_lasted and failing.precedes_faults and not failing.is_refused:
+            is_suspect = has_lasted and failing.precedes_faults and not failing.is_refused
+            if is_suspect and not self._is_predicted(f):
                 return self._describe(f)
         return None
 
@@ -85,14 +92,15 @@ class FirstSuccesses:
         """Describe an operation that has never worked, if the final reads cannot be trusted."""
         for f, failing in self._failing.items():
             is_regular = failing.precedes_faults and failing.attempts >= _ATTEMPTS_AT_END_MIN
-            if is_regular and (failing.is_misread or is_read(f)):
+            if is_regular and (failing.is_misread or is_read(f)) and not self._is_predicted(f):
                 return self._describe(f)
         return None
 
     def misread(self, f: str, now: float) -> str | None:
         """Describe a final read that the load has not sent, if its client keeps misreading."""
         failing = self._failing.get(f)
-        if failing and failing.is_misread and now - failing.since >= _MISREAD_S:
+        is_suspect = failing and failing.is_misread and now - failing.since >= _MISREAD_S
+        if is_suspect and not self._is_predicted(f):
             return self._describe(f)
         return None
 

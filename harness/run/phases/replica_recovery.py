@@ -43,6 +43,7 @@ class ReplicaRecovery(Recovery):
         is_pure: bool,
         has_faults: Callable[[], bool],
         predictions: Callable[[], Predictions | None],
+        has_known_failures: bool = False,
     ) -> None:
         """A request of a load that `is_pure` can be generated and discarded.
 
@@ -58,7 +59,9 @@ class ReplicaRecovery(Recovery):
         self._has_faults = has_faults
         self._predictions = cache(predictions)
         self._has_other_writes = False
-        self._retries = Retries(self.probed, errors_min=self.errors_min)
+        self._retries = Retries(
+            self.probed, errors_min=self.errors_min, finds_all=has_known_failures
+        )
 
     def follow(self, answered: Answered) -> None:
         """Count a response of the load or of the probes."""

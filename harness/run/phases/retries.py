@@ -47,8 +47,9 @@ Send: TypeAlias = Callable[[Request, str], Awaitable[Write]]
 class Retries:
     """Follows the writes of a load, and repeats the suspect ones after healing."""
 
-    def __init__(self, probed: Probed, *, errors_min: int) -> None:
-        self._probed, self._errors_min = probed, errors_min
+    def __init__(self, probed: Probed, *, errors_min: int, finds_all: bool) -> None:
+        """One write that keeps failing is enough, unless a known failure may excuse it."""
+        self._probed, self._errors_min, self._finds_all = probed, errors_min, finds_all
         self._keys: dict[tuple[str, str], Write] = {}
         """The latest comes last."""
         self._nodes: dict[str, Write] = {}
@@ -92,14 +93,16 @@ class Retries:
     async def retry(
         self, suspects: Sequence[tuple[Write, str]], send: Send, patience_s: float
     ) -> list[Unserved]:
-        """Repeat one write after another until it is served. The first that keeps failing ends that."""
-        began = trio.current_time()
+        """Repeat one write after another until it is served, and return those that keep failing."""
+        began, found = trio.current_time(), list[Unserved]()
         for write, node in sorted(suspects, key=lambda each: not self._must_succeed(*each)):
             if trio.current_time() - began > patience_s * OVERTIME:
                 break  # the check of the history names those that are left
             if unserved := await self._insist(write, node, send, began, patience_s):
-                return [unserved]
-        return []
+                found.append(unserved)
+                if not self._finds_all:
+                    break
+        return found
 
     def _must_succeed(self, write: Write, node: str) -> bool:
         """A node may have become a secondary, and a key that has never worked may be invalid."""

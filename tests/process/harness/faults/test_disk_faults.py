@@ -284,3 +284,40 @@ def test_the_fixture_cuts_the_power_and_fails_disks(pytester):
     result = pytester.runpytest_subprocess("-p", "no:cacheprovider")
     result.assert_outcomes(passed=2, failed=1)
     result.stdout.fnmatch_lines(["*test_power_cut*", "*not linearizable*"])
+
+
+def test_a_disk_fault_of_the_fixture_excuses_an_exit_only_if_it_had_an_effect(pytester):
+    pytester.makepyfile(
+        """
+        import time
+        import gong, pytest
+
+        class Quitter(gong.System):
+            nodes = 1
+
+            def command(self, node):
+                wait = 'while [ ! -e "$1/../go" ]; do sleep 0.05; done'
+                return ["sh", "-c", f'{wait}; echo a > "$1/file"; exit 3', "sh", str(node.data)]
+
+            def is_healthy(self, node):
+                return True
+
+            def client(self, node):
+                return {}
+
+        @pytest.mark.parametrize("repairs", [False, True])
+        @pytest.mark.parametrize("failure", ["write-error", "sync-error"])
+        def test(system, failure, repairs):
+            store = system(Quitter, disks=True)
+            store.fail_disk(1, failure)
+            (store.node().data.parent / "go").touch()
+            while store._running.cluster._members[1].server.exit_status() is None:
+                time.sleep(0.05)
+            if repairs:
+                store.repair_disk(1)
+        """
+    )
+    result = pytester.runpytest_subprocess("-p", "no:cacheprovider", timeout=120)
+    result.assert_outcomes(passed=2, failed=2)
+    result.stdout.fnmatch_lines(["*exited with status 3*affected no disk I/O*"])
+    result.stdout.no_fnmatch_line("FAILED*write-error*")

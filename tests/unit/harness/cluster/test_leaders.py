@@ -21,7 +21,7 @@ def nodes(leaders):
 @pytest.mark.parametrize(
     ("answer", "expected"),
     [
-        *((each, YES) for each in (True, 1, "leader", b"1", {"term": 3}, [(True,)], [True])),
+        *((each, YES) for each in (True, 1, "leader", b"1")),
         *((each, NO) for each in (False, None, 0, "", [], set(), {})),
         ([0], ("0",)),
         ({"b", "a", 3}, ("3", "a", "b")),
@@ -30,6 +30,12 @@ def nodes(leaders):
 )
 def test_an_answer_names_shards_or_is_a_truth_value(answer, expected):
     assert led_shards(answer) == expected
+
+
+@pytest.mark.parametrize("answer", [{0: False}, [(False,)], [False], [("topic", 0)]])
+def test_other_collections_are_refused(answer):
+    with pytest.raises(TypeError, match="return a boolean"):
+        led_shards(answer)
 
 
 @pytest.mark.parametrize("led", [YES, ("a",)])

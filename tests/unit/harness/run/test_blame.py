@@ -87,10 +87,10 @@ class Store(gong.System):
         return True
 
 
-async def result_of(attributes, out, **given):
+async def result_of(attributes, out, workload=None, **given):
     options = {"clients": 3, "keys": 2, "rate": 10, "time_limit_s": 8, "nemesis_interval_s": 5}
     options = RunOptions(**options | given, replicas=1, seed=1, out=out)
-    run = prepared(options, type("Changed", (Store,), attributes)())
+    run = prepared(options, type("Changed", (Store,), attributes)(), workload=workload)
     run.system.requires_stress = False  # the history is on the real clock
     directory = RunDirectory.create(options, model="kv")
     return judge(run, directory, await run_cluster(run, directory, Progress()))
@@ -181,3 +181,46 @@ async def test_a_hook_that_misreads_after_a_restart_does_not_fail_the_servers(
     result = await result_of({"after_start": after_start}, tmp_path, nemesis=("kill",))
     assert result.outcome == outcome, result.reason
     assert any(PLACE in each.text for each in result.findings)
+
+
+class Card:
+    """A reward needs 60 stamps."""
+
+    def __init__(self):
+        self.stamps = 0
+
+    def stamp(self):
+        self.stamps += 1
+
+    def redeem(self):
+        if self.stamps < 60:
+            raise ValueError("too few stamps")
+        self.stamps -= 60
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("error", "outcome"), [(None, "passed"), (KeyError, "undecided")])
+async def test_an_operation_may_be_refused_at_first_if_its_model_says_so(
+    tmp_path, autojump_clock, error, outcome
+):
+    card = Card()
+
+    class Customer(Client):
+        async def stamp(self):
+            card.stamp()
+
+        async def redeem(self):
+            if error:
+                fail(error("x"))
+            card.redeem()
+
+    async def client(self, node):
+        return Customer(self)
+
+    def request(context):
+        return gong.Request(context.random.choice(["stamp", "stamp", "redeem"]))
+
+    workload = gong.Workload(request, model=Card)
+    result = await result_of({"client": client}, tmp_path, workload, time_limit_s=12)
+    assert result.outcome == outcome, result.reason
+    assert (trio.current_time() < 12) == bool(error)

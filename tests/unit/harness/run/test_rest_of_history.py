@@ -9,8 +9,10 @@ import pytest
 
 import gong
 from gong.harness.run import rest_of_history
+from gong.harness.run.rest_of_history import sightings_in
 from gong.harness.run.stored.directory import RunDirectory
 from gong.harness.run.verdicts import judge
+from gong.harness.timeline.fault_context import with_faults
 from gong.history import MISMATCH, History, Recorder, load
 from tests.support.harness.ended_runs import OPTIONS, observed
 from tests.support.harness.prepared import prepared
@@ -194,3 +196,16 @@ def test_an_earlier_violation_among_appends_is_explained(tmp_path):
 
     result = judge(*recorded(tmp_path, write), observed(asked=()))
     assert '"1;"' in result.counterexample.explanation
+
+
+def test_a_regular_expression_sees_the_evidence_and_not_the_faults(tmp_path):
+    path = tmp_path / "history.jsonl"
+    with Recorder(path) as recorder:
+        recorder.ok(recorder.invoke(0, "write", 1), 1)
+        recorder.annotate("nemesis", "kill", {"node": "worker-1", "starts": 1})
+        recorder.ok(recorder.invoke(0, "read"), 2)
+    history = load(path)
+    plain = gong.check(history, gong.find_model("register"))
+    verdict = with_faults(with_faults(plain, history), history)
+    assert verdict.counterexample.explanation.count("kill on worker-1") == 1
+    assert next(sightings_in(verdict, history, None)).text == plain.counterexample.explanation

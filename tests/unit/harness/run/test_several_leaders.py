@@ -166,6 +166,62 @@ def test_leads_may_return_an_iterator(run):
     assert (result.outcome, [*result.shards]) == ("passed", ["0", "1"])
 
 
+@pytest.mark.parametrize("form", [dict.fromkeys, lambda shards: [("topic", s) for s in shards]])
+def test_a_result_of_leads_that_names_no_shards_is_refused(run, form):
+    class Other(Sharded):
+        async def leads(self, node):
+            return form(await super().leads(node))
+
+    result = run(Other(Truth(replicas=PAIRS, names_shards=True)), time_limit_s=9, rate=4)
+    assert result.outcome == "undecided"
+    assert "strings or integers" in result.reason
+
+
+def test_a_known_failure_of_one_key_hides_no_other_key(run):
+    class ReadOnly(Client):
+        async def put(self, key, value):
+            if self.system.place(key) > 0 and self.system.lost:
+                raise NoLeader
+            await super().put(key, value)
+
+    class Broken(Sharded):
+        async def client(self, node):
+            return ReadOnly(self)
+
+    def texts(*known):
+        system = Broken(Truth(replicas=((1, 2), (2, 3), (3, 1)), names_shards=True))
+        result = run(system, known_failure=known, time_limit_s=18, rate=20)
+        return result.outcome, "\n".join(each.text for each in result.findings)
+
+    outcome, text = texts()
+    assert outcome == "failed"
+    first, second = ("k1", "k2") if 'on key "k1"' in text else ("k2", "k1")
+    outcome, text = texts(f"no recovery: {first}")
+    assert outcome == "failed"
+    assert f'on key "{second}"' in text
+
+
+@pytest.mark.parametrize(("gap_s", "outcome"), [(0.2, "passed"), (0.9, "passed"), (20, "failed")])
+def test_a_node_that_limits_its_rate_is_not_stuck(run, gap_s, outcome):
+    class Limited(Client):
+        async def _respond(self, key):
+            await super()._respond(key)
+            now = trio.current_time()
+            if now < self.system.free_at:
+                raise NoLeader("too many requests")
+            self.system.free_at = now + gap_s * (now > 4)
+
+    class System(Sharded):
+        free_at = 0
+
+        async def client(self, node):
+            return Limited(self)
+
+    system = System(Truth(replicas=((1,), (1,), (1,)), names_shards=True))
+    result = run(system, nemesis=(), time_limit_s=4, rate=8)
+    assert result.outcome == outcome, result.reason
+
+
 def test_other_names_in_shard_of_get_a_warning(run):
     other = type("Other", (Sharded,), {"shard_of": lambda self, key: f"s{self.place(key)}"})
     result = run(other(Truth(replicas=PAIRS, names_shards=True)), time_limit_s=9, rate=4)

@@ -3,11 +3,12 @@
 from dataclasses import replace
 
 import pytest
+from msgspec import structs
 
 from gong.harness.formatting.plurals import duration
 from gong.harness.run.display import summary
 from gong.harness.run.preparation import prepare
-from gong.harness.run.result import Found, RunResult, Violation
+from gong.harness.run.result import Found, Layout, RunResult, Violation
 from gong.harness.run.stored.directory import RunDirectory
 from gong.harness.timeline.client_errors import ErrorGroup
 from gong.harness.timeline.coverage import Coverage
@@ -90,6 +91,7 @@ def test_a_failure_fits_on_the_screen_with_its_likeliest_fault(monkeypatch):
     faults = [f"  - kill on n{n} {'and so on ' * 20}" for n in range(6)]
     explanation = "\n".join(["Stale read", "  1. put", "Faults active at that time:", *faults])
     result = RunResult(outcome="failed", counterexample=Violation(explanation=explanation), **BUSY)
+    result = structs.replace(result, layout=Layout(fault_lines=7))
     assert "kill on n5" in summary(result)
     monkeypatch.setattr("sys.stdout.isatty", lambda: True)
     monkeypatch.setenv("COLUMNS", "80")

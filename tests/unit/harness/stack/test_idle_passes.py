@@ -13,8 +13,10 @@ from gong.harness.run.checks.findings import Level
 from gong.harness.run.checks.hangs import hung_requests
 from gong.harness.run.stacks.application import ApplicationRun
 from gong.harness.run.stacks.checks import why_suspect
+from gong.harness.timeline.availability import Service
 from gong.harness.timeline.faults import Fault
-from gong.history import Operation, Outcome
+from gong.harness.timeline.timeline import Timeline
+from gong.history import History, Operation, Outcome
 
 SECOND = 10**9
 
@@ -91,7 +93,8 @@ def request(start_s, seconds, error=None):
 )
 def test_a_timeout_needs_a_fault_that_explains_it(operation, faults, has_hung):
     served = [request(10, 1), request(70, 1)]
-    assert bool(hung_requests([*served, operation], faults)) == has_hung
+    service = Service(Timeline(History(operations=[*served, operation])))
+    assert bool(hung_requests(service, faults)) == has_hung
 
 
 def test_a_service_with_a_udp_socket_is_not_called_idle():

@@ -34,5 +34,6 @@ def test_a_variable_with_another_value_of_the_same_length_is_noticed_unless_it_i
     now = {"FAST": "0", "SAME": "x", "NEW": "x", "TZ": "CET", "USER": "bo", "API_TOKEN": "b"}
     shell = shell_of(before, [])
     assert unlike_the_run(shell, before) == []
-    assert unlike_the_run(shell, now) == ["FAST", "GONE", "TZ"]
+    assert unlike_the_run(shell, now) == ["FAST", "GONE", "TZ", "NEW"]
+    assert unlike_the_run(shell, before | {"LC_ALL": "C", "EDITOR": "vi"}) == ["LC_ALL"]
     assert "API_TOKEN" not in shell.hashes
