@@ -92,16 +92,16 @@ class Search:
             except WorkLost as why:
                 tally.problem = str(why)
             for failure in reversed(tally.failures[1:]):
-                failure.result = _move(failure.result, folder, out)
+                failure.result = self._move(failure.result, folder)
                 write_run_report(Path(str(failure.result.run)))
             deciding = tally.deciding_run()
             if deciding is not None and deciding.run is not None:
-                deciding = _move(deciding, folder, out)  # it comes last, and so becomes `latest`
+                deciding = self._move(deciding, folder)  # it comes last, and so becomes `latest`
                 for failure in tally.failures[:1]:
                     failure.result = deciding
             places: dict[str | None, str] = {}
             for example in tally.examples() if deciding is None else ():
-                places[example.run] = str(_move(example, folder, out, is_latest=False).run)
+                places[example.run] = str(self._move(example, folder, is_latest=False).run)
                 write_run_report(Path(places[example.run]))
         return self._concluded(tally.result(deciding, places))
 
@@ -295,6 +295,19 @@ class Search:
             answer="This shows no fix. Search for longer, or search again without --replay.",
         ).warning_first(*filter(None, [result.reason]))
 
+    def _move(self, result: RunResult, folder: Path, *, is_latest: bool = True) -> RunResult:
+        """Move a run directory from `folder` into `out`, and correct the paths in its result."""
+        directory = RunDirectory(folder / Path(str(result.run)).name).move_into(
+            self.out, is_latest=is_latest
+        )
+        old, new = (msgspec.json.encode(str(path))[1:-1] for path in (result.run, directory.path))
+        text = msgspec.json.encode(result.as_json()).replace(old, new)
+        moved = RunResult.of(msgspec.json.decode(text))
+        if self.job.options.get("test") != UNNAMED:  # otherwise only Python can replay it
+            moved = replace(moved, replay=shlex.join(["gong", "replay", str(directory.path)]))
+        directory.write_result(moved)
+        return moved
+
     def _stored(self, failure: Failure, problems: list[str]) -> DistinctFailure:
         result, retry, file = failure.result, failure.retry, None
         if retry and retry is not self.checked:
@@ -318,17 +331,3 @@ class Search:
 def _has_suspects(folder: Path) -> bool:
     """Return whether some run is in its check, or may be hanging. Both have a limit."""
     return runs_being_checked() > 0 or any(folder.glob(f"{_MARK}*"))
-
-
-def _move(result: RunResult, folder: Path, out: Path, *, is_latest: bool = True) -> RunResult:
-    """Move a run directory from `folder` into `out`, and correct the paths in its result."""
-    directory = RunDirectory(folder / Path(str(result.run)).name).move_into(
-        out, is_latest=is_latest
-    )
-    old, new = (msgspec.json.encode(str(path))[1:-1] for path in (result.run, directory.path))
-    text = msgspec.json.encode(result.as_json()).replace(old, new)
-    moved = RunResult.of(msgspec.json.decode(text))
-    if directory.read_options().test != UNNAMED:  # otherwise only Python can replay it
-        moved = replace(moved, replay=shlex.join(["gong", "replay", str(directory.path)]))
-    directory.write_result(moved)
-    return moved

@@ -4,7 +4,7 @@ A step has been served if its transaction has. A key that works therefore fails 
 that does not, but its other transactions keep it from being a suspect.
 """
 
-from collections.abc import Callable, Hashable, Iterator
+from collections.abc import Callable, Hashable, Iterator, Sequence
 from typing import Final
 
 from msgspec import structs
@@ -32,7 +32,10 @@ def steps_of(
                 kinds.append(kind)
                 keys.append(key)
     shards = {key: shard_of(key) for key in dict.fromkeys(keys)}
-    labels = {"key": keys, "shard": [*map(shards.__getitem__, keys)]}
+    labels: dict[Part, Sequence[Hashable]] = {
+        "key": keys,
+        "shard": [*map(shards.__getitem__, keys)],
+    }
     failures = {
         step: structs.replace(requests.failures[place], key=keys[step])
         for step, place in enumerate(places)
@@ -54,3 +57,5 @@ def _accesses_in(transaction: object) -> Iterator[tuple[str, str | int]]:
                 pass  # it has a predicate in place of a key
             case [f, str() | int() as key, *_]:
                 yield (_READ if f in READ_STEPS else _WRITE), key
+            case _:
+                pass  # the model's check reports a malformed step

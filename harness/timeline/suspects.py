@@ -107,11 +107,12 @@ def suspects_in(
     faults: Sequence[Fault],
     *,
     under_faults_s: float,
-    parts: Sequence[Part] = (),
+    parts: Sequence[Part | None] = (),
 ) -> list[Suspect]:
     """Return the largest sets that have stopped, by default of any part. See `Service.suspects`."""
     search, found = _Search(requests, faults), dict[tuple[Part | None, _Set, bool], Suspect]()
-    for part in parts or (None, *_PARTS):
+    wanted: Sequence[Part | None] = parts or (None, *_PARTS)
+    for part in wanted:
         for period in search.periods(under_faults_s, is_of_node=part == "node"):
             for suspect in search.suspects(period, part):
                 found.setdefault((part, (suspect.kind, suspect.name), period.is_final), suspect)
