@@ -218,7 +218,7 @@ RULES = {
         (Service, "_accesses", "Access.NONE", "Access.READ"),
     ],
     each_shard_must_recover_and_make_progress: [
-        (limits, "_recoveries", "history.by_shard.items()", "()"),
+        (limits, "_aftermaths", "history.by_shard.items()", "()"),
         (Service, "_writes", "self._shard_places.items()", "()"),
     ],
     a_predicted_refusal_fails_no_run: [
