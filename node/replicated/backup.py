@@ -48,7 +48,9 @@ def _write(path: Path, cluster: str, slot: int, pieces: list[bytes], *, overwrit
         writer.abandon()
 
 
-def prepare_founding(disk: Disk, journal: Path, calls: Calls, backup: Path | None) -> str:
+def prepare_founding(
+    disk: Disk, journal: Path, calls: Calls, initial: object, backup: Path | None
+) -> str:
     """Prepare a directory whose journal has no records, and return a name for its initial state.
 
     This blocks, and raises ConfigError or StorageError.
@@ -61,7 +63,7 @@ def prepare_founding(disk: Disk, journal: Path, calls: Calls, backup: Path | Non
     except InputError as error:
         raise ConfigError(f"restore: {error}") from None
     try:
-        snapshot = _initial_snapshot(calls, contents)
+        snapshot = _initial_snapshot(calls, initial, contents)
     except NodeError as error:
         raise ConfigError(
             f"restore: {backup}: cannot be restored with this {calls.name}: {error}"
@@ -96,7 +98,7 @@ def set_initial_snapshot(disk: Disk, journal: Path, snapshot: bytes) -> None:
         raise StorageError(f"{path}: cannot be written: {error.strerror}") from error
 
 
-def _initial_snapshot(calls: Calls, backup: ObjectBackup) -> bytes:
+def _initial_snapshot(calls: Calls, initial: object, backup: ObjectBackup) -> bytes:
     state = ObjectState(calls)
     state.before_restart = backup.outcomes
     machine = ObjectMachine(state, _NoMember())
@@ -106,6 +108,7 @@ def _initial_snapshot(calls: Calls, backup: ObjectBackup) -> bytes:
         machine.restore(decoded)
     for commands in backup.slots:
         machine.execute_slot(machine.executed_upto + 1, commands)
+    state.check_is_related(initial)
     state.offers.forget()
     return snapshot_of(INITIAL_SLOT, machine.copy_application())
 

@@ -245,6 +245,8 @@ class Caller:
     def _set_up(self) -> None:
         if self._sent:
             return
+        if self._state.offers.is_joining and self._state.exists:
+            self._state.check_is_related(self._initial)
         if (body := self._missing()) is not None:
             self._send(Call(body, is_read=False, on_done=lambda: None))
         else:

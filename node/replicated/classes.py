@@ -5,6 +5,7 @@ Decoding imports nothing, and never calls the application's constructors. A name
 module, so a class can move, and one member may run as `__main__` what another one imports.
 """
 
+import math
 import re
 import sys
 from collections import Counter, OrderedDict, defaultdict, deque
@@ -29,6 +30,7 @@ from zoneinfo import ZoneInfo
 
 from gong.node.errors import ClassMismatch
 from gong.node.replicated import generics
+from gong.node.replicated.caches import method_with_outside_cache
 from gong.node.replicated.models import (
     ATOMS,
     CONTAINERS,
@@ -92,7 +94,18 @@ class Surrogates(str):
     __slots__ = ()
 
 
+class NotANumber:
+    """Stands for a NaN while it is encoded. A list or a dictionary finds one only by its identity."""
+
+    def __init__(self, value: float) -> None:
+        self.value = value
+
+
 _NEWER_CONVERSIONS: Final[dict[type, Conversion]] = {
+    NotANumber: (
+        lambda marked: marked.value is math.nan,  # noqa: PLW0177 - the identity is meant
+        lambda is_constant: math.nan if is_constant else float("nan"),
+    ),
     Surrogates: (
         lambda text: text.encode(errors="surrogatepass"),
         lambda data: data.decode(errors="surrogatepass"),
@@ -148,6 +161,8 @@ class Shape:
     """The attributes that this style leaves out."""
     is_compared_as_it_is: bool = True
     """Whether `Style.EXACT` and `Style.COMPARED` certainly give the same bytes."""
+    obstacle: str = ""
+    """Why instances must not be written, although earlier ones can be read."""
 
     @property
     def has_own_hooks(self) -> bool:
@@ -327,7 +342,11 @@ class Classes:
         if (name := self._find_name(kind)) is None:
             return None
         conversion = self._conversion(kind)
-        shape = Shape(kind, name, conversion) if conversion else _composite(kind, name, self.style)
+        if conversion is None:
+            shape = _composite(kind, name, self.style)
+        else:
+            is_numbered = kind is NotANumber and self.style is Style.EXACT
+            shape = Shape(kind, name, conversion, has_identity=is_numbered)
         if shape is not None:
             self._shapes[kind] = shape
         return shape
@@ -366,6 +385,16 @@ def _composite(kind: Any, name: str, style: Style) -> Shape | None:  # noqa: ANN
         defaults={} if name == ROOT else model.defaults,
         omitted=omitted,
         is_compared_as_it_is=not not_compared and (is_value or not model.is_frozen),
+        obstacle="" if is_value or model.is_frozen or style is Style.OLD else _cache_in(kind),
+    )
+
+
+def _cache_in(kind: type) -> str:
+    if not (method := method_with_outside_cache(kind)):
+        return ""
+    return (
+        f"an instance of {kind.__name__}, whose method {method} keeps a cache that no snapshot has;"
+        " remove its lru_cache or cache, or move that to a function that does not take self"
     )
 
 

@@ -97,6 +97,8 @@ class ObjectCore(MultiPaxos):
         super().__init__(**named)
         self.on_leader: Callable[[LeaderHint], None] = lambda _hint: None
         """Called when the leader or its ballot has changed."""
+        self.may_add: Callable[[ReplicaId], bool] = lambda _newcomer: True
+        """Whether a newcomer has executed the log. A member that cannot would weaken the quorum."""
         self._forwarded = Batching(0)
         self._excused: dict[ReplicaId | None, int] = {}
         """The ticks that do not count towards the election timeout, if that member leads."""
@@ -125,6 +127,9 @@ class ObjectCore(MultiPaxos):
             assert self._query is not None
             self.outbox.reads.append(self._query)
             self._query = self._query_slot = None
+        plan = None if self.leadership is None else self.leadership.reconfiguration.plan
+        if plan is not None and plan.newcomer is not None:
+            plan.has_caught_up &= self.may_add(plan.newcomer.replica)
         ready = super().take_ready()
         if ready is not None and ready.leader_hint is not None:
             self.on_leader(ready.leader_hint)

@@ -51,6 +51,7 @@ class Host:
         self, calls: Calls, initial: object, random: Random, timing: Timing, timeout_s: float
     ) -> None:
         self.calls: Final = calls
+        self.initial: Final = initial
         self._timeout_s = timeout_s
         self._heartbeat_s = timing.heartbeat_ticks * timing.tick_ms / 1000
         self._election_s = timing.election_timeout_ticks * timing.tick_ms / 1000
@@ -86,6 +87,7 @@ class Host:
         """Create the replica's core."""
         self._core = ObjectCore(**named)
         self._core.on_leader = self._on_leader
+        self._core.may_add = self.state.offers.may_add
         return self._core
 
     def begin(self, replica: Replica, outcomes: OutcomesFile) -> None:
@@ -95,6 +97,7 @@ class Host:
         membership = self._core.membership
         self.state.offers.me = replica.replica
         self.state.offers.members = lambda: membership.members
+        self.state.offers.removed = lambda: membership.configuration.removed
         self._caller.has_space = replica.client_port.has_space
         self.state.on_pause = self._on_pause
         self.state.before_encoding = self._announce_pause
@@ -159,6 +162,7 @@ class Host:
             await trio.sleep(self._heartbeat_s)
             now = trio.current_time()
             self._caller.give_up(now, self._why_late)
+            self.state.offers.pass_time(self._heartbeat_s / self._election_s)
             self._caller.repeat_overdue()
             self.state.allow_audits(self._heartbeat_s)
             self._report_alarm()

@@ -237,6 +237,13 @@ class Membership:
                 return status
             self._problem = f"{address}: {status.change or 'it does not lead'}"
             for info in status.members:
+                if (
+                    info.replica == status.leader
+                    and info.client_address == self._own.client_address
+                ):
+                    self._problem = (
+                        f"{info.client_address} is already used by replica {info.replica}"
+                    )
                 place = 0 if info.replica == status.leader else len(waiting)
                 waiting.insert(place, info.client_address)
         return None

@@ -4,6 +4,10 @@ Each member announces an offer, which lists its methods and classes, when it sta
 go through the log as commands of no session, which gong 0.7.0 ignores. The last offer of a member counts
 while it is down, because it will have to execute all that it has missed.
 
+A process that joins announces its offer when it has executed the log. It is READY once it has also executed
+that announcement, and only then does the leader add it. It repeats the announcement until it is a member,
+so the offer of one that gives up counts only for a while.
+
 A member of 0.7.0 announces nothing, and is assumed to have the same class. It also needs `Style.OLD`.
 The members leave that style in three stages, because an offer may be from a member that has since been
 rolled back to 0.7.0:
@@ -34,6 +38,9 @@ from gong.node.replicated.sentinels import SentinelName
 
 STARTED, READY, SWITCHED = 0, 1, 2
 
+JOINING_TIMEOUTS: Final = 3.0
+"""For how many election timeouts the offer of a joining process counts. It repeats it after each."""
+
 _Parameter = tuple[str, int, bool]
 """A name, a kind, and whether there is a default."""
 
@@ -47,6 +54,8 @@ class Offer(msgspec.Struct, frozen=True):
     """The fields, slots or enum members of each class."""
     required: dict[str, tuple[str, ...]]
     """The fields without which an instance cannot be decoded."""
+    name: str = ""
+    """The name of the replicated class."""
 
 
 class _Announcement(msgspec.Struct, frozen=True):
@@ -69,11 +78,41 @@ class Offers:
         self.me = 0
         self.members: Callable[[], Sequence[int]] = tuple
         """Returns the ids of all members, or none while this one is joining."""
+        self.removed: Callable[[], Sequence[int]] = tuple
+        """Returns the ids of the former members."""
         self.is_switched = False
         """Whether all members have left `Style.OLD`."""
         self._announced: dict[int, _Announcement] = {}
         self._differing: dict[int, Offer] = {}
         """The offers that are not equal to this member's. Outside a deployment, there are none."""
+        self._joining: dict[int, float] = {}
+        """The election timeouts for which each offer still counts, even if it is not that of a member."""
+
+    @property
+    def is_joining(self) -> bool:
+        """Whether this process is not a member, as far as it has read the log."""
+        return self.me not in self.members()
+
+    def announced(self) -> list[Offer]:
+        """Return the last offer of each member, also of those that have been removed."""
+        return [announcement.offer for announcement in self._announced.values()]
+
+    def may_add(self, newcomer: int) -> bool:
+        """Whether a process can execute the log. Before the switch, it may be one of 0.7.0."""
+        known = self._announced.get(newcomer)
+        is_ready = newcomer in self._joining and known is not None and known.stage == READY
+        return is_ready or not self.is_switched
+
+    def pass_time(self, timeouts: float) -> None:
+        """Stop waiting for the processes that have given up joining."""
+        self._joining = {
+            it: left - timeouts for it, left in self._joining.items() if left > timeouts
+        }
+
+    def _concerned(self) -> list[int]:
+        """Return the others that may have to execute a call which is proposed now."""
+        gone = (self.me, *self.removed())
+        return [*self.others(), *(it for it in self._joining if it not in gone)]
 
     def others(self) -> list[int]:
         """Return the ids of the other members."""
@@ -82,8 +121,10 @@ class Offers:
     def due(self, *, is_new_cluster: bool) -> bytes | None:
         """Return this member's announcement, unless the log has it already."""
         me = self.me
-        if me not in self.members():
-            return None  # it cannot know yet whether all others are ready
+        if self.is_joining:
+            is_known = me in self._announced and me not in self._differing
+            stage = READY if is_known and self.is_switched else STARTED
+            return msgspec.json.encode(_Announcement(me, stage, self._own))
         stage = SWITCHED
         if not (self.is_switched or is_new_cluster):
             for other in self.others():
@@ -100,6 +141,8 @@ class Offers:
         announcement = msgspec.json.decode(body, type=_Announcement)
         self.is_switched |= announcement.stage == SWITCHED
         self._keep(announcement)
+        if self.members() and announcement.member not in self.members():
+            self._joining[announcement.member] = JOINING_TIMEOUTS
 
     def _keep(self, announcement: _Announcement) -> None:
         self._announced[announcement.member] = announcement
@@ -131,11 +174,11 @@ class Offers:
         """Whether every member can execute whatever this one can."""
         if not self._differing:
             return self.is_switched
-        return self.is_switched and self._differing.keys().isdisjoint(self.others())
+        return self.is_switched and self._differing.keys().isdisjoint(self._concerned())
 
     def obstacle(self, call: Invocation, uses: list[Use]) -> str:
         """Return why another member cannot execute a call that this one can, or an empty string."""
-        for member in self.others():
+        for member in self._concerned():
             offer = self._differing.get(member)
             if offer is not None and (problem := self._lack(offer, call, uses)):
                 return (
@@ -198,7 +241,7 @@ def _offer_of(calls: Calls) -> Offer:
             parts[name] = tuple(calls.classes.sentinels.by_name)
         if needed:
             required[name] = needed
-    return Offer(methods, parts, required)
+    return Offer(methods, parts, required, calls.name)
 
 
 def _parts_of(kind: Any, *, is_root: bool) -> tuple[tuple[str, ...], tuple[str, ...]]:  # noqa: ANN401

@@ -247,7 +247,8 @@ class _Running:
         if start.contact is not None:
             config, is_member = await self._membership.survey(start.contact)
             is_new = not is_member
-        prepare = partial(prepare_founding, disk, journal, self._host.calls, start.backup)
+        calls, initial = self._host.calls, self._host.initial
+        prepare = partial(prepare_founding, disk, journal, calls, initial, start.backup)
         initial_state = await trio.to_thread.run_sync(prepare)
         if is_new:
             await check_is_new(config, me)

@@ -151,7 +151,10 @@ class _ColumnReader:
             _, convert_back = shape.conversion
             converted = self._built(self._column())
             self._uses.append(Use(shape, converted))
-            return list(map(convert_back, converted))
+            values = list(map(convert_back, converted))
+            if shape.has_identity:
+                self._objects += values
+            return values
         self._runs_own_code |= shape.has_own_hooks or shape.has_own_hash
         form = self._next()
         values = self._create(shape, number)

@@ -16,6 +16,7 @@ from typing import Any, Final
 
 from gong.node.errors import ClassMismatch, MalformedFrame, NotEncodable
 from gong.node.outcomes import Rejected
+from gong.node.replicated import caches
 from gong.node.replicated.calls import (
     CREATE,
     EXTEND,
@@ -68,6 +69,7 @@ class ObjectState:
     def __init__(self, calls: Calls) -> None:
         self._calls = calls
         self._outside = _outside_state_of(calls.kind)
+        caches.watch(kind for _, kind in calls.classes.items())
         self._encoder = Encoder(calls.classes, self._outside.objects)
         self.offers: Final = Offers(calls)
         self.shortage: Final = Shortage(self.offers.others)
@@ -119,6 +121,28 @@ class ObjectState:
         present = self._calls.classes.shape_of(self._object).attributes(self._object)
         self._check_is_separate(initial, attributes, [name for name in new if name not in present])
         return body
+
+    def check_is_related(self, initial: object) -> None:
+        """Raise ClassMismatch if the object is of an unrelated class.
+
+        A class that keeps its name may change freely. One with another name may grow or shrink.
+        """
+        names = [base.__name__ for base in self._calls.kind.__mro__]
+        methods = self._calls.methods
+        attributes = [*self._attributes(initial), *self._first_attributes(initial)]
+        offers = [offer for offer in self.offers.announced() if offer.name]
+        if not offers:  # gong 0.7.0 stores neither the name nor the methods
+            if self._initialized and set(attributes).isdisjoint(self._initialized):
+                raise ClassMismatch(_of_another_class("", _parts(self._initialized, ())))
+            return
+        own = _parts(attributes, methods)
+        for offer in offers:
+            stored = _parts(self._initialized, offer.methods)
+            lacking = [part for part in stored if part not in own]
+            is_namesake = offer.name in names and not set(methods).isdisjoint(offer.methods)
+            if is_namesake or not lacking or set(own).issubset(stored):
+                return
+        raise ClassMismatch(_of_another_class(f" {offer.name}", lacking))
 
     def _check_is_separate(
         self, initial: object, attributes: dict[str, Any], new: list[str]
@@ -231,14 +255,11 @@ class ObjectState:
         call = self._calls.decode(body)
         is_audited = self._audit_bytes >= self._size or call.method in self._suspects
         if self.alarm or not is_audited:
-            return self._perform(call)[0]
-        self.before_encoding()
-        try:
-            before = self._encoded()
-        except NotEncodable:  # the next comparison raises the alarm
-            return self._perform(call)[0]
+            return self._read(call)
+        if (before := self._encoded_if_possible()) is None:
+            return self._read(call)
         self._audit_bytes = max(self._audit_bytes - self._size - _AUDIT_OVERHEAD_BYTES, 0)
-        outcome, _ = self._perform(call)
+        outcome = self._read(call)
         with suppress(NotEncodable):  # the read has stored that value
             if self._encoded() == before:
                 return outcome
@@ -249,6 +270,30 @@ class ObjectState:
             " object, for example by reading a missing key of a defaultdict. The change was undone"
         )
         return self._calls.raised(RuntimeError(problem))
+
+    def _read(self, call: Invocation) -> bytes:
+        """Perform a read, and refuse it if it fills a cached property that the other members lack."""
+        with caches.noting() as filled:
+            outcome, _ = self._perform(call)
+        if not filled:
+            return outcome
+        before = self._encoded_if_possible()
+        for each in filled:
+            each.undo()
+        if before is not None and before == self._encoded_if_possible():
+            return outcome  # those instances are not parts of the object
+        problem = (
+            f"{self._calls.name}.{call.method} is marked with @gong.read_only, but it changed the"
+            f" object by filling the cached_property {filled[-1].name}. The change was undone. Use"
+            " a plain property, or remove the mark"
+        )
+        return self._calls.raised(RuntimeError(problem))
+
+    def _encoded_if_possible(self) -> bytes | None:
+        self.before_encoding()
+        with suppress(NotEncodable):  # the next comparison raises the alarm
+            return self._encoded()
+        return None
 
     def rejection(self, reason: str) -> bytes:
         """Return the outcome of a read that was not performed."""
@@ -348,6 +393,14 @@ class ObjectState:
         self.offers.restore(offers)
         self.shortage.forget()
         self.alarm = ""
+
+
+def _parts(attributes: Iterable[str], methods: Iterable[str]) -> list[str]:
+    return [f"attribute {name}" for name in attributes] + [f"method {name}" for name in methods]
+
+
+def _of_another_class(name: str, lacking: list[str]) -> str:
+    return f"the object is of another class{name}, which has the {lacking[0]}"
 
 
 @contextmanager

@@ -18,6 +18,7 @@ The omitted defaults precede the array in a byte string, which is not
 compared, so that stored values survive a change of a default.
 """
 
+import math
 from collections import Counter, defaultdict, deque
 from collections.abc import Collection, Iterable, Iterator
 from contextlib import suppress
@@ -32,6 +33,7 @@ from gong.node.replicated.classes import (
     COLLECTIONS,
     MAPPINGS,
     Classes,
+    NotANumber,
     Shape,
     Style,
     Surrogates,
@@ -72,6 +74,9 @@ _ITEMS_MAX: Final = 1 << 24
 """The same for a column of tuples, which can grow too large in fewer levels."""
 
 _SETTING: Final = {defaultdict: attrgetter("default_factory"), deque: attrgetter("maxlen")}
+
+_NAN: Final = cbor2.dumps(math.nan)
+"""Every NaN has these bytes, so an encoding that lacks them has none."""
 
 _flat: Final = chain.from_iterable
 
@@ -155,7 +160,8 @@ def _of_atoms(values: list[Any]) -> bytes | None:
     """Encode the values of most calls quickly, or return None."""
     if ATOMS.issuperset(map(type, values)):
         with suppress(UnicodeEncodeError):
-            return cbor2.dumps([values])
+            data = cbor2.dumps([values])
+            return None if _NAN in data else data
     return None
 
 
@@ -168,6 +174,8 @@ class _Writer:
         self._needs_check = False
         """Whether decoding may fail, because it runs code of the application."""
         self._marks_surrogates = False
+        self._nans: dict[int, NotANumber] | None = None
+        """What stands for each NaN, by its `id`, once the values are known to have one."""
         self.omits_containers = True
         self._shared_defaults: set[int] = set()
         """The `id` of each empty container that must be written, because it has several references."""
@@ -232,7 +240,19 @@ class _Writer:
             self._shared_defaults |= shared
             self._start()
             return self._write(values)
-        return with_notes(cbor2.dumps(self._out), self._defaults)
+        data = cbor2.dumps(self._out)
+        if self._nans is None and self._classes.style is Style.EXACT and _NAN in data:
+            # The members do not compare this, since one may have copies from a snapshot of 0.7.0.
+            self._nans, self.is_compared_as_it_is = {}, False
+            self._start()
+            return self._write(values)
+        return with_notes(data, self._defaults)
+
+    def _marked_nan(self, value: object) -> object:
+        assert self._nans is not None
+        if type(value) is float and math.isnan(value):
+            return self._nans.setdefault(id(value), NotANumber(value))
+        return value
 
     def _omitted_but_shared(self) -> set[int]:
         omitted = set(map(id, self._omitted))
@@ -251,6 +271,8 @@ class _Writer:
     def _column(self, values: list[Any], depth: int) -> None:
         if self._marks_surrogates:
             values = list(map(_marked, values))
+        if self._nans is not None and float in map(type, values):
+            values = list(map(self._marked_nan, values))
         if ATOMS.issuperset(map(type, values)):
             self._out.append(values)
             return
@@ -273,6 +295,8 @@ class _Writer:
     def _instances(self, values: list[Any], depth: int) -> None:
         _check_depth(values[0], depth)
         shape, numbers = self._classes.shape_of(values[0]), self._numbers
+        if shape.obstacle:
+            raise UnsupportedError(values[0], shape.obstacle)
         self._needs_check |= shape.has_own_hooks
         self._needs_check |= shape.has_own_hash and self._keys_open > 0
         self.is_compared_as_it_is &= shape.is_compared_as_it_is

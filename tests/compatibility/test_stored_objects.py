@@ -10,6 +10,7 @@ from gong.node.replicated.calls import Calls
 from gong.node.replicated.reading import comparable
 from gong.node.replicated.state import ObjectState
 from gong.node.replicated.values import Encoder, decode
+from tests.compatibility.project import object_members
 from tests.compatibility.project.replicated_object import Shelf, newer_values, values
 from tests.compatibility.samples import with_samples
 from tests.support.node.objects import Notes, open_group
@@ -45,6 +46,21 @@ async def test_an_object_is_restored_from_a_backup(sample, name):
     async with open_group(Shelf, sample / "new", count=1, restore=sample / name) as group:
         for key in ("snapshot", "log"):
             assert repr(await group[1].object.get(key)) == repr(values())
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("name", ["members-saved.gong", "members-rescued.gong"])
+@with_samples("members-rescued.gong")
+async def test_sentinels_nans_and_omitted_defaults_are_restored(sample, name):
+    kind, expected = object_members.Drawer, object_members.values()
+    async with open_group(kind, sample / "new", count=1, restore=sample / name) as group:
+        unset, constant, nan, same_nan, *others = await group[1].object.get()
+        assert group[1].version == 2
+    assert unset is expected[0]
+    assert constant is expected[1]
+    assert nan is same_nan is not constant
+    assert others == expected[4:]
+    assert others[0].tags is not others[1].tags
 
 
 def test_attrs_and_pydantic_keep_their_bytes_until_all_members_are_upgraded():

@@ -205,6 +205,13 @@ def object_backups(release):
     shutil.rmtree(release.folder / "object")
 
 
+def object_members(release):
+    addresses = [f"127.0.0.1:{port}" for port in free_ports(2, Random())]
+    release.run("python", str(PROJECT / "object_members.py"), *addresses)
+    release.gong("admin rescue members-rescued.gong --directory=members --id=1")
+    shutil.rmtree(release.folder / "members")
+
+
 def remembered_model(release):
     shutil.copy(PROJECT / "own_model.py", release.folder)
     release.variables["XDG_STATE_HOME"] = str(release.folder)
@@ -225,6 +232,7 @@ SAMPLES = {
         for each in (client_protocol, remembered_model, facts, shards, replicated_object)
     },
     "object_backups": object_backups,
+    "object_members": object_members,
 }
 
 

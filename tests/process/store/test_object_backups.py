@@ -174,7 +174,7 @@ async def test_a_founder_is_another_one_once_its_initial_state_has_changed(tmp_p
     shutil.rmtree(config.data_dir)
 
     def directory_id(file):
-        backup.prepare_founding(OsDisk(), config.journal_path(1), Calls(Notes), file)
+        backup.prepare_founding(OsDisk(), config.journal_path(1), Calls(Notes), Notes(), file)
         return _id_without_journal(config, 1, OsDisk())
 
     first, again, without, once_more = map(directory_id, (file, file, None, file))
@@ -202,6 +202,33 @@ async def test_the_advised_rescue_saves_the_object_from_one_directory(tmp_path, 
     assert before == {path: path.read_bytes() for path in data.glob("replica-1/*")}
     async with open_group(Notes, tmp_path / "new", restore=file) as group:
         assert await group[3].object.all() == list(range(23))
+
+
+async def test_a_backup_of_an_unrelated_class_is_refused(tmp_path):
+    class Unrelated:
+        def __init__(self):
+            self.total = 0
+
+        def add(self, amount):
+            self.total += amount
+
+    class SameAttribute:
+        __init__ = Notes.__init__
+
+        def count(self):
+            return len(self.notes)
+
+    renamed = type("Renamed", (), {k: v for k, v in vars(Notes).items() if callable(v)})
+    shrunk = type("Notes", (), {"all": Notes.all})
+    file = await saved(tmp_path, "file.gong", "a")
+    for kind, part in ((Unrelated, "attribute notes"), (SameAttribute, "method add")):
+        with pytest.raises(ConfigError, match=f"another class Notes, which has the {part}"):
+            backup.prepare_founding(
+                OsDisk(), tmp_path / "no" / "journal", Calls(kind), kind(), file
+            )
+    for kind in (renamed, shrunk):
+        async with open_group(kind, tmp_path / kind.__name__, count=1, restore=file) as group:
+            assert await group[1].object.all() == ["a"]
 
 
 async def test_a_rescued_log_is_not_replayed_with_other_results(tmp_path):

@@ -122,6 +122,50 @@ async def test_an_old_member_is_told_of_its_removal_and_not_of_the_calls_after_i
         assert type(await until(lambda: group.errors.get(old))) is Removed
 
 
+async def test_the_class_of_a_joiner_is_known_before_it_is_added(tmp_path):
+    class Newer(Notes):
+        def clear(self):
+            self.notes.clear()
+
+    async with open_group(Newer, tmp_path, count=1) as group:
+        await group[1].object.add("a")
+        host, obstacles = group[1]._host, []
+        body, on_executed = host.calls.encode("clear", (), {}), host.machine.on_executed
+
+        def look():
+            on_executed()
+            if host.machine.configuration and 2 in host.machine.configuration.members:
+                obstacles.append(host.state.obstacle(body, is_read=False))
+
+        host.machine.on_executed = look
+        await group.join(2, through=1, kind=Notes)
+        assert await group[2].object.add("b") == 2
+        assert obstacles
+        assert all("member 2 cannot execute it" in each for each in obstacles)
+
+
+@pytest.mark.parametrize("is_related", [True, False])
+async def test_a_joiner_that_cannot_execute_the_log_is_not_added(tmp_path, is_related):
+    class Newer(Notes):
+        def clear(self):
+            self.notes.clear()
+
+    class Unrelated:
+        def __init__(self):
+            self.total = 0
+
+        def add(self, amount):
+            self.total += amount
+
+    async with open_group(Newer, tmp_path, count=1) as group:
+        await (group[1].object.clear() if is_related else group[1].object.all())
+        message = "has no method clear" if is_related else "of another class Newer"
+        with pytest.raises(gong.ClassMismatch, match=message):
+            await group.join(2, through=1, kind=Notes if is_related else Unrelated)
+        assert await group[1].object.add("a") == 1
+        assert members_of(group[1]) == (1,)
+
+
 async def test_blocking_code_joins_saves_and_removes_under_tls(tmp_path):
     authority = trustme.CA()
     for me in (1, 2):

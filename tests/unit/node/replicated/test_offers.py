@@ -11,7 +11,7 @@ import pytest
 
 import gong
 from gong.node.replicated.calls import CREATE, Calls
-from gong.node.replicated.offers import Offers
+from gong.node.replicated.offers import JOINING_TIMEOUTS, Offers
 from tests.support.node.object_log import Log
 from tests.support.node.objects import Notes
 
@@ -114,6 +114,18 @@ def test_the_style_does_not_change_while_a_member_is_rolled_back_to_an_older_gon
 
     assert run(1) == run(2, 3) == {False}
     assert run(1, 2, 3) == {True}
+
+
+async def test_a_new_method_waits_for_a_joiner_until_that_has_given_up():
+    log, joiner = Log(Tagged, size=1), Offers(Calls(Notes))
+    joiner.me = 2
+    log[1].state.offers.take(joiner.due(is_new_cluster=True))
+    log[1].state.offers.pass_time(JOINING_TIMEOUTS - 1)
+    with pytest.raises(gong.Rejected, match="member 2 cannot execute it"):
+        log.call(1, "tag")
+    assert log.call(1, "add", "meanwhile") == 1
+    log[1].state.offers.pass_time(1)
+    assert log.call(1, "tag") == "tagged"
 
 
 def with_dataclasses(**factories):
