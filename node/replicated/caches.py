@@ -70,7 +70,7 @@ def watch(kinds: Iterable[type]) -> None:
         for member in _members(kind).values():
             if type(member) is cached_property and member not in _watched:
                 _watched.add(member)
-                member.func = _noted(member.func, member.attrname)
+                member.func = _noted(member.func, str(member.attrname))
 
 
 def _noted(function: Callable[[Any], Any], name: str) -> Callable[[Any], Any]:

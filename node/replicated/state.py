@@ -136,6 +136,7 @@ class ObjectState:
                 raise ClassMismatch(_of_another_class("", _parts(self._initialized, ())))
             return
         own = _parts(attributes, methods)
+        lacking: list[str] = []
         for offer in offers:
             stored = _parts(self._initialized, offer.methods)
             lacking = [part for part in stored if part not in own]
