@@ -128,7 +128,8 @@ def is_linearizable(work: Work, facts: Facts) -> bool:
 
 def random_step(rng: random.Random, work: Work) -> Step:
     """Any rule, applied to any operations."""
-    others = {Rule.KEY, Rule.ELEMENTS, Rule.VERSIONS}  # the tests of `versioned` cover the last
+    # The last two are whole proofs and not deletions. The tests of their engines cover them.
+    others = {Rule.KEY, Rule.ELEMENTS, Rule.VERSIONS, Rule.ENTRIES}
     rule = rng.choice([rule for rule in Rule if rule not in others])
     completed = [o.index for o in work.operations if o.outcome is Outcome.OK]
     if rule in {Rule.UNTIL, Rule.AFTER, Rule.COUNTED}:

@@ -23,7 +23,7 @@ from tests.support.paths import ROOT
 pytestmark = pytest.mark.process
 
 HOUR_S = 3600
-SOURCES = sorted((ROOT / "harness" / "native").glob("*.cpp"))
+SOURCES = sorted((ROOT / "harness/cluster/clocks/native").glob("*.cpp"))
 
 
 @pytest.fixture(scope="module")
