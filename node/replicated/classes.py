@@ -30,7 +30,7 @@ from zoneinfo import ZoneInfo
 
 from gong.node.errors import ClassMismatch
 from gong.node.replicated import generics
-from gong.node.replicated.caches import method_with_outside_cache
+from gong.node.replicated.caches import outside_caches
 from gong.node.replicated.models import (
     ATOMS,
     CONTAINERS,
@@ -161,8 +161,6 @@ class Shape:
     """The attributes that this style leaves out."""
     is_compared_as_it_is: bool = True
     """Whether `Style.EXACT` and `Style.COMPARED` certainly give the same bytes."""
-    obstacle: str = ""
-    """Why instances must not be written, although earlier ones can be read."""
 
     @property
     def has_own_hooks(self) -> bool:
@@ -250,6 +248,8 @@ class Classes:
         for kind in offered:
             if self._by_name.setdefault(_name_of(kind), kind) is kind:
                 self._names.setdefault(kind, _name_of(kind))
+        self.caches: Final[dict[Any, str]] = {}
+        """The `outside_caches` of the classes in use. A module's other classes are left alone."""
         self.style = Style.EXACT
         self._shapes: dict[type, Shape] = {}
         self._styles = {self.style: self}
@@ -265,6 +265,13 @@ class Classes:
     def items(self) -> Iterable[tuple[str, type]]:
         """Return each class with its name."""
         return self._by_name.items()
+
+    def note_caches(self, kind: type) -> None:
+        """Add to `caches`, if the object can hold instances of this class that change."""
+        if self._find_name(kind) is None or issubclass(kind, tuple | frozenset | Enum):
+            return
+        if (found := outside_caches(kind)) and not model_of(kind).is_frozen:
+            self.caches.update(found)
 
     def shape_of(self, value: object) -> Shape:
         """Return the shape of a value that is not an atom. Raises UnsupportedError."""
@@ -344,6 +351,7 @@ class Classes:
         conversion = self._conversion(kind)
         if conversion is None:
             shape = _composite(kind, name, self.style)
+            self.note_caches(kind)
         else:
             is_numbered = kind is NotANumber and self.style is Style.EXACT
             shape = Shape(kind, name, conversion, has_identity=is_numbered)
@@ -385,16 +393,6 @@ def _composite(kind: Any, name: str, style: Style) -> Shape | None:  # noqa: ANN
         defaults={} if name == ROOT else model.defaults,
         omitted=omitted,
         is_compared_as_it_is=not not_compared and (is_value or not model.is_frozen),
-        obstacle="" if is_value or model.is_frozen or style is Style.OLD else _cache_in(kind),
-    )
-
-
-def _cache_in(kind: type) -> str:
-    if not (method := method_with_outside_cache(kind)):
-        return ""
-    return (
-        f"an instance of {kind.__name__}, whose method {method} keeps a cache that no snapshot has;"
-        " remove its lru_cache or cache, or move that to a function that does not take self"
     )
 
 

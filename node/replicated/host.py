@@ -64,6 +64,7 @@ class Host:
         self.is_closed = False
         self._pauses, self._alarms = Sparingly(), Sparingly()
         self._has_alarm = False
+        self._warnings_logged = 0
         self.leader: int | None = None
         self.token: int | None = None
         """The ballot with which this member leads, as one number."""
@@ -166,6 +167,7 @@ class Host:
             self._caller.repeat_overdue()
             self.state.allow_audits(self._heartbeat_s)
             self._report_alarm()
+            self._report_warnings()
             if self._doubt():
                 self.executions.unpark_all()
             if self._replica is None or self.token is None:
@@ -194,6 +196,11 @@ class Host:
             _log.warning("the state of %s can be saved again", self.calls.name)
             self._alarms = Sparingly()
         self._has_alarm = bool(self.state.alarm)
+
+    def _report_warnings(self) -> None:
+        for warning in list(self.state.warnings)[self._warnings_logged :]:
+            _log.warning("%s", warning)
+        self._warnings_logged = len(self.state.warnings)
 
     def _why_late(self) -> str:
         if self._replica is None:

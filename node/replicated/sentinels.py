@@ -19,7 +19,7 @@ class SentinelName(str):
 
 
 class Sentinels:
-    """The sentinels that the methods of a class can reach. A change of one raises the alarm."""
+    """The sentinels that the methods of a class can reach. A change of one is reported."""
 
     def __init__(self, root: type, spaces: Iterable[type | ModuleType]) -> None:
         reached = {id(value): value for value in OutsideState(root).objects}

@@ -11,7 +11,7 @@ import gc
 import time
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager, suppress
-from functools import cache
+from functools import cache, partial
 from typing import Any, Final
 
 from gong.node.errors import ClassMismatch, MalformedFrame, NotEncodable
@@ -70,6 +70,8 @@ class ObjectState:
         self._calls = calls
         self._outside = _outside_state_of(calls.kind)
         caches.watch(kind for _, kind in calls.classes.items())
+        for kind in self._outside.classes:
+            calls.classes.note_caches(kind)
         self._encoder = Encoder(calls.classes, self._outside.objects)
         self.offers: Final = Offers(calls)
         self.shortage: Final = Shortage(self.offers.others)
@@ -79,6 +81,8 @@ class ObjectState:
         """Why the last attempt to save or to compare the state has failed, if it has."""
         self.alarm_version = 0
         """The `version` of that attempt."""
+        self.warnings: Final[dict[str, None]] = {}
+        """What is harmless in a correct class, but would make another one wrong."""
         self._object: object = None
         self._initialized: list[str] = []
         """The attributes that have had their initial value, even if a method has deleted them."""
@@ -216,7 +220,9 @@ class ObjectState:
         if call.method in (CREATE, EXTEND):
             self._initialize(call.method, *call.arguments)
             return b""
-        outcome, agreed = self._perform(call)
+        self._empty_caches()
+        (outcome, agreed), _ = self._perform(call)
+        self._empty_caches()
         if agreed in (OUT_OF_MEMORY, RESULT_OUT_OF_MEMORY):
             self.shortage.begin(f"{self._calls.name}.{call.method}")
         self.outcomes = hashed(agreed, self.outcomes)
@@ -229,6 +235,18 @@ class ObjectState:
                 + (failure and f" (the last exception was {failure})")
             )
         return outcome
+
+    def _empty_caches(self) -> None:
+        # Another thread may add a class while it encodes an argument.
+        for wrapper, method in self._calls.classes.caches.copy().items():
+            if wrapper.cache_info().currsize:
+                wrapper.cache_clear()
+                warning = (
+                    f"the cache of {method} is emptied around each update, because no snapshot has"
+                    " it. That is harmless if it only saves time. If it has to remember a result or"
+                    " to prevent a repetition, use a dictionary in the instance"
+                )
+                self.warnings[warning] = None
 
     def _initialize(self, method: str, given: Any) -> None:  # noqa: ANN401 - depends on the method
         if method == EXTEND:
@@ -274,8 +292,7 @@ class ObjectState:
 
     def _read(self, call: Invocation) -> bytes:
         """Perform a read, and refuse it if it fills a cached property that the other members lack."""
-        with caches.noting() as filled:
-            outcome, _ = self._perform(call)
+        (outcome, _), filled = self._perform(call)
         if not filled:
             return outcome
         before = self._encoded_if_possible()
@@ -305,11 +322,11 @@ class ObjectState:
         limit = max(AUDIT_BYTES_MAX, 2 * self._size)  # a large object saves up, and may still grow
         self._audit_bytes = min(self._audit_bytes + seconds * AUDIT_BYTES_PER_S, limit)
 
-    def _perform(self, call: Invocation) -> tuple[bytes, bytes]:
+    def _perform(self, call: Invocation) -> tuple[tuple[bytes, bytes], list[caches.Filled]]:
         began = time.monotonic()
-        performed = self._calls.perform(
-            self._object, call, self._encoder, is_old=not self.offers.is_switched
-        )
+        is_old = not self.offers.is_switched
+        perform = partial(self._calls.perform, self._object, call, self._encoder, is_old=is_old)
+        performed = caches.noting(perform)
         self.on_pause(call.method, time.monotonic() - began)
         return performed
 
@@ -326,9 +343,10 @@ class ObjectState:
             else:
                 data = comparable(self._encoded())
             self._size = len(data)
+            needs_capture = self.alarm or self._unsaved()
         # The members can still be compared if only a snapshot is impossible.
         with suppress(NotEncodable):
-            if self.alarm or self._outside.changed():
+            if needs_capture:
                 self.capture()
         return hashed(data) % DIGESTS
 
@@ -336,7 +354,7 @@ class ObjectState:
         """Encode the state, which is faster than to copy it. Raises NotEncodable, with the alarm."""
         with self._encoding():
             data = self._encoded()
-            if changed := self._outside.changed():
+            if changed := self._unsaved():
                 raise NotEncodable(
                     f"{changed} has changed, but a snapshot has only the instance; keep all state"
                     " in attributes that __init__ creates"
@@ -344,6 +362,26 @@ class ObjectState:
         self.alarm = ""
         offers = self.offers.save()
         return with_notes(data, {_OFFERS: offers} if offers else {})
+
+    def _unsaved(self) -> str:
+        """Return a part of the object's state that has changed outside it. Raises NotEncodable.
+
+        A class attribute counts as such a part, and so does a variable that shares something with
+        the instance. Correct programs keep counters and caches in other variables, so a change of
+        those is only reported.
+        """
+        own = cache(partial(mutable_parts, self._calls.classes, [self._object]))
+        changes = {name: self._outside.parts_of_variable(name) for name in self._outside.changes()}
+        for name, parts in changes.items():
+            if parts is None or (parts and not own().isdisjoint(map(id, parts))):
+                return name
+            warning = (
+                f"{name} has changed, and a restart will lose that, because a snapshot has only the"
+                f" instance. If a result of {self._calls.name} depends on it, move it to an"
+                " attribute that __init__ creates"
+            )
+            self.warnings[warning] = None
+        return ""
 
     @contextmanager
     def _encoding(self) -> Iterator[None]:
@@ -393,6 +431,7 @@ class ObjectState:
         self.version, self.outcomes, *self._initialized, self._object = values
         self.offers.restore(offers)
         self.shortage.forget()
+        self._empty_caches()  # they would take an equal instance for the one that was replaced
         self.alarm = ""
 
 

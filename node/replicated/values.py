@@ -100,10 +100,10 @@ def decode(classes: Classes, data: bytes, uses: list[Use] | None = None) -> list
 
 
 def mutable_parts(classes: Classes, values: list[Any]) -> set[int]:
-    """Return the `id` of each mutable object that these encodable values consist of."""
+    """Return the `id` of each mutable object that these values consist of. Raises NotEncodable."""
     writer = _Writer(classes.styled(Style.EXACT))
     writer.omits_containers = False
-    writer.write(values)
+    writer.encode(values, ("self",))
     parts = _flat(writer.numbered)
     compared = classes.styled(Style.COMPARED)
     return {id(part) for part in parts if compared.shape_of(part).has_identity}
@@ -295,8 +295,6 @@ class _Writer:
     def _instances(self, values: list[Any], depth: int) -> None:
         _check_depth(values[0], depth)
         shape, numbers = self._classes.shape_of(values[0]), self._numbers
-        if shape.obstacle:
-            raise UnsupportedError(values[0], shape.obstacle)
         self._needs_check |= shape.has_own_hooks
         self._needs_check |= shape.has_own_hash and self._keys_open > 0
         self.is_compared_as_it_is &= shape.is_compared_as_it_is

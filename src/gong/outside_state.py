@@ -49,6 +49,8 @@ class OutsideState:
         self._classes: list[type] = []
         self._variables: dict[str, Callable[[], object]] = {}
         """A function that reads each variable, by the words for it."""
+        self._methods: dict[str, FunctionType] = {}
+        """The class attributes that are functions with attributes of their own."""
         self._undo: dict[str, list[_Undo]] = {}
         """What gives each variable and class attribute its first value and contents again."""
         self._searched: dict[int, object] = {}
@@ -64,6 +66,23 @@ class OutsideState:
     def objects(self) -> list[object]:
         """The objects of which this state consisted at first, apart from numbers and strings."""
         return self._alive
+
+    @property
+    def classes(self) -> list[type]:
+        """The user's classes that the methods can reach."""
+        return self._classes
+
+    def parts_of_variable(self, name: str) -> list[object] | None:
+        """Return the objects of which one of the `changes` consists, or None for a class attribute.
+
+        The attributes that a decorator keeps on a method count as a variable.
+        """
+        if name not in self._variables and name not in self._methods:
+            return None
+        value = self._methods.get(name) or self._variables[name]()
+        parts: list[object] = []
+        self._flattened(value, parts, None)
+        return parts
 
     def changed(self) -> str | None:
         """Return the first thing that has changed, such as `the class attribute Seats.taken`."""
@@ -128,7 +147,10 @@ class OutsideState:
             yield value.func
         elif isinstance(value, FunctionType):
             yield getattr(value, "__wrapped__", None)
-            if self._is_own(value.__globals__.get("__name__")):
+            module = value.__globals__.get(
+                "__name__"
+            )  # code that a library generates may have none
+            if module is not None and self._is_own(module):
                 for name, read, undo in self._variables_of(value):
                     self._variables[name] = read
                     self._undo[name] = [undo]
@@ -164,6 +186,8 @@ class OutsideState:
         for words, (kind, name, value) in attributes.items():
             undo = partial(_assign, kind, name, value if is_first else _ABSENT)
             self._undo.setdefault(words, [undo])
+            if is_first and type(value) is FunctionType:
+                self._methods[words] = value
         values = {words: value for words, (_, _, value) in attributes.items()}
         values |= {name: read() for name, read in self._variables.items()}
         return {

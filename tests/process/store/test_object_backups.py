@@ -131,6 +131,44 @@ async def test_an_object_that_cannot_be_encoded_is_not_saved_and_goes_on_serving
         assert group[1].alarm is None
 
 
+async def test_a_rescue_during_the_alarm_is_refused_until_the_class_leaves_the_value_out(tmp_path):
+    class Careless(Notes):
+        def keep(self):
+            self.callback = lambda: None
+
+    class Repaired(Careless):
+        def __getstate__(self):
+            return {"notes": self.notes}
+
+    async with open_group(Careless, tmp_path / "old", count=1) as group:
+        await group[1].object.keep()
+        await group[1].object.add("after")
+    file = tmp_path / "file.gong"
+    done = await run_gong("admin", "rescue", file, "--directory", tmp_path / "old", "--id=1")
+    assert done.code == 0, done
+    with pytest.RaisesGroup(pytest.RaisesExc(ConfigError, match="self.callback")):
+        async with open_group(Careless, tmp_path / "new", count=1, restore=file):
+            pass
+    async with open_group(Repaired, tmp_path / "new", count=1, restore=file) as group:
+        assert await group[1].object.all() == ["after"]
+
+
+async def test_a_counter_in_a_closure_is_logged_once_and_prevents_no_backup(tmp_path, caplog):
+    calls = []
+
+    class Counted(Notes):
+        def add(self, note):
+            calls.append(note)
+            return super().add(note)
+
+    async with open_group(Counted, tmp_path, count=1) as group:
+        for note in "ab":
+            await group[1].object.add(note)
+            await group[1].backup(tmp_path / note)
+            await until(lambda: "variable calls" in caplog.text)
+    assert caplog.text.count("variable calls") == 1
+
+
 async def test_a_large_object_is_restored_once_and_survives_restarts_and_lost_disks(tmp_path):
     large = [bytes([number]) * 900_000 for number in range(3)]
     file = await saved(tmp_path, "monday.gong", *large)

@@ -1,14 +1,13 @@
-"""A cache or a NaN gives the results of the plain object on every member, or is refused by name."""
+"""A cache or a NaN gives the same results on every member, or is refused by name."""
 
 import math
 from dataclasses import dataclass
 from functools import cache, cached_property, lru_cache
 
+import attrs
 import pytest
 
 import gong
-from gong.node.replicated.calls import Calls
-from gong.node.replicated.values import encode
 from tests.support.node.object_log import Log
 
 
@@ -58,20 +57,50 @@ def total(self):
 
 
 def captured(self):
-    return sum(self.prices[index] for index in (0,))
+    return sum(price for _ in (0,) for price in self.prices)
 
 
 @pytest.mark.parametrize(
     "member", [cache(total), lru_cache(8)(captured), property(cache(total))], ids=range(3)
 )
-def test_a_method_whose_cache_lies_outside_the_instance_is_refused(member):
-    kind = type("Cached", (Cart,), {"_sum": member})
-    for calls in (Calls(kind), Calls(Cart, [kind])):
-        with pytest.raises(gong.NotEncodable, match="Cached, whose method _sum keeps a cache"):
-            encode(calls.classes, [kind()], ["it"])
+@pytest.mark.parametrize("is_nested", [False, True])
+async def test_no_result_depends_on_what_a_member_has_in_an_lru_cache(member, is_nested):
+    class Cached(Cart):
+        _sum = member
+
+        @gong.read_only
+        def show(self):
+            return self._sum() if callable(self._sum) else self._sum
+
+        def grow(self):
+            before = self.show()
+            self.add(before)
+            return before
+
+    class Shop:
+        def __init__(self):
+            self.carts = []
+
+        def grow(self):
+            self.carts = self.carts or [Cached()]
+            return self.carts[0].grow()
+
+        @gong.read_only
+        def show(self):
+            return self.carts[0].show()
+
+    kind = Shop if is_nested else Cached
+    log = Log(kind, [Cached], size=2)
+    for expected in (1, 2, 4):
+        assert log.call(2, "grow") == expected
+        assert log.call(1, "show") == 2 * expected
+        log.save(2)
+        log.start(2, kind, [Cached])
+        assert len(log.digests()) == 1
+    assert ["Cached._sum" in warning for warning in log[1].state.warnings] == [True]
 
 
-def test_a_cache_that_cannot_see_a_change_is_allowed():
+async def test_a_cache_that_cannot_see_a_change_of_the_object_is_kept():
     @dataclass(frozen=True)
     class Frozen:
         prices: tuple
@@ -79,9 +108,46 @@ def test_a_cache_that_cannot_see_a_change_is_allowed():
 
     class Pure(Cart):
         square = cache(lambda _self, number: number * number)
-        static = staticmethod(cache(total))
 
-    assert encode(Calls(Pure, [Frozen]).classes, [Pure(), Frozen((1,))], ["a", "b"])
+        def use(self, frozen):
+            return self.square(frozen.total())
+
+    class Unrelated(Cart):
+        _sum = cache(total)
+
+    Unrelated()._sum()
+    log = Log(Pure, [Frozen, Unrelated], size=1)
+    assert log.call(1, "use", Frozen((3,))) == 9
+    assert all(it.cache_info().currsize for it in (Frozen.total, Pure.square, Unrelated._sum))
+    assert not log[1].state.warnings
+
+
+@pytest.mark.parametrize("define", [attrs.define, attrs.frozen])
+async def test_no_result_depends_on_what_attrs_has_cached_in_a_slot(define):
+    @define
+    class Base:
+        prices: list = attrs.Factory(lambda: [1])
+        total = cached_property(total)
+
+    @define
+    class Slotted(Base):
+        other = cached_property(captured)
+
+        def grow(self):
+            self.prices.append(self.total)
+            return self.prices[-1]
+
+        @gong.read_only
+        def show(self):
+            return self.total
+
+    log = Log(Slotted, size=2)
+    for expected in (1, 2, 4):
+        assert log.call(2, "grow") == expected
+        assert log.call(1, "show") == 2 * expected
+        log.save(2)
+        log.start(2, Slotted)
+        assert len(log.digests()) == 1
 
 
 class Readings:
