@@ -122,6 +122,8 @@ class FinalReads:
     has_failures: bool = False
     has_secondaries: bool = False
     """Whether a node may refuse a read that another one serves."""
+    may_be_limited: bool = False
+    """Whether a node that did not serve enough of them behaved like one that limits its rate."""
     waited_s: float = 0.0
     """For how long gong has repeated them, because data was missing."""
 

@@ -30,7 +30,7 @@ from gong.harness.timeline.recoveries import (
     requests_met,
 )
 from gong.harness.timeline.shards import recorded_shards, shards_of
-from gong.harness.timeline.steps import OF_STEPS, steps_of
+from gong.harness.timeline.steps import OF_STEPS, steps_of, writes_by_shard
 from gong.harness.timeline.successes import column_of, names_of, operations_at
 from gong.harness.timeline.suspects import Part, Requests, Suspect, suspects_in
 from gong.harness.timeline.timeline import Timeline
@@ -142,11 +142,20 @@ class Service:
     @cached_property
     def by_shard(self) -> dict[str, dict[str, Availability]]:
         """The same for each shard, or nothing if the history does not have several."""
-        return {shard: self.of(places) for shard, places in self._shard_places.items()}
+        return {
+            shard: self.of(places, self._only_reading.get(shard, ()))
+            for shard, places in self._shard_places.items()
+        }
 
-    def of(self, places: Sequence[int]) -> dict[str, Availability]:
-        """Return `by_kind` for any set of requests, whose places are in ascending order."""
+    def of(self, places: Sequence[int], reading: Collection[int] = ()) -> dict[str, Availability]:
+        """Return `by_kind` for any set of requests, whose places are in ascending order.
+
+        Those in `reading` count as reads, whatever they have written elsewhere.
+        """
         accesses = bytes(map(self._accesses.__getitem__, places))
+        if reading:
+            pairs = zip(places, accesses, strict=True)
+            accesses = bytes(Access.READ if place in reading else each for place, each in pairs)
         return self._availabilities(_split(self.served.at(places), accesses))
 
     @cached_property
@@ -366,10 +375,37 @@ class Service:
         return lambda key: None if key is None or (shard := find(key)) is None else str(shard)
 
     @cached_property
+    def _transactions(self) -> dict[int, dict[str | None, bool]]:
+        """For each transaction, the shards for which it counts, and whether it writes there.
+
+        One that fails may have been refused for its writes, so it says nothing about other shards.
+        """
+        if TXN not in self.timeline.names or self._shards is None:
+            return {}
+        operations, found = self.in_order([*self.timeline.history.operations]), {}
+        for place in compress(count(), map(TXN.__eq__, self.names)):
+            shards = writes_by_shard(operations[place].value, self._find_shard)
+            if self._proven.outcomes[place] and any(shards.values()):  # OK has the index 0
+                shards = {shard: True for shard, writes in shards.items() if writes}
+            found[place] = shards
+        return found
+
+    @cached_property
+    def _only_reading(self) -> dict[str | None, set[int]]:
+        """For each shard, the places of the transactions that write only to others."""
+        found = defaultdict[str | None, set[int]](set)
+        for place, shards in self._transactions.items():
+            for shard, writes in shards.items():
+                if not writes and any(shards.values()):
+                    found[shard].add(place)
+        return found
+
+    @cached_property
     def _shard_places(self) -> dict[str, list[int]]:
         places = defaultdict[str | None, list[int]](list)
         for place, shard in enumerate(self._shards or ()):
-            places[shard].append(place)
+            for each in self._transactions.get(place) or (shard,):
+                places[each].append(place)
         shards = sorted(filter(None, places), key=lambda name: (len(name), name))
         return {shard: places[shard] for shard in shards}
 
@@ -381,7 +417,8 @@ class Service:
             is_write[place] = True
         found: dict[str | None, Timings] = {None: self._proven.chosen(bytes(is_write))}
         for shard, places in self._shard_places.items():
-            found[shard] = self._proven.at([place for place in places if is_write[place]])
+            reading = self._only_reading.get(shard, ())
+            found[shard] = self._proven.at([p for p in places if is_write[p] and p not in reading])
         return found
 
     def _labels(self, part: Part) -> Sequence[Hashable] | None:

@@ -50,6 +50,17 @@ def keys_in(transaction: object) -> Iterator[str | int]:
     return (key for _, key in _accesses_in(transaction))
 
 
+def writes_by_shard(
+    transaction: object, shard_of: Callable[[object], str | None]
+) -> dict[str | None, bool]:
+    """Return for each shard that a transaction uses whether it writes there."""
+    found: dict[str | None, bool] = {}
+    for kind, key in _accesses_in(transaction):
+        shard = shard_of(key)
+        found[shard] = found.get(shard, False) or kind == _WRITE
+    return found
+
+
 def _accesses_in(transaction: object) -> Iterator[tuple[str, str | int]]:
     for step in transaction if isinstance(transaction, list | tuple) else ():
         match step:

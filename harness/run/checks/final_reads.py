@@ -119,9 +119,9 @@ def _unread(run: EndedRun) -> Iterator[Finding]:
             return
 
 
-def serves_refused_reads(history: History, reads: FinalReads) -> bool:
-    """Return whether the node that was read last has served a request after refusing it."""
-    finals = [each for each in history.operations if each.call_time >= reads.began]
+def serves_refused_reads(history: History, since: int) -> bool:
+    """Return whether the node that was read last has since served a request after refusing it."""
+    finals = [each for each in history.operations if each.call_time >= since]
     refused = set[str]()
     for each in (each for each in finals if each.node == finals[-1].node):
         if each.outcome is Outcome.FAILED:

@@ -12,7 +12,7 @@ from gong.checker.values import show
 from gong.harness.formatting.plurals import count_of
 from gong.harness.formatting.text import name_text
 from gong.harness.run.checks.findings import UNLESS_FAILED, EndedRun, Finding, Level
-from gong.harness.run.checks.refusals import Predictions, has_own_operations, predictions_of
+from gong.harness.run.checks.refusals import Predictions, predictions_of
 from gong.harness.run.observations import Probed, Unserved
 from gong.harness.run.result import FindingKind
 from gong.harness.timeline.availability import Service
@@ -95,18 +95,11 @@ def check_suspects(run: EndedRun) -> Iterator[Finding]:
     suspects = [each for each in Service(run.timeline).suspects() if not _is_decided(each, run)]
     if not suspects:
         return
-    workload = run.test.own_workload
-    predictions = predictions_of(workload, run.history, run.verdict)
+    predictions = predictions_of(run.test.own_workload, run.history, run.verdict)
     if predictions is not None:
         suspects = [each for each in suspects if not predictions.refuses(each.last)]
     for suspect, text in describe(suspects):
-        # A seat that has been booked is refused for the rest of the run, and nothing here knows that.
-        may_be_right = predictions is None and has_own_operations(workload)
-        is_refusal = (
-            may_be_right and suspect.part == "key" and suspect.last.outcome is Outcome.FAILED
-        )
-        level = Level.NOTE if is_refusal else Level.WARNING
-        yield Finding(level, text, UNLESS_FAILED, kind=_KIND, subject=suspect.last.f)
+        yield Finding(Level.WARNING, text, UNLESS_FAILED, kind=_KIND, subject=suspect.last.f)
 
 
 def _is_decided(suspect: Suspect, run: EndedRun) -> bool:

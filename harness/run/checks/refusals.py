@@ -1,9 +1,10 @@
 """Ask a user's model whether it refuses a request too, as that of a shop does when it has sold out."""
 
+from bisect import bisect_right
 from collections import defaultdict
 from collections.abc import Hashable, Iterable, Iterator, Sequence
 from functools import cached_property
-from itertools import chain
+from itertools import accumulate, chain
 from math import inf
 
 from msgspec import structs
@@ -39,7 +40,7 @@ def predictions_of(
 
 
 class Predictions:
-    """Replays the history on the model. Each question takes one pass, so ask only before accusing."""
+    """Replays the history on the model. A question may take one pass, so ask only before accusing."""
 
     def __init__(
         self, model: Model, accesses: Accesses, history: History, verdict: Verdict | None
@@ -51,7 +52,13 @@ class Predictions:
         else:  # the order of the responses is the best guess
             completed = (each for each in operations if each.outcome is Outcome.OK)
             self._order = [*map(_unknown, sorted(completed, key=lambda each: each.return_ or 0))]
-        self._is_predicted: dict[tuple[str, tuple[str, ...]], bool] = {}
+        self._is_of_model: dict[Hashable, bool] = {}
+        """For each result of `_group_of`, whether the model has that error at some point."""
+        self._others: dict[Hashable, list[Operation]] = {}
+        self._replayed: dict[Hashable, tuple[float, int, State]] = {}
+        """For each object, the time of the last question, the operations before it, and their state."""
+        self._earliest_calls: dict[Hashable, list[float]] = {}
+        """For each place in an object's order, the earliest call from there on."""
 
     @cached_property
     def _parts(self) -> defaultdict[Hashable, tuple[list[Operation], list[Operation]]]:
@@ -80,12 +87,39 @@ class Predictions:
         return self._may_refuse(_operation_of(request, error), later=later)
 
     def is_predicted(self, operation: Operation) -> bool:
-        """Return `refuses_alike` for many failures. The first and the last with one name stand for all."""
+        """Return `refuses_alike` for many failures. It is quickest in the order of their calls."""
         group = _group_of(operation)
-        if group not in self._is_predicted:
+        if group not in self._is_of_model:
             same = [each for each in self._operations if _group_of(each) == group]
-            self._is_predicted[group] = self.refuses_alike(same[0]) and self.refuses_alike(same[-1])
-        return self._is_predicted[group]
+            self._is_of_model[group] = (
+                self.refuses_alike(same[0])
+                or self.refuses_alike(same[-1])
+                or any(self._may_refuse(each, by_name=True, pending=()) for each in same)
+            )
+        if not self._is_of_model[group]:
+            return False  # this spares each lost connection a replay of all the others
+        part = self._model.partition(operation)
+        if (part, group) not in self._others:
+            # If these errors are the model's refusals, they have had no effect.
+            others = [each for each in self._parts[part][1] if _group_of(each) != group]
+            self._others[part, group] = others
+        return self._may_refuse(operation, by_name=True, pending=self._others[part, group])
+
+    def _around(self, operation: Operation, part: Hashable) -> tuple[State, Iterator[Operation]]:
+        """Return the state before an operation, and the operations that may precede it too."""
+        placed, until = self._parts[part][0], operation.return_time or inf
+        time, done, state = self._replayed.get(part, (inf, 0, self._model.initial))
+        if operation.call_time < time:
+            done, state = 0, self._model.initial
+        while done < len(placed) and _end_of(placed[done]) < operation.call_time:
+            state = self._after(state, placed[done])
+            done += 1
+        self._replayed[part] = operation.call_time, done, state
+        if part not in self._earliest_calls:
+            calls = (each.call_time for each in reversed(placed))
+            self._earliest_calls[part] = [*accumulate(calls, min)][::-1]
+        rest = map(placed.__getitem__, range(done, bisect_right(self._earliest_calls[part], until)))
+        return state, (each for each in rest if each.call_time <= until)
 
     def _may_refuse(
         self,
@@ -93,17 +127,13 @@ class Predictions:
         *,
         later: Sequence[Operation] = (),
         by_name: bool = False,
+        pending: Sequence[Operation] | None = None,
     ) -> bool:
         try:
             part, names = self._model.partition(operation), _group_of(operation)[1]
-            placed, pending = self._parts[part]
+            pending = self._parts[part][1] if pending is None else pending
             until = operation.return_time or inf
-            state, concurrent = self._model.initial, list[Operation]()
-            for each in (each for each in placed if each.call_time <= until):
-                if concurrent or (each.return_time or each.call_time) >= operation.call_time:
-                    concurrent.append(each)
-                else:
-                    state = self._after(state, each)
+            state, concurrent = self._around(operation, part)
             later = [*concurrent, *(each for each in later if self._model.partition(each) == part)]
             known = (self._refusal(each, operation) for each in self._states(state, later))
             if not by_name and any(each is not None for each in known):
@@ -144,6 +174,10 @@ def _group_of(operation: Operation) -> tuple[str, tuple[str, ...]]:
     """
     parts = (part.strip() for part in str(operation.error or "").split(":")[:2])
     return operation.f, tuple(part for part in parts if part.isidentifier() and part[0].isupper())
+
+
+def _end_of(operation: Operation) -> float:
+    return operation.return_time or operation.call_time
 
 
 def _unknown(operation: Operation) -> Operation:

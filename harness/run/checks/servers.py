@@ -62,6 +62,9 @@ def _stuck(run: EndedRun) -> Finding:
             "the system has recovered; choose final reads that succeed"
         )
         return Finding(Level.INCONCLUSIVE, text, kind=FindingKind.CUT_SHORT)
+    if (reads := run.observed.final_reads) and reads.may_be_limited:
+        text = f"{run.observed.stuck}. If that is a rate limit, raise it for the test"
+        return Finding(Level.INCONCLUSIVE, text, kind=FindingKind.CUT_SHORT, comes_first=True)
     return Finding(Level.FAILURE, f"stuck: {run.observed.stuck}", kind=FindingKind.STUCK)
 
 

@@ -5,6 +5,7 @@ from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
 from contextlib import asynccontextmanager
 from dataclasses import replace
 from functools import partial
+from http import HTTPStatus
 from typing import Final
 
 import trio
@@ -33,6 +34,7 @@ from gong.harness.run.phases.replica_recovery import rotating
 from gong.harness.run.phases.value_probe import longest_value
 from gong.harness.run.system_under_test import NodePlace, RunContext
 from gong.harness.run.topology import Topology
+from gong.harness.stack.handles import HttpError
 from gong.harness.streams import stream
 from gong.harness.user_code import with_place
 from gong.harness.workloads import (
@@ -416,12 +418,9 @@ class AdapterRun(Loading):
             pause_s *= 2
         return problem
 
-    async def _may_limit_its_rate(self) -> bool:
-        """Return whether a node that seems stuck has served a final read that it had refused."""
-        if (final := self._context.observed.final_reads) is None:
-            return False
+    async def _serves_refused_reads(self, since: int) -> bool:
         history = await trio.to_thread.run_sync(self._context.history)
-        return serves_refused_reads(history, final)
+        return serves_refused_reads(history, since)
 
     async def _read_slowly(
         self,
@@ -431,13 +430,20 @@ class AdapterRun(Loading):
         limit_s: float,
     ) -> str | None:
         """Perform the final reads again, with long pauses, if the problem may be a rate limit."""
-        if not await self._may_limit_its_rate():
+        if (final := self._context.observed.final_reads) is None:
+            return problem
+        final.may_be_limited = any(map(_was_told_to_slow_down, clients))
+        if not await self._serves_refused_reads(final.began):
             return problem
         for client in clients:
             client.retire_process()  # the time limit may have cancelled a request
             client.pause_s = _LIMITED_PAUSE_S
         limit_s += len(self._keys) * _LIMITED_PAUSE_S
-        return await self._read_until_complete(clients, read_all, limit_s)
+        began = time.monotonic_ns()
+        remaining = await self._read_until_complete(clients, read_all, limit_s)
+        if remaining and await self._serves_refused_reads(began):
+            final.may_be_limited = True
+        return remaining
 
     async def _has_only_lost_keys(
         self,
@@ -635,3 +641,8 @@ class AdapterRun(Loading):
             return response
 
         return perform
+
+
+def _was_told_to_slow_down(client: Client) -> bool:
+    response = client.last_error.response if isinstance(client.last_error, HttpError) else None
+    return response is not None and response.status == HTTPStatus.TOO_MANY_REQUESTS

@@ -187,6 +187,57 @@ class Recovery:
                 yield found
 
 
+class ApplicationRecovery(Recovery):
+    """Also follows each key. gong cannot repeat a request, so it waits for the load to send another."""
+
+    def __init__(self) -> None:
+        super().__init__()
+        self._worked: set[tuple[str, str]] = set()
+        self._failing: dict[tuple[str, str], _Streak] = {}
+        """The keys that have worked, but not in their latest request."""
+
+    def note(self, answered: Answered, answer: Answer, *, route: object, has_faults: bool) -> None:
+        """Count a response for its kind and for its key."""
+        super().note(answered, answer, route=route, has_faults=has_faults)
+        request, response = answered.request, answered.response
+        if request.key is None:
+            return
+        name = Probed.of_key(self.kind_of(request), request.key)
+        if isinstance(response, Ok) or answer == "served":
+            self._worked.add(name)
+            self._failing.pop(name, None)
+        elif name in self._worked:
+            streak = self._failing.setdefault(name, _Streak(request.f))
+            streak.attempts += 1
+            streak.requests, streak.error = (request,), str(response.error)
+            if self._is_probing:
+                streak.probes.append(answer)
+
+    def limit_s(self, sent: int) -> float:
+        """Go on for a few requests if a key was left failing, and for longer if it fails again."""
+        is_open = any(each.probes or sent < self.requests_max for each in self._failing.values())
+        return max(super().limit_s(sent), _PROBE_S if is_open else 0.0)
+
+    def unserved(self) -> Iterator[Unserved]:
+        """Also yield the keys that keep failing, although their operation has been served again."""
+        yield from super().unserved()
+        for kind in dict.fromkeys(k for (k, _), each in self._streaks.items() if each.is_recovered):
+            own = (each for (k, _), each in self._failing.items() if k == kind and each.probes)
+            if stopped := [each for each in own if each.attempts >= self.errors_min]:
+                worst = max(stopped, key=lambda each: each.attempts)
+                requests = tuple(each.requests[-1] for each in stopped)
+                yield Unserved(
+                    "suspect",
+                    worst.f,
+                    "",
+                    worst.attempts,
+                    worst.error,
+                    self.waited_s,
+                    keys=tuple(request.key for request in requests),
+                    requests=requests,
+                )
+
+
 @dataclass(frozen=True, slots=True)
 class _Followed(Around):
     recovery: Recovery

@@ -16,7 +16,7 @@ from gong.harness.errors import StartError
 from gong.harness.run.observations import MissedIds
 from gong.harness.run.phases.adapter import HEAL_TIMEOUT_S
 from gong.harness.run.phases.quiet import patience_for
-from gong.harness.run.phases.recovery import Recovery, answer_of
+from gong.harness.run.phases.recovery import ApplicationRecovery, Recovery, answer_of
 from gong.harness.run.stacks.application import ApplicationRun
 from gong.harness.run.stacks.early_end import FailureWatch
 from gong.harness.run.stacks.masked_outages import masked_outages
@@ -148,7 +148,7 @@ class StackRun(ApplicationRun):
 
     def _new_recovery(self, workload: Workload) -> Recovery:
         del workload
-        return Recovery()
+        return ApplicationRecovery()
 
     def _worker(self, client: Client) -> Worker:
         worker = super()._worker(client)

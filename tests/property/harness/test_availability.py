@@ -8,6 +8,7 @@ from random import Random
 
 import pytest
 
+import gong
 from gong.harness.run.checks import recovery, servers
 from gong.harness.run.checks.findings import Level
 from gong.harness.run.checks.refusals import Predictions
@@ -166,6 +167,12 @@ def a_shop_with_stock_must_sell(seed, directory):
         seed, part=("writes", "key"), period=("after the load",), symptom=("error",), **choices
     )
     assert worst(Cluster(truth, directory).findings()) is Level.FAILURE, truth
+
+
+def test_a_key_that_is_refused_gets_a_warning_without_a_model(tmp_path):
+    cluster = Cluster(Truth(part="key", period="between faults", symptom="refusal"), tmp_path)
+    cluster._workload = gong.Workload(gong.Request("get"), invariants=[lambda _: None])
+    assert worst(cluster.findings()) is Level.WARNING
 
 
 # Each claim has the rules without which it must fail: a function, a piece of it, and its replacement.

@@ -16,6 +16,7 @@ from gong.harness.run.result import RunResult
 from gong.harness.run.runner import run_cluster
 from gong.harness.run.stored.directory import RunDirectory
 from gong.harness.run.verdicts import judge
+from gong.harness.stack.handles import HttpResponse, Refused
 from gong.harness.timeline.shards import shards_of
 from gong.history import load
 from tests.support.harness.prepared import prepared
@@ -201,7 +202,10 @@ def test_a_known_failure_of_one_key_hides_no_other_key(run):
     assert f'on key "{second}"' in text
 
 
-@pytest.mark.parametrize(("gap_s", "outcome"), [(0.2, "passed"), (0.9, "passed"), (20, "failed")])
+@pytest.mark.parametrize(
+    ("gap_s", "outcome"),
+    [(0.2, "passed"), (0.9, "passed"), (3, "undecided"), (12, "undecided"), (999, "failed")],
+)
 def test_a_node_that_limits_its_rate_is_not_stuck(run, gap_s, outcome):
     class Limited(Client):
         async def _respond(self, key):
@@ -214,6 +218,23 @@ def test_a_node_that_limits_its_rate_is_not_stuck(run, gap_s, outcome):
     class System(Sharded):
         free_at = 0
 
+        async def client(self, node):
+            return Limited(self)
+
+    system = System(Truth(replicas=((1,), (1,), (1,)), names_shards=True))
+    result = run(system, nemesis=(), time_limit_s=4, rate=8)
+    assert result.outcome == outcome, result.reason
+
+
+@pytest.mark.parametrize(("status", "outcome"), [(429, "undecided"), (503, "failed")])
+def test_a_node_that_says_that_it_limits_its_rate_is_not_stuck(run, status, outcome):
+    class Limited(Client):
+        async def _respond(self, key):
+            await super()._respond(key)
+            if trio.current_time() > 4:
+                raise Refused("refused", HttpResponse(status, {}, b""))
+
+    class System(Sharded):
         async def client(self, node):
             return Limited(self)
 

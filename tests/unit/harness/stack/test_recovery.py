@@ -7,7 +7,7 @@ import pytest
 import trio
 
 import gong
-from gong.harness.run.phases.recovery import Recovery, answer_of
+from gong.harness.run.phases.recovery import ApplicationRecovery, Recovery, answer_of
 from gong.harness.run.stacks.checks import untried_calls
 from gong.harness.stack.handles import HttpResponse
 from gong.harness.workloads import play
@@ -72,6 +72,28 @@ async def test_errors_that_began_before_the_faults_are_no_failure_to_recover(aut
 
 async def test_a_load_that_ends_proves_nothing(autojump_clock):
     assert await states(repeat(500), load=gong.Request("order")) == ["untested"]
+
+
+@pytest.mark.parametrize(("dead_s", "keys"), [(0, []), (5, []), (999, [(1,)])])
+@pytest.mark.parametrize("answer", ["error", "refused"])
+async def test_a_working_key_does_not_hide_a_dead_one(autojump_clock, answer, dead_s, keys):
+    recovery, began = ApplicationRecovery(), trio.current_time()
+
+    def respond(request, *, is_ok):
+        answered = Answered(request, (Ok if is_ok else Info)(process=0, f="order"))
+        recovery.note(answered, "served" if is_ok else answer, route=0, has_faults=True)
+        return answered.response
+
+    async def worker(request):
+        await trio.sleep(0.01)
+        return respond(request, is_ok=request.key != 1 or trio.current_time() - began > dead_s)
+
+    for is_ok in (True, False):
+        for key in range(4):
+            respond(gong.Request("order", key), is_ok=is_ok)
+    recovery.rest = load_of(lambda context: gong.Request("order", context.random.randrange(4)))
+    await play(recovery.probes(began, 60), [worker], random=Random(0))
+    assert [each.keys for each in recovery.unserved()] == keys
 
 
 def test_a_search_names_the_calls_that_none_of_its_runs_has_hit():

@@ -9,6 +9,7 @@ import gong
 from gong.harness.planning.options import RunOptions
 from gong.harness.run.checks.final_reads import check_final_reads
 from gong.harness.run.checks.findings import Level
+from gong.harness.run.checks.refusals import predictions_of
 from gong.harness.run.checks.servers import check_servers
 from gong.harness.run.observations import FinalReads, Observed
 from gong.history import Recorder, load
@@ -58,3 +59,23 @@ def test_only_the_models_own_error_is_excused(tmp_path, stuck, is_taken, error, 
     levels = [each.level for each in (*check_servers(run), *check_final_reads(run))]
     excused = [Level.INCONCLUSIVE] if stuck else []
     assert levels == ([Level.FAILURE] if fails else excused)
+
+
+@pytest.mark.parametrize("outcome", ["fail", "info"])
+@pytest.mark.parametrize("are_empty", [(True, False, True), (False, True, False)])
+def test_each_error_of_one_name_is_judged_in_its_own_state(tmp_path, outcome, are_empty):
+    path, truth = tmp_path / "history.jsonl", []
+    with Recorder(path, count(1).__next__) as recorder:
+        for is_empty in are_empty:
+            if not is_empty:
+                recorder.ok(recorder.invoke(0, "store", 7), None)
+            for _ in range(3):
+                truth.append(is_empty)
+                getattr(recorder, outcome)(recorder.invoke(len(truth), "take"), "IndexError: ")
+            if not is_empty:
+                recorder.ok(recorder.invoke(0, "take"), 7)
+    history, workload = load(path), gong.Workload(gong.Request("look"), model=Locker)
+    predictions = predictions_of(workload, history, gong.check(history, workload.model))
+    failed = [each for each in history.operations if each.error]
+    assert [*map(predictions.is_predicted, failed)] == truth
+    assert [*map(predictions.is_predicted, failed[::-1])] == truth[::-1]
