@@ -7,6 +7,7 @@ run repeats its final reads while `losses_in` finds something, so a replica that
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 from enum import Enum, auto
+from itertools import dropwhile
 from typing import Final, NamedTuple
 
 from gong.checker import Model, find_model
@@ -65,6 +66,9 @@ def check_final_reads(run: EndedRun) -> Iterator[Finding]:
         kind = FindingKind.LOST_DATA
         if extent is not Extent.UNKNOWN and run.options.expect_losses:
             yield Finding(Level.NOTE, f"As the test expects, {text}.", kind=kind, subject=subject)
+        elif extent is Extent.EVERY_NODE and subject == "unreadable" and _is_erratic(run, reads):
+            doubt = "Readable data got that error too, so it may come from a rate limit"
+            yield Finding(Level.INCONCLUSIVE, f"{text}. {doubt}", kind=kind, subject=subject)
         elif extent is Extent.EVERY_NODE:
             advice = (
                 f"{waited}If the system needs longer to catch up, raise its `settle_s`. If it is "
@@ -75,6 +79,20 @@ def check_final_reads(run: EndedRun) -> Iterator[Finding]:
             )
         else:
             yield Finding(Level.WARNING, text, kind=kind, subject=subject)
+
+
+def _is_erratic(run: EndedRun, reads: FinalReads) -> bool:
+    """Return whether the reads that never succeeded got only errors that readable data got too.
+
+    Errors before the first success do not count, because the system may still have been recovering.
+    """
+    finals = [each for each in run.history.operations if each.call_time >= reads.began]
+    served = {_request_of(each) for each in finals if each.outcome is Outcome.OK}
+    later = dropwhile(lambda each: each.outcome is not Outcome.OK, finals)
+    refused = [each for each in later if each.outcome is Outcome.FAILED]
+    passing = {str(each.error) for each in refused if _request_of(each) in served}
+    lasting = {str(each.error) for each in refused if _request_of(each) not in served}
+    return bool(lasting) and lasting <= passing
 
 
 def predicted_reads(run: EndedRun) -> dict[str, bool]:

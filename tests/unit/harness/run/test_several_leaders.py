@@ -243,6 +243,29 @@ def test_a_node_that_says_that_it_limits_its_rate_is_not_stuck(run, status, outc
     assert result.outcome == outcome, result.reason
 
 
+def test_a_read_that_a_rate_limit_keeps_refusing_is_no_lost_data(run):
+    class Limited(Client):
+        async def _respond(self, key):
+            await super()._respond(key)
+            system, now = self.system, trio.current_time()
+            if now >= system.refills_at:
+                system.refills_at, system.left = now + 10 * (now > 4), 5
+            if not system.left:
+                raise NoLeader("too many requests")
+            system.left -= 1
+
+    class System(Sharded):
+        refills_at = 0
+
+        async def client(self, node):
+            return Limited(self)
+
+    system = System(Truth(replicas=((1,),) * 12, names_shards=True))
+    result = run(system, nemesis=(), time_limit_s=8, rate=12)
+    assert result.outcome == "undecided"
+    assert "rate limit" in result.reason
+
+
 def test_other_names_in_shard_of_get_a_warning(run):
     other = type("Other", (Sharded,), {"shard_of": lambda self, key: f"s{self.place(key)}"})
     result = run(other(Truth(replicas=PAIRS, names_shards=True)), time_limit_s=9, rate=4)
