@@ -52,7 +52,7 @@ class Quiet:
 class Unserved:
     """An operation that a node has not served since healing. See `gong.harness.run.phases.recovery`."""
 
-    state: Literal["broken", "unclear", "suspect", "untested"]
+    state: Literal["broken", "unclear", "suspect", "untested", "unused"]
     f: str
     node: str
     attempts: int

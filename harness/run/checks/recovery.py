@@ -34,10 +34,22 @@ def check_recovery(run: EndedRun) -> Iterator[Finding]:
         return
     predictions = predictions_of(run.test.own_workload, run.history, run.verdict)
     for each in run.observed.unserved:
-        if not _is_refused(each, predictions, run.observed.probed):
+        if each.state == "unused":
+            yield _unused_keys(each)
+        elif not _is_refused(each, predictions, run.observed.probed):
             yield _finding(each, run)
         elif not each.keys and each.state != "suspect":  # no request of its kind has been served
             yield _finding(replace(each, state="untested"), run)
+
+
+def _unused_keys(each: Unserved) -> Finding:
+    """Short-lived keys often end with an error, so this is only something that a pass has not tested."""
+    keys = count_of(len(each.keys), "key")
+    text = (
+        f"the last {each.f} on {keys} failed, such as {show(each.keys[0])}, and the load sent too "
+        "few further requests to show a recovery"
+    )
+    return Finding(Level.NOTE, text, UNLESS_FAILED, untested=f"the recovery of {keys}")
 
 
 def _is_refused(unserved: Unserved, predictions: Predictions | None, probed: Probed | None) -> bool:

@@ -222,8 +222,14 @@ class ApplicationRecovery(Recovery):
         """Also yield the keys that keep failing, although their operation has been served again."""
         yield from super().unserved()
         for kind in dict.fromkeys(k for (k, _), each in self._streaks.items() if each.is_recovered):
-            own = (each for (k, _), each in self._failing.items() if k == kind and each.probes)
-            if stopped := [each for each in own if each.attempts >= self.errors_min]:
+            own = [each for (k, _), each in self._failing.items() if k == kind]
+            stopped = [each for each in own if each.probes and each.attempts >= self.errors_min]
+            # The load has sent too few requests to the other keys to show whether they work again.
+            reported = {id(each) for each in stopped}
+            if unproven := [each for each in own if id(each) not in reported]:
+                keys = tuple(each.requests[-1].key for each in unproven)
+                yield Unserved("unused", unproven[0].f, "", 0, "", self.waited_s, keys=keys)
+            if stopped:
                 worst = max(stopped, key=lambda each: each.attempts)
                 requests = tuple(each.requests[-1] for each in stopped)
                 yield Unserved(

@@ -2,11 +2,13 @@
 
 from itertools import chain, repeat
 from random import Random
+from types import SimpleNamespace
 
 import pytest
 import trio
 
 import gong
+from gong.harness.run.checks.recovery import check_recovery
 from gong.harness.run.phases.recovery import ApplicationRecovery, Recovery, answer_of
 from gong.harness.run.stacks.checks import untried_calls
 from gong.harness.stack.handles import HttpResponse
@@ -94,6 +96,26 @@ async def test_a_working_key_does_not_hide_a_dead_one(autojump_clock, answer, de
     recovery.rest = load_of(lambda context: gong.Request("order", context.random.randrange(4)))
     await play(recovery.probes(began, 60), [worker], random=Random(0))
     assert [each.keys for each in recovery.unserved()] == keys
+
+
+async def test_a_failed_key_that_the_load_no_longer_uses_is_listed_as_untested(autojump_clock):
+    recovery = ApplicationRecovery()
+
+    async def worker(request, response=Ok):
+        await trio.sleep(0.01)
+        answered = Answered(request, response(process=0, f="order"))
+        recovery.note(answered, "served" if response is Ok else "error", route=0, has_faults=True)
+        return answered.response
+
+    for response in (Ok, Info):
+        await worker(gong.Request("order", "old"), response)
+    recovery.rest = load_of(lambda _: gong.Request("order", "new"))
+    await play(recovery.probes(trio.current_time(), 60), [worker], random=Random(0))
+    observed = SimpleNamespace(unserved=[*recovery.unserved()], probed=None)
+    test = SimpleNamespace(own_workload=None)
+    run = SimpleNamespace(observed=observed, test=test, history=None, verdict=None)
+    (finding,) = check_recovery(run)
+    assert (finding.level.outcome, finding.untested) == ("passed", "the recovery of 1 key")
 
 
 def test_a_search_names_the_calls_that_none_of_its_runs_has_hit():
