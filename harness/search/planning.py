@@ -22,6 +22,7 @@ from gong.harness.run.factories.configuration import fault_names, settings_of
 from gong.harness.run.factories.from_options import load_system, load_test
 from gong.harness.run.job import Job
 from gong.harness.run.preparation import PreparedRun, prepare_job
+from gong.harness.run.stored.secret_settings import VARIABLE_PREFIX
 from gong.harness.run.supervised.inputs import read_shell
 from gong.harness.run.user_tests.definition import Test
 from gong.harness.run.user_tests.references import UNNAMED, is_reference
@@ -159,7 +160,9 @@ def changed_variables(run: Path) -> list[str]:
     One of them may have switched on the faulty code, so that its change would look like a fix.
     """
     shell = read_shell(run)
-    return unlike_the_run(shell, environment()) if shell else []
+    names = unlike_the_run(shell, environment()) if shell else []
+    # These give a replay the secrets that the run had in its settings, so they change nothing.
+    return [name for name in names if not name.startswith(VARIABLE_PREFIX)]
 
 
 def _origin(run: PreparedRun, chosen: PartialOptions) -> Origin:

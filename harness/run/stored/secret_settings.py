@@ -9,6 +9,7 @@ import msgspec
 
 from gong.harness.formatting.secret_values import Secrets, secrets_among
 
+VARIABLE_PREFIX: Final = "GONG_SETTING_"
 _MASK: Final = re.compile(r"\*{6}")
 
 
@@ -21,7 +22,7 @@ def masked(setting: str) -> str:
 
 def variable_for(setting: str) -> str:
     """Return the environment variable that can give a replay the value of a masked setting."""
-    return "GONG_SETTING_" + re.sub(r"\W", "_", setting.partition("=")[0]).upper()
+    return VARIABLE_PREFIX + re.sub(r"\W", "_", setting.partition("=")[0]).upper()
 
 
 def is_masked(setting: str) -> bool:
