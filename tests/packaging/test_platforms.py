@@ -105,8 +105,10 @@ async def test_linux_only_features_report_that_they_need_linux(
 def test_the_plugin_loads_with_what_pytest_6_and_pluggy_0_have(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    def hookimpl(*, hookwrapper: bool = False, trylast: bool = False) -> object:
-        return pytest.hookimpl(hookwrapper=hookwrapper, trylast=trylast)
+    def hookimpl(
+        *, hookwrapper: bool = False, tryfirst: bool = False, trylast: bool = False
+    ) -> object:
+        return pytest.hookimpl(hookwrapper=hookwrapper, tryfirst=tryfirst, trylast=trylast)
 
     names = ("fixture", "FixtureRequest", "Item", "TempPathFactory")
     old = SimpleNamespace(hookimpl=hookimpl, **{name: getattr(pytest, name) for name in names})

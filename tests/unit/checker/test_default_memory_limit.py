@@ -65,7 +65,10 @@ def test_jobs_and_the_workers_of_pytest_share_the_memory(monkeypatch):
     ("pool", "limit"), [(ProcessPoolExecutor, 200_000), (ThreadPoolExecutor, 600_000)]
 )
 def test_the_processes_of_an_executor_share_the_memory(pool, limit, monkeypatch):
-    monkeypatch.setattr(pipeline, "run", lambda _history, _model, given, _options: given)
+    def return_budget(_history, _model, given, _options):
+        return given, given
+
+    monkeypatch.setattr(pipeline, "plain_and_questioned", return_budget)
     with pool(3) as executor:
         assert gong.check(STALE, Observing(), executor=executor).memory_limit_mb == limit
 

@@ -311,7 +311,7 @@ def test_a_disk_fault_of_the_fixture_excuses_an_exit_only_if_it_had_an_effect(py
             store = system(Quitter, disks=True)
             store.fail_disk(1, failure)
             (store.node().data.parent / "go").touch()
-            while store._running.cluster._members[1].server.exit_status() is None:
+            while store._loop.run(store._running.cluster._members[1].server.exit_status) is None:
                 time.sleep(0.05)
             if repairs:
                 store.repair_disk(1)

@@ -15,7 +15,7 @@ from tests.support.strategies import operation
 
 @pytest.mark.skipif(native_search() is None, reason="no native engine in this build")
 def test_a_suspicion_goes_to_a_redirected_stderr_once(capsys, monkeypatch, tmp_path):
-    hold_back_exhaustive_search(monkeypatch, turns=10, then_stops=True)
+    hold_back_exhaustive_search(monkeypatch, turns=50, then_stops=True)
     monkeypatch.setattr(tracing, "_PATHS_MAX", 0)  # so there is no proof
     monkeypatch.setattr(progress, "_FIRST_WAIT_S", 0.0)
     history = [
