@@ -12,6 +12,8 @@ from click.testing import CliRunner
 import gong
 from gong.harness.cli.run import command, command as run_command
 from gong.harness.errors import InputError
+from gong.harness.faults.interface import FaultStats
+from gong.harness.faults.selection import never_injected
 from gong.harness.planning.options import OPTIONS, Options
 from gong.harness.run.preparation import prepare, prepare_replay
 from gong.harness.run.stored.directory import RunDirectory
@@ -277,7 +279,12 @@ def test_a_client_that_always_returns_bytes_gets_one_message_with_the_right_reme
     result, _ = run("tickets.py", "--nemesis", "tickets.py:Reset", "--time-limit", "2")
     assert result["reason"].count("take returned") == 1
     assert "must be a JSON value" in result["reason"]
-    assert "no operation succeeded" in result["faults_skipped"]["reset"]
+    assert (result["outcome"], result["faults"]) == ("undecided", {})
+
+
+def test_a_run_without_a_success_says_why_it_has_injected_nothing():
+    skipped = never_injected(["reset"], FaultStats(), has_success=False)
+    assert "no operation succeeded" in skipped["reset"]
 
 
 @pytest.mark.slow
