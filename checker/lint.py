@@ -4,11 +4,12 @@ A warning never changes the verdict, because an unusual history may still be cor
 make a history unreadable, such as a response without an invocation, are rejected by the readers.
 """
 
-import json
 from collections.abc import Collection, Hashable, Iterable, Iterator, Sequence
 from contextlib import suppress
 from itertools import pairwise
 from typing import Any, Final, Protocol, runtime_checkable
+
+from msgspec import json
 
 from gong.checker.answers import is_unused
 from gong.checker.budget import Meter, with_memory_limit
@@ -400,7 +401,7 @@ def _initial_value_hint(
     (value,) = values.values()
     budget = Meter(with_memory_limit(None)).allowing(_HINT_WORK).as_budget()
     try:
-        typed = json.loads(show(value))  # it may differ, as JSON's keys are strings
+        typed = json.decode(show(value))  # it may differ, as JSON's keys are strings
         verdict = check(operations, model, initial=typed, budget=budget, shrink=False)
     except (CheckerError, ValueError):  # `--initial` cannot take this value
         return ""

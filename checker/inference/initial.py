@@ -1,7 +1,9 @@
 """Find the value with which an object has probably begun, if that is not its model's initial state."""
 
 from collections.abc import Hashable, Iterable, Iterator
-from typing import NamedTuple
+from itertools import islice
+from math import inf
+from typing import Final, NamedTuple
 
 from gong.checker.input.interpretation import interpreted
 from gong.checker.model import Model
@@ -10,6 +12,9 @@ from gong.checker.models.names import OVERWRITES
 from gong.checker.values import Value, token
 from gong.history import History, Operation, Outcome
 from gong.history.operation import READS
+
+_BEGINNING: Final = 10_000
+"""The initial value shows among the first operations, so the rest of a long history is not read."""
 
 
 class EarlyValue(NamedTuple):
@@ -58,21 +63,31 @@ def first_values(history: History, model: Model, culprit: int) -> list[EarlyValu
 
 
 def _on_key(history: History, index: int) -> Iterable[Operation]:
+    """Return the operations on the key of this one, in the order of their calls."""
     operations, columns = history.operations, history.columns
-    if columns is not None and (keys := columns.native.key) is not None:
-        return (operations[other] for other, key in enumerate(keys) if key == keys[index])
-    key = token(operations[index].key)
-    return (operation for operation in operations if token(operation.key) == key)
+    if columns is None:
+        key = token(operations[index].key)
+        own = (operation for operation in operations if token(operation.key) == key)
+        return sorted(own, key=lambda operation: operation.call)
+    indices: Iterable[int] = range(len(operations))
+    if (keys := columns.native.key) is not None:
+        indices = (other for other, word in enumerate(keys) if word == keys[index])
+    calls, _ = columns.ranks
+    return (operations[other] for other in sorted(indices, key=calls.__getitem__))
 
 
 def _in_order(operations: Iterable[Operation]) -> Iterator[tuple[bool, Operation]]:
-    """Yield the calls and the successful returns in their order, with True for a return."""
+    """Yield the first calls and successful returns in their order, with True for a return."""
+    effective = (o for o in operations if o.outcome is not Outcome.FAILED and not o.is_mismatch)
+    first = list(islice(effective, _BEGINNING))
+    # A later return could be explained by an update that has been left out.
+    following = next(effective, None)
+    end = inf if following is None else following.call
     events = []
-    for operation in operations:
-        if operation.outcome is not Outcome.FAILED and not operation.is_mismatch:
-            events.append((operation.call, False, operation))
-            if operation.return_ is not None:
-                events.append((operation.return_, True, operation))
+    for operation in first:
+        events.append((operation.call, False, operation))
+        if operation.return_ is not None and operation.return_ < end:
+            events.append((operation.return_, True, operation))
     events.sort(key=lambda event: event[:2])
     return (event[1:] for event in events)
 
