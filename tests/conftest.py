@@ -10,7 +10,7 @@ from pkgutil import walk_packages
 from typing import Final
 
 import pytest
-from hypothesis import HealthCheck, settings
+from hypothesis import HealthCheck, settings, strategies
 from hypothesis.internal.conjecture import providers
 
 import gong
@@ -103,6 +103,12 @@ def _imports_before_pytester(request):
             import_module(module.name)
     for name in gong.__all__:
         getattr(gong, name)
+
+
+@pytest.fixture(scope="session", autouse=True)
+def _tables_of_unicode():
+    """Hypothesis takes seconds to build them in a new checkout, which must not count against a test."""
+    strategies.text().validate()
 
 
 @pytest.fixture
