@@ -38,7 +38,8 @@ struct LockStalls {
   LockStall latest[128];  // a ring
 };
 
-// The file through which gong sets the wall clock of a node and starves its threads; see gong.harness.cluster.clocks.offsets.
+// The file through which gong sets the wall clock of a node and starves its threads; see
+// gong.harness.cluster.clocks.offsets.
 struct NodeClock {
   Time offset;
   int64_t was_read;
