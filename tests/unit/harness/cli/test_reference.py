@@ -25,7 +25,18 @@ def test_the_page_covers_subcommands_and_their_options():
 
 def test_a_shared_option_links_to_its_description():
     section = page().partition("## gong suite\n")[2].partition("\n#")[0]
-    assert "`--send` (see [`gong search`](#gong-search))" in section
+    assert "[`--send`](#gong-search)" in section
+
+
+def test_a_subcommand_does_not_repeat_the_options_of_its_group():
+    section = page().partition("## gong admin\n")[2].partition("\n## ")[0]
+    assert section.count("--endpoints") == 1
+
+
+def test_the_exit_status_stays_although_the_example_before_it_is_left_out():
+    section = page().partition("## gong shrink\n")[2].partition("\n#")[0]
+    assert "Example" not in section
+    assert "Exit status: 1" in section
 
 
 def test_the_page_has_the_flags_that_the_help_of_a_run_leaves_out():
