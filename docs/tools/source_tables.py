@@ -205,8 +205,9 @@ def summaries(module: str, *names: str) -> str:
 
 
 def container_differences() -> str:
-    """List the known differences between gong's containers and Docker's."""
-    return _table(["Subject", "Docker", "gong"], DIFFERENCES)
+    """List the main differences between gong's containers and Docker's."""
+    rows = ([each.subject, each.docker, each.gong] for each in DIFFERENCES if not each.is_minor)
+    return _table(["Subject", "Docker", "gong"], rows)
 
 
 TABLES: Final[dict[str, Callable[..., str]]] = {

@@ -9,6 +9,8 @@ class Difference(NamedTuple):
     subject: str
     docker: str
     gong: str
+    is_minor: bool = False
+    """Whether so few programs notice it that the manual leaves it out."""
 
 
 DIFFERENCES: Final = (
@@ -38,6 +40,7 @@ DIFFERENCES: Final = (
         "Owners after a reused set-up, without root",
         "Files keep their owners across a restart.",
         "The files that the set-up has changed seem to belong to the user that looks at them.",
+        is_minor=True,
     ),
     Difference(
         "`user`, `group_add` and `read_only`",
@@ -48,26 +51,37 @@ DIFFERENCES: Final = (
         "Capabilities",
         "Root has Docker's default set.",
         "Root has that set without `CAP_MKNOD`. Without root, a service from source has none.",
+        is_minor=True,
     ),
-    Difference("`tmpfs`", "Its files cannot be executed by default.", "They can be executed."),
+    Difference(
+        "`tmpfs`",
+        "Its files cannot be executed by default.",
+        "They can be executed.",
+        is_minor=True,
+    ),
     Difference(
         "Hard links",
         "A file has the number of links that it has in the image.",
         "An unchanged file shows one link in virtual time, and those of gong's cache in real time. "
         "Its first change gives it a new inode number.",
+        is_minor=True,
     ),
     Difference(
         "The init of `init: true`",
         "`docker-init`",
         "`gong-keeper`, which is also the parent of health checks and other commands",
+        is_minor=True,
     ),
     Difference(
         "Signals 32 and 33, which glibc reserves",
         "Have their default actions",
         "They stay ignored if gong was started that way, as by `make`.",
+        is_minor=True,
     ),
-    Difference("The default host name", "The container's ID", "The node's name"),
-    Difference("`/etc/hosts`", "Has no other containers", "Also has the other containers"),
+    Difference("The default host name", "The container's ID", "The node's name", is_minor=True),
+    Difference(
+        "`/etc/hosts`", "Has no other containers", "Also has the other containers", is_minor=True
+    ),
     Difference("`ping`", "Works for every user", "Needs root, both for gong and in the container"),
     Difference("Addresses", "IPv4, and IPv6 if it is enabled", "Only IPv4"),
     Difference(
@@ -89,6 +103,7 @@ DIFFERENCES: Final = (
         "`ipcs`",
         "Lists the container's own objects",
         "Lists those of all containers in virtual time, although each has its own keys",
+        is_minor=True,
     ),
     Difference("POSIX message queues", "Work", "Need real time"),
     Difference(

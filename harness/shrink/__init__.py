@@ -4,4 +4,7 @@
 `search` decides which to try, and `attempts` performs them. In virtual time, `removals`,
 `exact_search` and `exact` have these jobs. `branching` and `stopping` implement `gong explain` and
 `gong inspect`. All work in virtual time rests on `replays`.
+
+Two runs fail in the same way if they have the same anomaly and subject. Stale reads, lost writes and
+lost updates count as one anomaly, because one missed write can appear as any of them.
 """

@@ -1,26 +1,24 @@
 """Workloads as values: which requests clients send, at what rate, and which final reads follow.
 
-    workload = find_workload("kv", methods={"get", "put", "cas"})
-    stop = trio.Event()
+`play` runs a load without gong's runner, under Trio. It takes one function for each client:
 
-    def worker(client: Client, number: int) -> Worker:
-        async def perform(request: Request) -> Response:    # never cancelled by `stop`
-            call = recorder.invoke(process, request.f, request.value, key=request.key)
-            try:
-                answer = await getattr(client, request.f)(*request.arguments)
-            except Exception as why:
-                return recorder.info(call, repr(why))       # or recorder.fail, if definite
-            return recorder.ok(call, answer)
-        return perform
+    recorded = recorder.client()  # holds the process ID; create one for each client
 
-    workers = [worker(client, number) for number, client in enumerate(clients)]
-    load = time_limit(stagger(workload.load, rate=500), 30)
-    played = await play(load, workers, random=Random(seed), stop=stop, gate=gate)
-    ...                                                     # heal the faults
-    await play(workload.final(played.keys), workers, random=Random(seed))
+    async def perform(request):
+        call = recorder.invoke(recorded.process, request.f, request.value, key=request.key)
+        try:
+            result = await getattr(client, request.f)(*request.arguments)
+        except Exception as why:
+            recorded.retire()  # the outcome is unknown, so the client continues as a new process
+            return recorder.info(call, repr(why))
+        return recorder.ok(call, result)
+
+    played = await play(load, [perform], random=Random(7), stop=stop)
+
+For a workload, play `workload.load`, heal the faults, and then play `workload.final(played.keys)`.
 
 `play` returns when the load has ended or `stop` is set, and every request in flight has completed.
-While `await gate.gather(size, timeout_s=1)` waits, clients are held back until `size` of them are
+If it has a `gate`, `await gate.gather(size, timeout_s=1)` holds clients back until `size` of them are
 about to send. `request.at` is the intended start of a request on the clock `trio.current_time()`,
 and latency is measured from it.
 

@@ -32,7 +32,6 @@ NOT_RUN = {
     ("measurements.md", "benchmarks.scoreboard"): "It is a benchmark with many long runs.",
     ("measurements.md", "benchmarks.real_bugs"): "It is a benchmark that takes hours.",
     ("measurements.md", "benchmarks.plain --crashes"): "It is a benchmark that takes minutes.",
-    ("running/writing-tests.md", "FILE.py"): "It has placeholders.",
 }
 
 

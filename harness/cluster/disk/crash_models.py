@@ -1,7 +1,8 @@
 """The rules for what a sync makes durable, and what else may survive a power cut.
 
 A model may keep more than its file system promises, because a kernel can write anything back early.
-It must never produce a state that the file system cannot. docs/faults/disk-faults.md cites the sources.
+It must never produce a state that the file system cannot. The sources are cited in
+docs/internals/disks-and-clocks.md.
 """
 
 from abc import ABC, abstractmethod

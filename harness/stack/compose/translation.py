@@ -344,6 +344,10 @@ class Translation:
                 guesses.append(f"the port {part.port} of {name}")
 
     def _runs_once(self, name: str) -> bool:
+        """Return whether the service is a job, which the test or a `depends_on` may declare.
+
+        Otherwise gong guesses that from a name such as `migrate`, if nothing suggests a server.
+        """
         if name in self._kinds:
             return self._kinds[name] == "job"
         if self._is_awaited(name, _COMPLETED):

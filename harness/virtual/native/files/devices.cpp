@@ -8,6 +8,11 @@
 // Whether an access needs a request depends on the pages, names and attributes that the kernel has evicted. The
 // schedule must therefore not depend on requests. gong's disk responds within the turn of its caller, and other threads
 // run first only if a fault delays the response.
+//
+// An eviction can still change a run during a read error, while a fault holds a call on the same file or directory, for
+// a write that starts within an evicted page, and for `sendfile`. If a real disk takes more than half a second, the
+// supervisor can also mistake that for a wait for gong's disk, except at a page fault in a process that has mapped no
+// file of that disk.
 #include <sys/ptrace.h>
 #include <sys/sysmacros.h>
 #include <sys/wait.h>

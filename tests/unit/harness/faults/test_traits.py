@@ -32,7 +32,7 @@ from tests.support.paths import ROOT
 PAGE = read("faults/custom-faults.md") + read("faults/fault-reference.md")
 DOCUMENTED = {word for code in re.findall(r"`(.+?)`", PAGE) for word in re.findall(r"\w+", code)}
 with_docstrings = runpy.run_path(str(ROOT / "docs/tools/source_tables.py"))["_members"]
-for owner in (gong.Fault, ClusterControl, Events, FaultStats, PlannedFault, Placement):
+for owner in (gong.Fault, ClusterControl, Events, FaultStats, PlannedFault, Placement, Role, Need):
     DOCUMENTED |= set(with_docstrings(owner))
 OF_FAULTS = {inspect.getmodule(kind) for kind in KINDS.values()}
 TRAITS = [name for name in Traits.__annotations__ if name != "name"]

@@ -119,7 +119,7 @@ def test_only_the_targets_of_a_disk_fault_get_gongs_disk():
 
 def test_the_manuals_shop_has_each_fault_that_the_manual_aims():
     page, names = read("applications/stacks.md"), {"__name__": "shop_test"}
-    exec(blocks(page, "python")[0], names)
+    exec(blocks(read("applications/tutorial.md"), "python")[1], names)
     examples = re.findall(r"`([a-z-]+:(?:worker|api|db|clients)[^`]*)`", page)
     kinds = registry_for(
         replace(prepared().options, nemesis=tuple(examples)), (), Application(names["shop"])

@@ -1,15 +1,17 @@
-"""The page on workloads: its programs run."""
+"""The programs of the page on workloads, and of the package's docstring, run."""
 
 import ast
 import re
 from pathlib import Path
 from random import Random
+from textwrap import dedent
 from typing import Final
 
 import trio
 
 import gong
-from gong.harness.workloads import Played, find_workload, limit
+from gong.harness import workloads
+from gong.harness.workloads import Played, find_workload, limit, play
 from gong.history import pair
 
 PAGE: Final = (Path(__file__).parents[4] / "docs" / "databases/workloads.md").read_text()
@@ -17,10 +19,9 @@ PROGRAMS: Final = re.findall(r"^```python\n(.*?)^```$", PAGE, re.MULTILINE | re.
 
 
 def test_the_programs_of_the_page_run() -> None:
-    whole = [program for program in PROGRAMS if "await" not in program]
-    assert len(whole) == 2
+    assert len(PROGRAMS) == 2
     names: dict[str, object] = {}
-    for program in whole:
+    for program in PROGRAMS:
         exec(program, names)
 
 
@@ -45,8 +46,8 @@ class Forgetful:
             raise TimeoutError
 
 
-async def test_the_client_of_the_page_goes_on_after_a_lost_answer() -> None:
-    (program,) = (program for program in PROGRAMS if "await" in program)
+async def test_the_client_of_the_docstring_goes_on_after_a_lost_answer() -> None:
+    program = dedent("".join(re.findall(r"(?m)^    .*\n", workloads.__doc__)))
     recorder = gong.Recorder(None, keep_events=True)
     names = {
         "recorder": recorder,
@@ -54,8 +55,9 @@ async def test_the_client_of_the_page_goes_on_after_a_lost_answer() -> None:
         "load": limit(find_workload("register", keys=0).load, 30),
         "stop": trio.Event(),
         "Random": Random,
+        "play": play,
     }
-    code = compile(program, "databases/workloads.md", "exec", flags=ast.PyCF_ALLOW_TOP_LEVEL_AWAIT)
+    code = compile(program, "<docstring>", "exec", flags=ast.PyCF_ALLOW_TOP_LEVEL_AWAIT)
     await eval(code, names)
     played = names["played"]
     assert isinstance(played, Played)
