@@ -110,6 +110,7 @@ def _initial_snapshot(calls: Calls, initial: object, backup: ObjectBackup) -> by
         machine.execute_slot(machine.executed_upto + 1, commands)
     state.check_is_related(initial)
     state.offers.forget()
+    state.shortage.forget_members()
     return snapshot_of(INITIAL_SLOT, machine.copy_application())
 
 

@@ -9,7 +9,7 @@ When its time is up, an update that was ever sent is Indeterminate, and any othe
 
 import math
 from collections import OrderedDict
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from dataclasses import dataclass
 from random import Random
 from typing import Any, Final
@@ -19,6 +19,7 @@ import trio
 from gong.node.core.interface import Propose, Read
 from gong.node.outcomes import ClientError, Indeterminate, Rejected
 from gong.node.replicated.machine import CHECKPOINT
+from gong.node.replicated.shortage import absence_of
 from gong.node.replicated.state import NotExecutableError, ObjectState
 from gong.node.runtime.ticker import clock_ns
 from gong.node.state_machine.sessions import Told
@@ -84,8 +85,10 @@ class Caller:
         """The reads that began before `_query`."""
         self._reads: dict[Call, None] = {}
         """The reads that need the next query."""
-        self._updates_timer, self._query_timer = _Stall(repeat_s), _Stall(repeat_s)
-        self._announcement_timer, self._poll_timer = _Stall(repeat_s), _Stall(repeat_s)
+        self._updates_timer = _Stall(repeat_s)
+        self._query_timer = _Stall(repeat_s)
+        self._announcement_timer = _Stall(repeat_s)
+        self._shortage_timer = _Stall(repeat_s)
 
     def _new_nonce(self) -> ClientId:
         """Return a number above the name of any session."""
@@ -111,6 +114,7 @@ class Caller:
         """Send everything to a new leader through `post`, or nothing while there is no leader."""
         self._post = post
         self._announcement = None
+        self._state.shortage.repeat()
         self._repeat_updates()
         self._repeat_query()
         self._reconsider()
@@ -124,11 +128,19 @@ class Caller:
             self._repeat_query()
         if self._announcement_timer.is_overdue(self._announcement):
             self._announcement = None
-        if self._poll_timer.is_overdue(
-            self._state.shortage if self._state.shortage.obstacle() else None
-        ):
-            self._state.shortage.needs_poll = True
+        shortage = self._state.shortage
+        if self._shortage_timer.is_overdue(shortage if shortage.obstacle() else None):
+            shortage.repeat()
         self._reconsider()  # a member may have been removed
+
+    def declare_absent(self, silent: Iterable[int]) -> None:
+        """Propose that a MemoryError need not wait for these members."""
+        # A member of 0.7.0 would ignore its absence, and go on serving.
+        if self._post is None or not self._state.offers.is_switched or not self.has_space():
+            return
+        for member in silent:
+            if not self._state.shortage.is_absent(member):
+                self._tell_all(absence_of(member))
 
     def give_up(self, now: float, why: Callable[[], str]) -> None:
         """End the calls whose deadline is not after `now`."""
@@ -209,7 +221,7 @@ class Caller:
         if self.is_set_up or self._set_up_obstacle:
             self._announce()
         if self._post is not None and self.has_space():
-            for body in self._state.shortage.take_due(self._state.offers.me):
+            for body in self._state.shortage.take_due(self._state.point):
                 self._tell_all(body)
 
     def _tell_all(self, body: bytes) -> None:

@@ -61,6 +61,7 @@ class Calls:
             if not inspect.isclass(each):
                 raise ConfigError(f"expected a class, found {each!r:.80}")
         self.kind: Final = kind
+        self.types: Final = types
         self.name: Final = kind.__name__
         self.classes: Final = Classes(kind, types)
         self.methods: Final = public_methods(kind)

@@ -140,6 +140,14 @@ class ObjectCore(MultiPaxos):
         newest = max(self.log.chosen_upto, self.catch_up.goal)
         return newest - slot <= self.settings.slots_in_flight_max
 
+    def silent_followers(self) -> list[ReplicaId]:
+        """Return the members that are probably down, if this one leads."""
+        if self.leadership is None:
+            return []
+        # A leader that is itself cut off steps down after one timeout.
+        timeout = 2 * self.settings.election_timeout_ticks
+        return self.leadership.followers.silent(self.clock.now, timeout)
+
     def _send_to_leader(self, message: Any) -> None:  # noqa: ANN401 - not one of Multi-Paxos
         if self.leader is not None:
             self.outbox.send(self.leader, message)

@@ -96,7 +96,6 @@ class Host:
         assert self._core is not None
         self._replica = replica
         membership = self._core.membership
-        self.state.offers.me = replica.replica
         self.state.offers.members = lambda: membership.members
         self.state.offers.removed = lambda: membership.configuration.removed
         self._caller.has_space = replica.client_port.has_space
@@ -158,7 +157,7 @@ class Host:
 
     async def run(self) -> None:
         """Do the periodic work until cancelled. One timer is much cheaper than one for each call."""
-        compared_at = trio.current_time()
+        compared_at = counted_at = trio.current_time()
         while True:
             await trio.sleep(self._heartbeat_s)
             now = trio.current_time()
@@ -173,6 +172,9 @@ class Host:
             if self._replica is None or self.token is None:
                 compared_at = now  # a checkpoint must not prolong a failover
                 continue
+            if self._core is not None and now >= counted_at + self._election_s:
+                counted_at = now
+                self._caller.declare_absent(self._core.silent_followers())
             pause_s = max(CHECKPOINT_S, self.state.encoding_s / CHECKPOINT_SHARE)
             if not self._caller.has_space():
                 self._replica.client_port.let_another_lead()
@@ -211,7 +213,8 @@ class Host:
         return f"{late}, and this member is not ready: {obstacle}" if obstacle else late
 
     def _on_executed(self, outcomes: OutcomesFile) -> None:
-        if not self.state.shortage.obstacle():  # a restart with more memory has other outcomes
+        # Otherwise a restart with more memory, or with the previous class, has other outcomes.
+        if self.state.is_trusted:
             outcomes.save(self.state.version, self.state.outcomes)
         if self.executions:
             self.executions.unpark_all()

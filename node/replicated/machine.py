@@ -5,6 +5,7 @@ at different slots. So the leader proposes a checkpoint from time to time, at wh
 their objects and compare the digests.
 """
 
+import math
 import time
 from collections.abc import Callable, Iterator
 from contextlib import suppress
@@ -21,7 +22,7 @@ from gong.node.wire.messages import FRAME_BYTES_MAX, Executed, Interrupted
 _T = TypeVar("_T")
 
 CHECKPOINT: Final = Command(ClientId(0), RequestNumber(1), RequestNumber(0), b"")
-"""No session has this name, so the command changes nothing. A body is an offer, a poll or a report."""
+"""No session has this name, so the command changes nothing. A body is for `offers` or `shortage`."""
 
 REPLAY_S: Final = 3.0
 """A snapshot is due once the calls since the last one took this long, because a restart repeats them.
@@ -107,20 +108,27 @@ class ObjectMachine(SessionedStateMachine):
 
         special = [command.body for command in commands if command.client == CHECKPOINT.client]
         for body in filter(None, special):
-            if body.startswith(POLL):
-                self._unless_failed(shortage.take, body, self._state.version, self._state.outcomes)
-            else:
-                self._unless_failed(self._state.offers.take, body)
+            self._unless_failed(self._take, body)
         began = time.monotonic()
         execute = super().execute_and_tell
         self._unless_failed(execute, slot, commands, tell_both, configuration, name)
         self._replay_s += time.monotonic() - began
-        self._end_withholding()  # the slot may have removed a member
-        if CHECKPOINT.body in special and self.is_recent(slot) and self._is_checked():
+        self._end_withholding()
+        if CHECKPOINT.body in special and self.is_recent(slot) and self._state.is_trusted:
             with suppress(NotEncodable):  # the state has raised its alarm, and this is no point
                 self._digest = self._unless_failed(self._state.digest)
                 self._checkpoint = slot
         self.on_executed()
+
+    def _take(self, body: bytes) -> None:
+        """Execute a command of no session."""
+        if not body.startswith(POLL):
+            self._state.offers.take(body)
+            return
+        is_confirmed = self._state.shortage.take(body, self._state.point)
+        if is_confirmed:
+            # A restart with more memory must not repeat the update, so a snapshot is due.
+            self._replay_s = math.inf
 
     def _end_withholding(self) -> None:
         if self._has_withheld and not self._state.shortage.obstacle():
@@ -150,11 +158,6 @@ class ObjectMachine(SessionedStateMachine):
         """Return the digest at the last checkpoint."""
         return self._digest
 
-    def _is_checked(self) -> bool:
-        """Whether the replay after a restart, and any lack of memory, had the right outcomes."""
-        is_replayed = self._state.version >= self._state.before_restart[0]
-        return is_replayed and not self._state.shortage.obstacle()
-
     @property
     def alarm(self) -> str:
         """Why the state cannot be saved. Each checkpoint finds out whether that still holds."""
@@ -162,7 +165,7 @@ class ObjectMachine(SessionedStateMachine):
 
     def may_capture(self) -> bool:
         """Whether the outcomes have been checked, and there is no alarm."""
-        return self._is_checked() and not self.alarm
+        return self._state.is_trusted and not self.alarm
 
     def is_replay_slow(self) -> bool:
         """Whether a restart would spend too long on the slots since the last capture."""

@@ -10,6 +10,7 @@ from decimal import Decimal
 from enum import Enum
 from fractions import Fraction
 from functools import partial
+from itertools import chain
 from typing import Any, Final, NamedTuple, get_origin
 
 ATOMS: Final = frozenset({type(None), bool, int, float, str, bytes})
@@ -35,6 +36,19 @@ class Model(NamedTuple):
     is_frozen: bool
     library: str
     """The module that has written the class's `__getstate__`, if the application has not."""
+    computed: tuple[str, ...] = ()
+    """The fields with any other default, such as the result of a function."""
+    makers: tuple[Any, ...] = ()
+    """The factories, defaults and annotations from which the constructor may fill the fields."""
+
+
+class _Field(NamedTuple):
+    """A field of any library. What it does not declare is `MISSING`."""
+
+    default: Any
+    factory: Any
+    annotation: Any
+    converter: Any = MISSING
 
 
 PLAIN: Final = Model((), {}, is_frozen=False, library="")
@@ -84,7 +98,7 @@ def _url(kind: Any, text: str) -> object:  # noqa: ANN401 - a class
 def _of_dataclass(kind: Any) -> Model:  # noqa: ANN401 - any class
     # Without slots, a field that is no parameter and has no factory stays a class attribute.
     declared = {
-        field.name: _default(field.default, field.default_factory)
+        field.name: _Field(field.default, field.default_factory, field.type)
         for field in dataclasses.fields(kind)
         if field.init or field.default_factory is not MISSING or not kind.__dictoffset__
     }
@@ -95,31 +109,43 @@ def _of_attrs(kind: Any) -> Model:  # noqa: ANN401 - any class
     declared = {}
     for field in kind.__attrs_attrs__:
         # attrs marks a missing default, and a factory, with objects of its own.
-        default = field.default
+        default, factory = field.default, MISSING
         if type(default).__module__.startswith("attr."):
-            default = _default(MISSING, getattr(default, "factory", None))
-        declared[field.name] = default if field.converter is None else MISSING
+            factory = getattr(default, "factory", MISSING)
+            default = MISSING
+        declared[field.name] = _Field(default, factory, field.type, field.converter or MISSING)
     is_frozen = getattr(kind.__setattr__, "__name__", "") == "_frozen_setattrs"
     return _model(declared, "attr", is_frozen=is_frozen)
 
 
 def _of_pydantic(kind: Any) -> Model:  # noqa: ANN401 - any class
-    declared = {
-        name: _default(field.default, field.default_factory)
-        for name, field in kind.model_fields.items()
-    }
+    declared = {}
+    for name, field in kind.model_fields.items():
+        default = MISSING if field.is_required() else field.default
+        declared[name] = _Field(default, field.default_factory or MISSING, field.annotation)
     return _model(declared, "pydantic", is_frozen=bool(kind.model_config.get("frozen")))
 
 
-def _model(declared: dict[str, Any], library: str, *, is_frozen: bool) -> Model:
-    defaults = {name: value for name, value in declared.items() if _is_constant(value)}
-    return Model(tuple(declared), defaults, is_frozen, library)
+def _model(declared: dict[str, _Field], library: str, *, is_frozen: bool) -> Model:
+    defaults, computed = {}, []
+    for name, field in declared.items():
+        default = _default(field)
+        if _is_constant(default):
+            defaults[name] = default
+        elif field.default is not MISSING or field.factory is not MISSING:
+            computed.append(name)
+    makers = tuple(chain.from_iterable(declared.values()))
+    return Model(tuple(declared), defaults, is_frozen, library, tuple(computed), makers)
 
 
-def _default(default: object, factory: Any) -> object:  # noqa: ANN401 - anything callable
+def _default(field: _Field) -> object:
     """Call only a factory whose result is always the same. Others may read a clock or a counter."""
-    kind = get_origin(factory) or factory  # `list[str]` is a factory too
-    return kind() if type(kind) is type and kind in {*CONTAINERS, tuple, frozenset} else default
+    if field.converter is not MISSING:
+        return MISSING
+    kind = get_origin(field.factory) or field.factory  # `list[str]` is a factory too
+    if type(kind) is type and kind in {*CONTAINERS, tuple, frozenset}:
+        return kind()
+    return field.default
 
 
 def _is_constant(value: Any) -> bool:  # noqa: ANN401 - any value

@@ -32,6 +32,7 @@ import msgspec
 from gong.node.replicated import generics
 from gong.node.replicated.calls import EXTEND, Calls, Invocation, misfit
 from gong.node.replicated.classes import ROOT, slots_of
+from gong.node.replicated.creatable import creatable
 from gong.node.replicated.models import model_of
 from gong.node.replicated.reading import Use
 from gong.node.replicated.sentinels import SentinelName
@@ -56,6 +57,8 @@ class Offer(msgspec.Struct, frozen=True):
     """The fields without which an instance cannot be decoded."""
     name: str = ""
     """The name of the replicated class."""
+    computed: dict[str, tuple[str, ...]] = {}
+    """For each class that the methods can create, the fields whose default is not a constant."""
 
 
 class _Announcement(msgspec.Struct, frozen=True):
@@ -176,6 +179,22 @@ class Offers:
             return self.is_switched
         return self.is_switched and self._differing.keys().isdisjoint(self._concerned())
 
+    def conflict(self) -> str:
+        """Return why this member's class must not be deployed, or an empty string.
+
+        Holding calls back does not help if the old methods themselves create other instances. It is
+        enough to fit one member, so that no offer can stop a member that has already been serving.
+        """
+        if not self._differing:
+            return ""
+        problem = ""
+        for member in (self.me, *self.others()):
+            if known := self._announced.get(member):
+                problem = _changed_field(known.offer, self._own)
+                if not problem:
+                    break
+        return problem
+
     def obstacle(self, call: Invocation, uses: list[Use]) -> str:
         """Return why another member cannot execute a call that this one can, or an empty string."""
         for member in self._concerned():
@@ -234,14 +253,33 @@ class Offers:
 
 def _offer_of(calls: Calls) -> Offer:
     methods = {name: _parameters(calls.signature(name)) for name in calls.methods}
-    parts, required = {}, {}
+    created = creatable(calls.kind, calls.types)
+    parts, required, computed = {}, {}, {}
     for name, kind in calls.classes.items():
         parts[name], needed = _parts_of(kind, is_root=name == ROOT)
         if kind is SentinelName:
             parts[name] = tuple(calls.classes.sentinels.by_name)
         if needed:
             required[name] = needed
-    return Offer(methods, parts, required, calls.name)
+        if kind in created and not name.startswith(ROOT):
+            computed[name] = model_of(kind).computed
+    return Offer(methods, parts, required, calls.name, computed)
+
+
+def _changed_field(running: Offer, own: Offer) -> str:
+    """Describe a field that only one release has, and that the members' digests would include."""
+    for name in sorted(running.computed.keys() & own.computed.keys()):
+        if added := set(own.computed[name]).difference(running.parts[name]):
+            return (
+                f"the new field {name}.{min(added)} lacks a constant default, so this member would"
+                " differ from the others. Let it default to None, and set it in a new method"
+            )
+        if removed := set(running.computed[name]).difference(own.parts[name]):
+            return (
+                f"this member's {name} lacks the field {min(removed)}, so it would differ from the"
+                " others. Keep that field"
+            )
+    return ""
 
 
 def _parts_of(kind: Any, *, is_root: bool) -> tuple[tuple[str, ...], tuple[str, ...]]:  # noqa: ANN401

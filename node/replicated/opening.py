@@ -24,7 +24,7 @@ from gong.node.replicated.member import Member
 from gong.node.replicated.membership import Membership
 from gong.node.replicated.outside import screen
 from gong.node.replicated.replay import OutcomesFile, ReplayMismatch
-from gong.node.replicated.state import SharedAttribute
+from gong.node.replicated.state import UnsafeChange
 from gong.node.replicated.values import encode
 from gong.node.runtime.bootstrap.founding import find_identity
 from gong.node.runtime.bootstrap.newcomer import check_is_new
@@ -141,6 +141,7 @@ class _Running:
         self._host, self._config, self._me = host, config, me
         self._random, self._start = random, start
         self._membership = Membership(host, config, me, timeout_s)
+        host.state.offers.me = me  # the journal may say that this member is absent
         host.remove_member = self._membership.remove
         host.machine.screen = partial(screen, host)
         self._asking, self._told_to_stop = trio.CancelScope(), trio.Event()
@@ -190,8 +191,8 @@ class _Running:
                 f" the change is a deliberate repair, delete {self._outcomes.path} to accept the"
                 " new results"
             ) from None
-        except SharedAttribute as error:
-            raise ClassMismatch(str(error)) from None
+        except UnsafeChange as error:
+            raise ClassMismatch(f"{error}. The data is intact") from None
         except ClassMismatch as error:
             advice = "Its data is intact, so start it again with a class that has what is missing"
             raise ClassMismatch(f"{error}. {advice}") from error.__cause__

@@ -30,7 +30,7 @@ from gong.node.replicated.models import FIELDS_SET
 from gong.node.replicated.offers import Offers
 from gong.node.replicated.reading import Use, comparable, notes_of, with_notes
 from gong.node.replicated.replay import ReplayMismatch
-from gong.node.replicated.shortage import Shortage
+from gong.node.replicated.shortage import Point, Shortage
 from gong.node.replicated.values import Encoder, decode, mutable_parts
 from gong.node.state_machine.digest import DIGESTS, hashed
 from gong.node.state_machine.snapshot import PIECE_BYTES
@@ -48,6 +48,8 @@ _AUDIT_OVERHEAD_BYTES: Final = 256
 
 _OFFERS: Final = "offers"
 """The note of a capture that holds the members' offers."""
+_SHORTAGE: Final = "shortage"
+"""The note that says which members are absent, and what they have reported."""
 
 _NEEDS_UPGRADE: Final = "its values need all members to run a newer version of gong than 0.7.0"
 
@@ -59,8 +61,8 @@ class NotExecutableError(Exception):
     """Some member cannot execute a call yet. The message says why."""
 
 
-class SharedAttribute(ClassMismatch):
-    """A new attribute refers to an old one."""
+class UnsafeChange(ClassMismatch):
+    """This member's class must not be deployed. The message says what to do instead."""
 
 
 class ObjectState:
@@ -74,7 +76,7 @@ class ObjectState:
             calls.classes.note_caches(kind)
         self._encoder = Encoder(calls.classes, self._outside.objects)
         self.offers: Final = Offers(calls)
-        self.shortage: Final = Shortage(self.offers.others)
+        self.shortage: Final = Shortage(self.offers)
         self.lacks_attributes = False
         """Whether the new attributes of this member's class are waiting for another member."""
         self.alarm = ""
@@ -103,6 +105,17 @@ class ObjectState:
         self.on_pause: Callable[[str, float], None] = lambda _what, _seconds: None
         """Called with the duration of each method."""
 
+    @property
+    def point(self) -> Point:
+        """The version and the digest of the outcomes."""
+        return Point(self.version, self.outcomes)
+
+    @property
+    def is_trusted(self) -> bool:
+        """Whether the object is known to be right, so that it may be saved and compared."""
+        is_replayed = self.version >= self.before_restart[0]
+        return is_replayed and not self.shortage.obstacle() and not self.offers.conflict()
+
     # ── Before the log ───────────────────────────────────────────────────────────────────────
 
     @property
@@ -113,8 +126,9 @@ class ObjectState:
     def missing(self, initial: object) -> bytes | None:
         """Return the call that supplies what the object lacks of `initial`, if it lacks anything.
 
-        Raises SharedAttribute.
+        Raises UnsafeChange.
         """
+        self._check_fields()
         if self._object is None:
             return self._calls.encode(CREATE, (initial,), {})
         attributes = self._attributes(initial)
@@ -125,6 +139,10 @@ class ObjectState:
         present = self._calls.classes.shape_of(self._object).attributes(self._object)
         self._check_is_separate(initial, attributes, [name for name in new if name not in present])
         return body
+
+    def _check_fields(self) -> None:
+        if problem := self.offers.conflict():
+            raise UnsafeChange(problem)
 
     def check_is_related(self, initial: object) -> None:
         """Raise ClassMismatch if the object is of an unrelated class.
@@ -161,10 +179,10 @@ class ObjectState:
             if id(initial) in parts:
                 shared = ["self"]
             if shared:
-                raise SharedAttribute(
+                raise UnsafeChange(
                     f"{name}.__init__ adds self.{key}, which refers to {shared[0]}, but the"
                     f" existing object would get a detached copy. Set self.{key} to None there, and"
-                    " create it in a method, or use a property. The data is intact"
+                    " create it in a method, or use a property"
                 )
 
     def _attributes(self, value: object) -> dict[str, Any]:
@@ -224,10 +242,11 @@ class ObjectState:
         (outcome, agreed), _ = self._perform(call)
         self._empty_caches()
         if agreed in (OUT_OF_MEMORY, RESULT_OUT_OF_MEMORY):
-            self.shortage.begin(f"{self._calls.name}.{call.method}")
+            self.shortage.begin(f"{self._calls.name}.{call.method}", self.version)
         self.outcomes = hashed(agreed, self.outcomes)
         self.version += 1
         if self.version == self.before_restart[0] and self.outcomes != self.before_restart[1]:
+            self._check_fields()  # this cause has a better message
             failure = self._calls.last_failure
             raise ReplayMismatch(
                 f"the calls in the log have other results than before the restart, so a method of"
@@ -309,7 +328,7 @@ class ObjectState:
 
     def _encoded_if_possible(self) -> bytes | None:
         self.before_encoding()
-        with suppress(NotEncodable):  # the next comparison raises the alarm
+        with suppress(NotEncodable, MemoryError):  # the next comparison raises the alarm
             return self._encoded()
         return None
 
@@ -360,15 +379,16 @@ class ObjectState:
                     " in attributes that __init__ creates"
                 )
         self.alarm = ""
-        offers = self.offers.save()
-        return with_notes(data, {_OFFERS: offers} if offers else {})
+        notes = {_OFFERS: self.offers.save(), _SHORTAGE: self.shortage.save()}
+        return with_notes(data, {name: note for name, note in notes.items() if note})
 
     def _unsaved(self) -> str:
         """Return a part of the object's state that has changed outside it. Raises NotEncodable.
 
         A class attribute counts as such a part, and so does a variable that shares something with
         the instance. Correct programs keep counters and caches in other variables, so a change of
-        those is only reported.
+        those is only reported. `SEEN.setdefault(key, value)` may fill a cache or store data, and an
+        alarm for a cache would never end.
         """
         own = cache(partial(mutable_parts, self._calls.classes, [self._object]))
         changes = {name: self._outside.parts_of_variable(name) for name in self._outside.changes()}
@@ -391,8 +411,11 @@ class ObjectState:
         try:
             with _without_collections():
                 yield
-        except NotEncodable as error:
-            self.alarm = f"the state of {self._calls.name} cannot be saved: {error}"
+        except (NotEncodable, MemoryError) as error:
+            reason = str(error)
+            if isinstance(error, MemoryError):
+                reason = "its encoding does not fit into memory"
+            self.alarm = f"the state of {self._calls.name} cannot be saved: {reason}"
             self.alarm_version = self.version
             raise NotEncodable(self.alarm) from None
         finally:
@@ -423,14 +446,14 @@ class ObjectState:
         data, began = b"".join(pieces), time.thread_time()
         part = decode(self._calls.classes, data)
         self._size, self.encoding_s = len(data), time.thread_time() - began
-        yield part, notes_of(data).get(_OFFERS, b"")
+        yield part, notes_of(data)
 
     def restore(self, parts: Iterable[Any]) -> None:
         """Replace the state with the part that `decode` has produced."""
-        [(values, offers)] = parts
+        [(values, notes)] = parts
         self.version, self.outcomes, *self._initialized, self._object = values
-        self.offers.restore(offers)
-        self.shortage.forget()
+        self.offers.restore(notes.get(_OFFERS, b""))
+        self.shortage.restore(notes.get(_SHORTAGE, b""))
         self._empty_caches()  # they would take an equal instance for the one that was replaced
         self.alarm = ""
 

@@ -511,14 +511,18 @@ class Followers:
         if follower in self._heard_at:
             self._heard_at[follower] = now
 
-    def has_active_quorum(self, now: int, timeout: int) -> bool:
-        """Whether a quorum, the leader included, was heard within `timeout` ticks."""
-        reply = [
+    def silent(self, now: int, timeout: int) -> list[ReplicaId]:
+        """Return the followers that were not heard within `timeout` ticks."""
+        return [
             member
             for member, at in self._heard_at.items()
-            if member == self._leader or now - at < timeout
+            if member != self._leader and now - at >= timeout
         ]
-        return len(reply) >= majority(tuple(self._heard_at))
+
+    def has_active_quorum(self, now: int, timeout: int) -> bool:
+        """Whether a quorum, the leader included, was heard within `timeout` ticks."""
+        active = len(self._heard_at) - len(self.silent(now, timeout))
+        return active >= majority(tuple(self._heard_at))
 
     @property
     def most_recently_active(self) -> ReplicaId | None:

@@ -4,7 +4,9 @@ import multiprocessing
 import shutil
 import time
 from contextlib import nullcontext
+from dataclasses import field, make_dataclass
 from random import Random
+from uuid import uuid4
 
 import pytest
 import trio
@@ -411,6 +413,53 @@ async def test_an_update_that_no_member_has_the_memory_for_stops_none(tmp_path):
         await group.start(1)
         for caller in (*group.values(), client):
             assert await caller.object.all() == ["began"] * 2
+
+
+async def test_a_lack_of_memory_does_not_wait_for_a_member_that_was_down(tmp_path):
+    backup = tmp_path / "backup"
+    async with open_group(Greedy, tmp_path / "old") as group, group.connect() as client:
+        await client.object.add("first")
+        down = await group.leader()
+        await group.crash(down)
+        follower = group[await group.follower()]
+        await until(lambda: follower._host.state.shortage.is_absent(down))
+        for caller in (follower, client):
+            with pytest.raises(MemoryError):
+                await caller.object.grow()
+        await follower.backup(backup)
+        await group.start(down)
+        assert await group[down].object.add("last") == 4
+    async with open_group(Greedy, tmp_path / "new", restore=backup) as group:
+        assert await group[down].object.all() == ["first", "began", "began"]
+
+
+async def test_a_release_with_a_new_factory_is_refused_and_can_be_rolled_back(tmp_path):
+    def release(*added):
+        class Jobs(Notes):
+            Job = make_dataclass("Job", ["title", *added])
+            Job.__module__ = __name__
+
+            def create(self):
+                self.notes.append(self.Job("a"))
+                return self.notes
+
+        return Jobs
+
+    async def deploy():
+        await group.start(
+            1, release(("id", object, field(default_factory=uuid4))), snapshots=ALWAYS
+        )
+        raise await until(lambda: group.errors.get(1))
+
+    async with open_group(release(), tmp_path) as group:
+        await group[1].object.add("first")
+        for length in (3, 5):  # the second time, the member also has outcomes with jobs to replay
+            await group.crash(1)
+            await group[2].object.create()
+            with pytest.raises(gong.ClassMismatch, match=r"Job\.id lacks a constant .* to None"):
+                await deploy()
+            await group.start(1)
+            assert len(await group[1].object.create()) == length
 
 
 async def test_a_lack_of_memory_on_one_member_ends_its_block_with_one_error(tmp_path):

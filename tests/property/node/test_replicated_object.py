@@ -1,6 +1,7 @@
 """Claim: a replicated object gives the results of the plain object, or refuses a call and goes on.
 
-Snapshots, restarts, upgrades and rollbacks happen between the calls, and no two members ever differ.
+Snapshots, restarts, outages, upgrades and rollbacks happen between the calls, and no two members ever
+differ. A release that cannot be deployed is refused, and does no harm.
 """
 
 import dataclasses
@@ -8,13 +9,15 @@ import json
 import re
 from collections import Counter, OrderedDict, defaultdict, deque
 from collections.abc import Iterator, MappingView
-from contextlib import suppress
+from contextlib import contextmanager, suppress
 from copy import deepcopy
 from datetime import UTC, datetime
 from decimal import Decimal
 from enum import Enum
+from functools import partial
 from random import Random
 from typing import Generic, TypeVar
+from uuid import uuid4
 
 import attrs
 import pydantic
@@ -51,10 +54,19 @@ def model(library, name, fields, *, frozen):
     return decorator(frozen=frozen, slots=slots)(type(name, (), namespace))
 
 
-def release(library, *, is_new):
+def from_factory(library, factory):
+    if library == "pydantic":
+        return pydantic.Field(default_factory=factory)
+    if library.startswith("attrs"):
+        return attrs.Factory(factory)
+    return dataclasses.field(default_factory=factory)
+
+
+def release(library, *, is_new, has_job, factory=None):
     """Return an application and its classes. The new release only adds to the old one."""
     added = {"attempts": 0} if is_new else {}
-    job = model(library, "Job", {"title": ..., "policy": None, **added}, frozen=False)
+    made = {"tags": from_factory(library, factory)} if factory else {}
+    job = model(library, "Job", {"title": ..., "policy": None, **added, **made}, frozen=False)
     policy = model(library, "Policy", {"retries": 3, **added}, frozen=True)
     level = Enum("Level", ["LOW", "HIGH"] if is_new else ["LOW"], module=__name__)
     usual = policy()
@@ -62,7 +74,8 @@ def release(library, *, is_new):
     class Old:
         def __init__(self):
             self.jobs, self.queue, self.policies, self.other = {}, deque(), set(), {}
-            self.jobs["a"] = job(title="first")
+            if has_job:  # otherwise the first one is created by a method, and never decoded
+                self.jobs["a"] = job(title="first")
 
         def put(self, key, value):
             self.other[key] = value
@@ -89,6 +102,10 @@ def release(library, *, is_new):
                 re.compile("a+"),
             ]
             self.other[key] = [*made, defaultdict(list[int]), iter(())][number]
+
+        def grow(self, key):
+            self.other[key] = "began"
+            self.other[key] = [None] * 2**62
 
         def drop(self, key):
             del self.other[key]
@@ -164,6 +181,7 @@ def any_call(random, *, is_new):
         ("rename_next", lambda _: (deepcopy(value),), {}),
         ("parse", lambda _: (key, ['"\\ud83d"', "[1]", "{"][number % 3]), {}),
         ("make", lambda _: (key, number), {}),
+        ("grow", lambda _: (key,), {}),
         ("drop", lambda _: (key,), {}),
         *[("get", lambda _: (key,), {})] * 3,
     ]
@@ -189,10 +207,24 @@ def disturb(log, random, me, kind, types=()):
         assert len(log.digests()) <= 1
 
 
+@contextmanager
+def outage(log, random, me, kind, types):
+    """Crash or pause a member for so long that the leader notices."""
+    paused = log[me]
+    log.stop(me)
+    log.declare_absent(me)
+    yield
+    if random.random() < 0.5:
+        log.resume(me, paused)
+    else:
+        log.start(me, kind, types)
+
+
 def deploy(library, seed, counts):
     random = Random(seed)
-    releases = {is_new: release(library, is_new=is_new) for is_new in (False, True)}
-    plain_kind, plain_types = release(library, is_new=True)
+    make = partial(release, library, has_job=seed % 2)
+    releases = {is_new: make(is_new=is_new) for is_new in (False, True)}
+    plain_kind, plain_types = make(is_new=True)
     plain, log = plain_kind(), Log(*releases[False])
     upgraded = dict.fromkeys(log, False)
     for step in range(150):
@@ -201,6 +233,16 @@ def deploy(library, seed, counts):
             upgraded[me] = step > 60 or not upgraded[me]  # until then, it may be rolled back
             log.start(me, *releases[upgraded[me]])
         kind, types = releases[upgraded[me]]
+        if step % 40 == 0:
+            factory = random.choice([uuid4, lambda: ["new"], lambda: defaultdict(list)])
+            with pytest.raises(gong.ClassMismatch, match=r"Job\.tags lacks a constant default"):
+                log.start(me, *make(is_new=True, factory=factory))
+            log.start(me, kind, types)
+        if step % 30 == 15:
+            away = me % len(log.ids) + 1
+            with outage(log, random, away, *releases[upgraded[away]]):
+                disturb(log, random, me, kind, types)
+                assert outcome(log.call, me, "grow", "a") == outcome(plain.grow, "a")
         disturb(log, random, me, kind, types)
         method, arguments, named = any_call(random, is_new=upgraded[me])
         try:

@@ -44,8 +44,18 @@ class Log(dict):
         member.caller.route(lambda event: self._inbox.append((member, event)))
         self._settle()
 
+    def declare_absent(self, *members):
+        next(iter(self.values())).caller.declare_absent(members)
+        self._settle()
+
+    def resume(self, me, member):
+        """Continue a member that `pop` has paused."""
+        self._catch_up(member)
+        self[me] = member
+        self._settle()
+
     def stop(self, me):
-        if (member := self.pop(me, None)) is not None:
+        if (member := self.pop(me, None)) is not None and member.state.is_trusted:
             self._outcomes[me] = member.state.version, member.state.outcomes
 
     def save(self, me):
@@ -81,7 +91,7 @@ class Log(dict):
             else:
                 sender.machine.read(event.query)
             for member in self.values():
-                if member.state.shortage.needs_poll:
+                if member.state.shortage.obstacle():
                     member.caller.repeat_overdue()  # as the next tick would
 
     def _catch_up(self, member):

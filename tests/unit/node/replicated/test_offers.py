@@ -171,3 +171,54 @@ async def test_a_model_can_gain_an_empty_container_one_member_at_a_time(model, f
     jobs = log.call(3, "all")
     assert [job.tags for job in jobs] == [factory()] * 18
     assert len({id(job.tags) for job in jobs}) == 18
+
+
+def creating(job, make):
+    """Return a release whose module has the class `job`, and whose update calls `make`."""
+
+    class Jobs(Notes):
+        def create(self):
+            self.notes.append(make())
+
+    Jobs.__module__ = own(job).__module__
+    return Jobs
+
+
+def validating(job):
+    batch = own(pydantic.create_model("Batch", jobs=(list[job] | None, None)))
+    return lambda: batch(jobs=[{}]).jobs
+
+
+def looking_up(job):
+    kinds = {"job": job}
+    return lambda: kinds["job"]()  # noqa: PLW0108 - the table is the point
+
+
+def as_a_default(job):
+    return own(attrs.make_class("Batch", {"jobs": attrs.field(factory=lambda: [job()])}))
+
+
+@pytest.mark.parametrize("is_added", [True, False])
+@pytest.mark.parametrize("way", [lambda job: job, validating, looking_up, as_a_default])
+async def test_a_changed_field_with_another_factory_is_refused(way, is_added, monkeypatch):
+    def release(*, has_field):
+        job = with_pydantic(tags=lambda: ["new"]) if has_field else with_pydantic()
+        monkeypatch.setitem(globals(), "Job", job)
+        return creating(job, way(job))
+
+    log = Log(release(has_field=not is_added), size=1)
+    with pytest.raises(gong.ClassMismatch, match=r"field (Job\.)?tags.* would differ"):
+        log.start(1, release(has_field=is_added))
+    assert not log[1].machine.may_capture()
+
+
+@pytest.mark.parametrize("is_created_now", [False, True])
+async def test_a_class_that_no_method_has_created_can_gain_any_field(is_created_now, monkeypatch):
+    old, new = with_dataclasses(), with_dataclasses(tags=lambda: ["new"])
+    monkeypatch.setitem(globals(), "Job", old)
+    log = Log(creating(old, int))
+    monkeypatch.setitem(globals(), "Job", new)
+    for me in log.ids:
+        log.start(me, creating(new, new if is_created_now else int))
+    log.call(1, "create")
+    assert len(log.digests()) == 1

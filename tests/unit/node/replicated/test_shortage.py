@@ -1,8 +1,12 @@
-"""A lack of memory is an update's outcome only if all members had it."""
+"""A lack of memory is an update's outcome only if no member can have revealed another one."""
+
+from types import SimpleNamespace
 
 import pytest
 
 import gong
+from gong.node.replicated.caller import Call
+from gong.node.replicated.shortage import POLL, Point, Shortage, absence_of
 from gong.node.replicated.values import Encoder
 from tests.support.node.object_log import Log
 from tests.support.node.objects import Notes
@@ -34,10 +38,13 @@ async def test_an_update_that_fails_on_all_members_raises_and_they_go_on():
     assert len(log.digests()) == 1
 
 
-async def test_nothing_leaves_a_member_before_all_others_have_failed_too():
+@pytest.mark.parametrize("is_declared_late", [False, True])
+async def test_nothing_leaves_a_member_before_all_others_have_failed_too(is_declared_late):
     log = Log(Small)
     log.stop(3)
     waiting = log.begin(1, "grow")
+    if is_declared_late:  # it may have acknowledged the update before it fell silent
+        log.declare_absent(3)
     for method, *arguments in (["all"], ["add", 1]):
         with pytest.raises(gong.Rejected):
             log.call(2, method, *arguments)
@@ -51,6 +58,70 @@ async def test_nothing_leaves_a_member_before_all_others_have_failed_too():
     with pytest.raises(MemoryError):
         log[1].calls.result(waiting.result())
     assert log.call(2, "all") == ["began"]
+
+
+async def test_a_member_that_was_absent_before_is_not_needed_until_it_is_back():
+    log = Log(Small)
+    log.stop(3)
+    log.declare_absent(3)
+    log.save(2)
+    log.start(2, Small)
+    with pytest.raises(MemoryError, match="replicated call"):
+        log.call(2, "grow")
+    assert log[1].machine.is_replay_slow()
+    assert log.call(1, "add", 1) == 2
+    log.start(3, Small)
+    assert log.call(3, "all") == ["began", 1]
+    log.stop(3)
+    with pytest.raises(gong.Indeterminate):
+        log.call(1, "grow")
+
+
+async def test_an_absent_member_with_more_memory_stops_without_revealing_its_result():
+    log = Log(Small)
+    log.start(3, Large)
+    paused = log.pop(3)
+    log.declare_absent(3)
+    call = Call(paused.calls.encode("grow", (), {}), False, lambda: None)
+    paused.caller.submit(call)
+    log.digests()  # this lets the others execute it
+    assert log.call(1, "all") == ["began"]
+    with pytest.raises(MemoryError, match="this member has other results"):
+        log.resume(3, paused)
+    assert call.outcome is None
+    assert not paused.machine.may_capture()
+    assert log.call(2, "add", 1) == 2
+    log.start(3, Small)
+    assert log.call(3, "all") == ["began", 1]
+
+
+@pytest.mark.parametrize("overtaking", [None, b"?back 3", b"?3 1 8", POLL])
+def test_a_confirmation_is_checked_again_when_it_is_executed(overtaking):
+    failed = Point(1, 7)
+    proposer = Shortage(SimpleNamespace(me=1, others=lambda: [2, 3]))
+    other = Shortage(SimpleNamespace(me=4, others=lambda: [1, 2, 3]))
+    proposer.begin("grow", 0)
+    for each in (proposer, other):
+        each.take(absence_of(3), Point(0, 0))
+        for body in (POLL, b"?1 1 7", b"?2 1 7"):
+            each.take(body, failed)
+    *_, confirmation = proposer.take_due(failed)
+    if overtaking:
+        other.take(overtaking, failed)
+    assert not other.take(confirmation, Point(2, 9))
+    assert other.take(confirmation, failed) == (overtaking is None)
+
+
+async def test_an_object_whose_encoding_does_not_fit_into_memory_raises_the_alarm(monkeypatch):
+    log = Log(Small)
+    for name in ("encode", "compared"):
+        monkeypatch.setattr(Encoder, name, lambda *_: [None] * 2**62)
+    assert log.call(1, "all") == []
+    assert not log.digests()
+    assert "does not fit into memory" in log[1].state.alarm
+    monkeypatch.undo()
+    assert log.digests()
+    assert not log[1].state.alarm
 
 
 async def test_even_a_majority_stops_if_another_member_had_the_memory():
