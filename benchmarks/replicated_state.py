@@ -12,6 +12,7 @@ from typing import Any
 import attrs
 import pydantic
 
+from benchmarks.tables import format_table
 from gong.node.replicated.calls import Calls
 from gong.node.replicated.state import ObjectState
 
@@ -38,6 +39,7 @@ class DatedJob(Job):
     tags: list[str] = dataclasses.field(default_factory=lambda: ["a"])
 
 
+# The fields are repeated, because attrs and pydantic build their classes from the class body.
 @attrs.define
 class AttrsJob:
     """`Job` with slots."""
@@ -91,7 +93,7 @@ def milliseconds(work: Callable[[], object]) -> str:
     return f"{1000 * min(times):,.0f}"
 
 
-def row(title: str, kind: type, count: int) -> str:
+def row(title: str, kind: type, count: int) -> list[str]:
     """Measure one kind of entry."""
     calls = Calls(Jobs)
     state = ObjectState(calls)
@@ -102,15 +104,13 @@ def row(title: str, kind: type, count: int) -> str:
     comparison = milliseconds(state.digest)
     snapshot = milliseconds(state.capture)
     loading = milliseconds(lambda: list(state.decode(state.encode(data))))
-    return f"| {count:,} {title} | {comparison} | {snapshot} | {loading} | {len(data) / 1e6:.1f} |"
+    return [f"{count:,} {title}", comparison, snapshot, loading, f"{len(data) / 1e6:.1f}"]
 
 
 def main() -> None:
     """Print the table."""
-    print("| Entries | Comparison, ms | Snapshot, ms | Loading, ms | Size, MB |")
-    print("|---|---|---|---|---|")
-    for each in ROWS:
-        print(row(*each))
+    columns = ["Entries", "Comparison, ms", "Snapshot, ms", "Loading, ms", "Size, MB"]
+    print(format_table(columns, [row(*each) for each in ROWS]))
 
 
 if __name__ == "__main__":

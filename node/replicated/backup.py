@@ -74,9 +74,11 @@ def prepare_founding(
 
 def set_initial_snapshot(disk: Disk, journal: Path, snapshot: bytes) -> None:
     """Replace the initial snapshot next to a journal without records. An empty one is removed."""
-    directory, path = journal.parent, journal.with_name(INITIAL)
+    directory = journal.parent
+    path = journal.with_name(INITIAL)
     try:
-        names, before = disk.names(directory), b""
+        names = disk.names(directory)
+        before = b""
         if INITIAL in names:
             with closing(disk.open(path)) as file:
                 before = file.read()

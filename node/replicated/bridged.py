@@ -39,7 +39,8 @@ class _MemberProxy(Proxy):
             thread.caller.check()
             done = thread.caller.signal()
             call = Call(body, is_read, partial(thread.finish, done))
-            start, withdraw = partial(host.start, call), partial(host.withdraw, call)
+            start = partial(host.start, call)
+            withdraw = partial(host.withdraw, call)
             await thread.call(CallbackJob(start, withdraw, done))
             return call.result()
 

@@ -5,6 +5,8 @@ Reads wait for a query that began after them, and all waiting reads share one qu
 A call that some member cannot execute is held back, while the others go on.
 
 When its time is up, an update that was ever sent is Indeterminate, and any other call is Rejected.
+
+Invariant: a call in progress is in exactly one of `_held`, `_unsent`, `_sent`, `_reads` and `_covered`.
 """
 
 import math
@@ -78,6 +80,7 @@ class Caller:
         self._held: dict[Call, None] = {}
         self._unsent: OrderedDict[Call, None] = OrderedDict()
         self._sent: OrderedDict[RequestNumber, Call] = OrderedDict()
+        """In the order of their numbers. The session may forget the results before the first."""
         self._sent_bytes = 0
         self._last = OPEN_SESSION
         self._query = Query(self._new_nonce(), RequestNumber(0), b"")
@@ -98,7 +101,10 @@ class Caller:
 
     def submit(self, call: Call) -> None:
         """Start a call. Its `on_done` is called once, unless it is withdrawn."""
-        (self._reads if call.is_read else self._unsent)[call] = None
+        if call.is_read:
+            self._reads[call] = None
+        else:
+            self._unsent[call] = None
         self._advance()
 
     def withdraw(self, call: Call) -> None:
@@ -121,7 +127,9 @@ class Caller:
 
     def repeat_overdue(self) -> None:
         """Repeat the requests that may have been lost. Call this regularly."""
-        oldest = self._nonce if self._session is None else next(iter(self._sent.values()), None)
+        oldest: object = self._nonce  # the request that opens the session
+        if self._session is not None:
+            oldest = next(iter(self._sent.values()), None)
         if self._updates_timer.is_overdue(oldest):
             self._repeat_updates()
         if self._query_timer.is_overdue(self._query if self._covered else None):
@@ -148,7 +156,9 @@ class Caller:
         late = [call for call in calls if call.deadline <= now]
         reason = why() if late else ""
         for call in late:
-            if call.number:
+            # A leader may still execute an update that was sent, even after its deadline.
+            was_sent = call.number != OPEN_SESSION
+            if was_sent:
                 self._finish(call, _unknown(reason))
             else:
                 self._finish(call, _rejected(call.obstacle or self._set_up_obstacle or reason))
@@ -166,7 +176,8 @@ class Caller:
                 self._replace_session()
             self._advance()
         elif self._session is None and type(answer) is Opened and answer.client == self._nonce:
-            self._session, self._last = answer.session, OPEN_SESSION
+            self._session = answer.session
+            self._last = OPEN_SESSION
             self._advance()
         elif answer.client == CHECKPOINT.client:
             self._reconsider()
@@ -175,7 +186,8 @@ class Caller:
         """Perform the reads that began before `query`."""
         if query == self._query:
             for call in list(self._covered):
-                self._finish(call, call.body and self._state.query(call.body))
+                outcome = self._state.query(call.body) if call.body else b""
+                self._finish(call, outcome)
             self._advance()
 
     def on_restored(self) -> None:
@@ -202,7 +214,8 @@ class Caller:
                 call.number = OPEN_SESSION
                 self._unsent[call] = None
                 self._unsent.move_to_end(call, last=False)
-        self._session, self._nonce = None, self._new_nonce()
+        self._session = None
+        self._nonce = self._new_nonce()
         self._repeat_updates()
 
     def _reconsider(self) -> None:
@@ -239,7 +252,8 @@ class Caller:
 
     def _missing(self) -> bytes | None:
         """Return the call that creates or extends the object, if it is needed and can be sent."""
-        self._set_up_obstacle, self._state.lacks_attributes = "", False
+        self._set_up_obstacle = ""
+        self._state.lacks_attributes = False
         if not (self._state.exists or self._state.offers.is_switched):
             self._set_up_obstacle = "the object has not been created yet"
             return None  # this member's announcement comes first
@@ -290,12 +304,14 @@ class Caller:
         if self._state.lacks_attributes:
             self._reads = dict.fromkeys(filter(self._admits, self._reads))
         if self._reads and not self._covered:
-            self._covered, self._reads = self._reads, {}
+            self._covered = self._reads
+            self._reads = {}
             self._query = Query(self._query.client, RequestNumber(self._query.number + 1), b"")
             self._repeat_query()
 
     def _has_room(self) -> bool:
-        ahead = self._last - next(iter(self._sent), self._last)
+        oldest = next(iter(self._sent), self._last)
+        ahead = self._last - oldest
         return ahead < REQUESTS_AHEAD_MAX and self._sent_bytes < SENT_BYTES_MAX and self.has_space()
 
     def _send(self, call: Call) -> None:
@@ -308,7 +324,8 @@ class Caller:
         assert self._post is not None
         assert self._session is not None
         # A withdrawn update counts as answered, so a copy of it that arrives later is not executed.
-        answered = RequestNumber(next(iter(self._sent)) - 1)
+        oldest = next(iter(self._sent))
+        answered = RequestNumber(oldest - 1)
         self._post(Propose(Command(self._session, call.number, answered, call.body)))
 
     def _repeat_updates(self) -> None:
@@ -336,10 +353,13 @@ class _Stall:
     def is_overdue(self, request: object) -> bool:
         now = trio.current_time()
         if request is None or request is not self._request:
-            self._request, self._since, self._patience = request, now, 1
+            self._request = request
+            self._since = now
+            self._patience = 1
         if now < self._since + self._patience * self._seconds:
             return False
-        self._since, self._patience = now, min(2 * self._patience, _PATIENCE_MAX)
+        self._since = now
+        self._patience = min(2 * self._patience, _PATIENCE_MAX)
         return True
 
 

@@ -92,8 +92,10 @@ class Calls:
 
     def _find_misfit(self, method: str, count: int, keywords: tuple[str, ...]) -> str:
         """Return why the class cannot take such a call, or an empty string."""
+        if method in (CREATE, EXTEND):
+            return ""
         if method not in self.methods:
-            return "" if method in (CREATE, EXTEND) else f"{self.name} has no method {method}"
+            return f"{self.name} has no method {method}"
         problem = misfit(self.signature(method), count, keywords)
         return problem and f"{self.name}.{method}(): {problem}"
 
@@ -142,19 +144,23 @@ class Calls:
             frame, line = list(walk_tb(error.__traceback__))[-1]
             place = f"{self.name}.{call.method} ({PurePath(frame.f_code.co_filename).name}:{line})"
             self.last_failure = f"{type(error).__name__} in {place}"
-            name = (
-                OUT_OF_MEMORY if isinstance(error, MemoryError) else type(error).__name__.encode()
-            )
-            return self.raised(error, place), name
+            agreed = type(error).__name__.encode()
+            if isinstance(error, MemoryError):  # a library may raise a subclass
+                agreed = OUT_OF_MEMORY
+            return self.raised(error, place), agreed
         try:
             if is_old and (old := encoder.old([result], ("result",))):
                 return _RETURNED + old, _RETURNED + comparable(old)
             data, compared = encoder.both([result], ("result",))
-            return _RETURNED + data, _RAISED if is_old else _RETURNED + compared
+            if is_old:  # a member of 0.7.0 has failed to encode this result
+                return _RETURNED + data, _RAISED
+            return _RETURNED + data, _RETURNED + compared
         except NotEncodable as error:
-            problem, agreed = str(error), _RAISED
+            problem = str(error)
+            agreed = _RAISED
         except MemoryError:
-            problem, agreed = "result does not fit into memory", RESULT_OUT_OF_MEMORY
+            problem = "result does not fit into memory"
+            agreed = RESULT_OUT_OF_MEMORY
         problem = f"{self.name}.{call.method} was executed, but its {problem}"
         return self.raised(NotEncodable(problem)), agreed
 

@@ -459,7 +459,8 @@ def _is_own(kind: type) -> bool:
 
 def _classes_in(spaces: Iterable[type | ModuleType]) -> Iterator[type]:
     """Yield the application's classes in these namespaces, and the classes that are nested in them."""
-    queue, seen = deque(spaces), set[int]()
+    queue = deque(spaces)
+    seen = set[int]()
     while queue:
         for member in list(vars(queue.popleft()).values()):
             # `isinstance` would make a lazy proxy, such as a framework's settings, load its target.

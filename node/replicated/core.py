@@ -76,11 +76,13 @@ class _Leadership(Leadership):
         outbox: Any = self._outbox
         chosen_upto = self._log.chosen_upto
         if chosen_upto > self._announced:
-            self._announced, commit = chosen_upto, Commit(self.ballot, chosen_upto)
+            self._announced = chosen_upto
+            commit = Commit(self.ballot, chosen_upto)
             for peer in self._recipients():
                 outbox.send(peer, commit)
         super().do_pending_work(more_comes=more_comes)
-        confirmed, outbox.reads = outbox.reads, []
+        confirmed = outbox.reads
+        outbox.reads = []
         for query in confirmed:
             if not query.body.isdigit():  # the member's own query, or a client's encoded call
                 outbox.reads.append(query)
@@ -157,11 +159,13 @@ class ObjectCore(MultiPaxos):
             super()._on_query(query)
             return
         if query != self._query:
-            self._query, self._query_slot = query, None
+            self._query = query
+            self._query_slot = None
         self._send_to_leader(Confirm(query.client, query.number))
 
     def _on_message(self, sender: ReplicaId, message: Any) -> None:  # noqa: ANN401 - of either kind
-        kind, leadership = type(message), self.leadership
+        kind = type(message)
+        leadership = self.leadership
         self._excused.pop(sender, None)
         if kind is Busy:
             self._on_busy(sender, message.milliseconds * 1_000_000 // self.settings.tick_ns)

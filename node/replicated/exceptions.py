@@ -93,7 +93,8 @@ class Exceptions:
         kind = self._find(module, name)
         notes = [f"raised by the replicated call of {place}"] if place else []
         if kind is None:
-            kind, factory = base, ""
+            kind = base
+            factory = ""
             notes.append(f"its class is {module}.{name}, which this process has not imported")
         if issubclass(kind, BaseExceptionGroup):
             # gong 0.7.0 has stored whole outcomes here.

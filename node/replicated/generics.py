@@ -29,7 +29,8 @@ def written(value: object, name_of: Callable[[Any], str | None], unnamed: str) -
     for text, special in _SPECIAL.items():
         if value is special:
             return text
-    origin, arguments = get_origin(value), get_args(value)
+    origin = get_origin(value)
+    arguments = get_args(value)
     if isinstance(value, type):
         origin, arguments = parametrized(value) or (value, ())
     texts = [written(argument, name_of, unnamed) for argument in arguments]

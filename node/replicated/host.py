@@ -62,7 +62,8 @@ class Host:
         self._replica: Replica | None = None
         self._hint: LeaderHint | None = None
         self.is_closed = False
-        self._pauses, self._alarms = Sparingly(), Sparingly()
+        self._pauses = Sparingly()
+        self._alarms = Sparingly()
         self._has_alarm = False
         self._warnings_logged = 0
         self.leader: int | None = None
@@ -223,7 +224,8 @@ class Host:
         self._hint = hint
         if self._replica is None or self.is_closed:
             return
-        self.leader, self.token = None if hint is None else hint.leader, None
+        self.leader = None if hint is None else hint.leader
+        self.token = None
         if hint is not None and hint.role is Role.LEADER:
             self.token = hint.ballot.round * (REPLICA_ID_MAX + 1) + hint.ballot.replica
         while self.on_deposed:

@@ -58,7 +58,8 @@ class ObjectMachine(SessionedStateMachine):
 
     def __init__(self, state: ObjectState, observer: Observer) -> None:
         super().__init__(state, sessions_max=SESSIONS_MAX)
-        self._state, self._observer = state, observer
+        self._state = state
+        self._observer = observer
         self.on_executed: Callable[[], None] = lambda: None
         """Called after each slot, and after a snapshot has replaced the state."""
         self.is_recent: Callable[[int], bool] = lambda _slot: False

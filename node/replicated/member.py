@@ -51,7 +51,8 @@ def _method(
         body = calls.encode(name, arguments, named)
         return calls.result(await perform(body, is_read=is_read))
 
-    method.__name__, method.__qualname__ = name, f"{calls.name}.{name}"
+    method.__name__ = name
+    method.__qualname__ = f"{calls.name}.{name}"
     method.__doc__ = getattr(calls.kind, name).__doc__
     return method
 
@@ -145,7 +146,8 @@ class Member(Callee):
         Execution then continues after the block. A member that is paused or cut off learns late that
         it was replaced, so pass `Lead.token` to any resource that must refuse an earlier leader.
         """
-        lead, scope = Lead(await self._wait_for_lead()), trio.CancelScope()
+        lead = Lead(await self._wait_for_lead())
+        scope = trio.CancelScope()
 
         def depose() -> None:
             lead.is_lost = True

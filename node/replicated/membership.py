@@ -53,7 +53,10 @@ class Membership:
     """The changes of the members that one member requests."""
 
     def __init__(self, host: Host, config: ClusterConfig, me: ReplicaId, timeout_s: float) -> None:
-        self._host, self._config, self._me, self._timeout_s = host, config, me, timeout_s
+        self._host = host
+        self._config = config
+        self._me = me
+        self._timeout_s = timeout_s
         address = str(config.replica(me).peer_address)
         self._own = ReplicaInfo(me, address, address)
         self._credentials = config.credentials(replica_name(me))
@@ -124,7 +127,8 @@ class Membership:
         """Wait until this member has been added, which includes catching up. Raises ConfigError."""
         if self._me in replica.configuration.members:
             return  # a restart must not depend on the others
-        heard_at, has_asked = trio.current_time(), False
+        heard_at = trio.current_time()
+        has_asked = False
         while True:
             own = replica.status()
             if self._me in _ids(own) and own.is_settled:
@@ -152,14 +156,17 @@ class Membership:
     async def remove(self, member: ReplicaId) -> None:
         """Remove a member, and wait until it is not needed. Raises Rejected or Indeterminate."""
         removal = _Removal(member)
-        self.leaving += member == self._me
+        is_leaving = member == self._me
+        if is_leaving:
+            self.leaving += 1
         try:
             with trio.move_on_after(self._timeout_s):
                 while not await self._advance(removal):  # noqa: ASYNC110
                     await trio.sleep(POLL_S)
                 return
         finally:
-            self.leaving -= member == self._me
+            if is_leaving:
+                self.leaving -= 1
         raise removal.error(f"it did not complete within {self._timeout_s:g} s: {removal.problem}")
 
     async def _advance(self, removal: "_Removal") -> bool:
@@ -199,11 +206,13 @@ class Membership:
                 " not a majority; repair or remove the others first"
             )
             return False
-        before, removal.may_have_begun = removal.may_have_begun, True
+        before = removal.may_have_begun
+        removal.may_have_begun = True
         reply = await self._ask(addresses[own.leader], RemoveRequest(member), ChangeReply)
         removal.problem = "the leader has not completed it"
         if reply is not None and reply.problem:
-            removal.may_have_begun, removal.problem = before, reply.problem
+            removal.may_have_begun = before
+            removal.problem = reply.problem
         return False
 
     async def _voters(self, leader: StatusReply, addresses: list[str]) -> int:
@@ -226,7 +235,8 @@ class Membership:
 
     async def _find_leader(self, addresses: Iterable[str]) -> StatusReply | None:
         """Ask these members and the ones that they name, each once, until one of them leads."""
-        waiting, asked = list(addresses), {self._own.client_address}
+        waiting = list(addresses)
+        asked = {self._own.client_address}
         while waiting:
             if (address := waiting.pop(0)) in asked:
                 continue

@@ -294,8 +294,11 @@ def _parts_of(kind: Any, *, is_root: bool) -> tuple[tuple[str, ...], tuple[str, 
         return fields, fields
     model = model_of(kind)
     if model.fields and not is_root:
-        return model.fields, tuple(name for name in model.fields if name not in model.defaults)
-    return () if kind.__dictoffset__ else tuple(slots_of(kind)), ()
+        required = tuple(name for name in model.fields if name not in model.defaults)
+        return model.fields, required
+    if kind.__dictoffset__:  # its instances take any attribute
+        return (), ()
+    return tuple(slots_of(kind)), ()
 
 
 def _bits(values: Iterable[int]) -> set[str]:

@@ -138,13 +138,17 @@ class _Running:
         start: _FirstStart,
         timeout_s: float,
     ) -> None:
-        self._host, self._config, self._me = host, config, me
-        self._random, self._start = random, start
+        self._host = host
+        self._config = config
+        self._me = me
+        self._random = random
+        self._start = start
         self._membership = Membership(host, config, me, timeout_s)
         host.state.offers.me = me  # the journal may say that this member is absent
         host.remove_member = self._membership.remove
         host.machine.screen = partial(screen, host)
-        self._asking, self._told_to_stop = trio.CancelScope(), trio.Event()
+        self._asking = trio.CancelScope()
+        self._told_to_stop = trio.Event()
         self._outcomes = OutcomesFile(OsDisk(), config.journal_path(me).parent)
 
     @asynccontextmanager
@@ -212,7 +216,10 @@ class _Running:
             raise Removed(f"member {self._me} was removed from the cluster") from None
 
     async def _serve(self, started: Callable[[], None]) -> None:
-        config, me, disk, identity = self._config, self._me, OsDisk(), None
+        config = self._config
+        me = self._me
+        disk = OsDisk()
+        identity = None
         joins = False
         with self._asking:
             has_journal = await trio.to_thread.run_sync(has_records, disk, config.journal_path(me))
@@ -243,8 +250,12 @@ class _Running:
         self, started: Callable[[], None]
     ) -> tuple[ClusterConfig, Founder | LostItsDisk | None]:
         """Return the members and the identity of a member without data. It is None for a new one."""
-        config, me, disk, start = self._config, self._me, OsDisk(), self._start
-        journal, is_new = config.journal_path(me), start.waits_to_be_added
+        config = self._config
+        me = self._me
+        disk = OsDisk()
+        start = self._start
+        journal = config.journal_path(me)
+        is_new = start.waits_to_be_added
         if start.contact is not None:
             config, is_member = await self._membership.survey(start.contact)
             is_new = not is_member

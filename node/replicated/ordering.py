@@ -35,9 +35,9 @@ class Ordering:
         kinds = set(map(type, items))
         if kinds in _SORTABLE:
             return sorted(items)
-        if kinds <= ATOMS | {UUID} or (
-            kinds == {tuple} and ATOMS.issuperset(map(type, chain.from_iterable(items)))
-        ):
+        parts = chain.from_iterable(items)
+        are_flat_tuples = kinds == {tuple} and ATOMS.issuperset(map(type, parts))
+        if are_flat_tuples or kinds <= ATOMS | {UUID}:
             return sorted(items, key=ascii)
         for item in items:
             kind: Any = type(item)
@@ -61,7 +61,8 @@ class Ordering:
             return 0
         if known := self._known.get((id(value), levels)):
             return known[0]
-        shape, contents = self._classes.shape_of(value), list[Any]()
+        shape = self._classes.shape_of(value)
+        contents = list[Any]()
         if shape.base in MAPPINGS:
             contents += chain.from_iterable(shape.base.items(value))
         elif shape.base in (*COLLECTIONS, bytearray):
@@ -74,8 +75,10 @@ class Ordering:
         elif shape.has_hooks:
             parts = [value.__getstate__()]
         else:
-            pairs = shape.attributes(value).items()
-            parts = [x for k, v in pairs if not shape.are_default(k, [v]) for x in (k, v)]
+            parts = []
+            for name, part in shape.attributes(value).items():
+                if not shape.are_default(name, [part]):  # a new field must not change the order
+                    parts += name, part
         digests += map(self._digest, parts, repeat(levels - 1))
         digest = hashed(f"{shape.name}{digests}".encode())
         self._known[id(value), levels] = digest, value

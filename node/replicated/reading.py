@@ -11,6 +11,10 @@ Invariants of both:
   takes all of its items before it returns, even if its result is a lazy iterator.
 - `_objects` lists the mutable objects in the order in which the writer has numbered them. An object
   is listed before its parts are read, because they may refer back to it.
+- No column of instances is empty, and every column of their parts is in the order of the instances.
+- No constructor or `__setattr__` of the application runs, since it could change what was stored.
+
+The loops are chains of `map`, which run in C, because calls wait while a snapshot is read.
 """
 
 from collections import OrderedDict, defaultdict, deque
@@ -23,7 +27,7 @@ from typing import Any, Final, NamedTuple
 import cbor2
 
 from gong.node.errors import ClassMismatch
-from gong.node.replicated.classes import COLLECTIONS, MAPPINGS, Classes, Shape, Style
+from gong.node.replicated.classes import COLLECTIONS, MAPPINGS, Classes, Conversion, Shape, Style
 from gong.node.replicated.models import CONTAINERS
 
 MIXED, SHARED = 0, 1
@@ -53,13 +57,17 @@ def with_notes(data: bytes, notes: Mapping[str, bytes]) -> bytes:
     if not notes:
         return data
     encoded = cbor2.dumps({**notes_of(data), **notes})
-    return b"".join((_NOTES, len(encoded).to_bytes(4), encoded, comparable(data)))
+    length = len(encoded).to_bytes(4)
+    return b"".join((_NOTES, length, encoded, comparable(data)))
 
 
 def notes_of(data: bytes) -> dict[str, bytes]:
     """Return the notes of an encoding."""
     end = _end_of_notes(data)
-    return cbor2.loads(data[_NOTES_START:end]) if end else {}
+    if not end:
+        return {}
+    notes: dict[str, bytes] = cbor2.loads(data[_NOTES_START:end])
+    return notes
 
 
 def comparable(data: bytes) -> bytes:
@@ -70,7 +78,8 @@ def comparable(data: bytes) -> bytes:
 def _end_of_notes(data: bytes) -> int:
     if not data.startswith(_NOTES):
         return 0
-    return _NOTES_START + int.from_bytes(data[len(_NOTES) : _NOTES_START])
+    length = int.from_bytes(data[len(_NOTES) : _NOTES_START])
+    return _NOTES_START + length
 
 
 def read(classes: Classes, data: bytes, uses: list[Use] | None = None) -> list[Any]:
@@ -102,7 +111,9 @@ class _ColumnReader:
         self._uses = uses
         self._objects: list[Any] = []
         self._deferred: deque[tuple[Shape, list[Any]]] = deque()
+        """Instances that are still empty. Their parts follow the first column, in this order."""
         self._runs_own_code = False
+        """Whether a class so far has a hook or a hash of the application."""
         self._has_gaps = False
         """Whether an object may have been handed out before it was filled."""
 
@@ -148,13 +159,7 @@ class _ColumnReader:
 
     def _instances(self, shape: Shape, number: int) -> list[Any]:
         if shape.conversion is not None:
-            _, convert_back = shape.conversion
-            converted = self._built(self._column())
-            self._uses.append(Use(shape, converted))
-            values = list(map(convert_back, converted))
-            if shape.has_identity:
-                self._objects += values
-            return values
+            return self._converted(shape, shape.conversion)
         self._runs_own_code |= shape.has_own_hooks or shape.has_own_hash
         form = self._next()
         values = self._create(shape, number)
@@ -165,6 +170,16 @@ class _ColumnReader:
             self._deferred.append((shape, values))
         else:
             self._fill(shape, values)
+        return values
+
+    def _converted(self, shape: Shape, conversion: Conversion) -> list[Any]:
+        """Read values that are stored as simpler ones, such as dates and enum members."""
+        _, convert_back = conversion
+        stored = self._built(self._column())
+        self._uses.append(Use(shape, stored))
+        values = list(map(convert_back, stored))
+        if shape.has_identity:
+            self._objects += values
         return values
 
     def _built(self, column: list[Any]) -> list[Any]:
@@ -189,7 +204,9 @@ class _ColumnReader:
 
     def _settings(self, base: type) -> Iterable[Any]:
         """Return the `default_factory` or the `maxlen` of each instance."""
-        return self._column() if base in (defaultdict, deque) else repeat(None)
+        if base in (defaultdict, deque):
+            return self._column()
+        return repeat(None)
 
     def _contents(self, base: type) -> Iterable[Iterable[Any]]:
         """Return the items of each instance. They share one iterator, so consume them in order."""
@@ -231,14 +248,19 @@ class _ColumnReader:
         self._uses.append(Use(shape, names))
         stored: dict[str, Any] = {name: self._column() for name in names}
         others = self._contents(dict)
-        columns = [stored.pop(name, None) or self._default(shape, name) for name in shape.fields]
-        if stored:
+        columns: list[Iterable[Any]] = []
+        for name in shape.fields:
+            if name in stored:
+                columns.append(stored.pop(name))
+            else:
+                columns.append(self._default(shape, name))
+        if stored:  # the next snapshot would lose these values
             raise ClassMismatch(f"this member's {shape.name} lacks the field {min(stored)}")
         # A column of defaults has no end, but `others` has one item for each instance.
         rows = zip(*columns, strict=False) if columns else repeat(())
         pairs = map(zip, repeat(shape.fields), rows)
         attributes = map(dict, pairs)
-        return map(ior, attributes, others)
+        return map(ior, attributes, others)  # `attributes |= others` for each instance
 
     def _default(self, shape: Shape, name: str) -> Iterator[Any]:
         """Repeat the writer's default of a field, or else this member's, if the field is new."""
@@ -249,7 +271,7 @@ class _ColumnReader:
         else:
             raise ClassMismatch(f"the new field {shape.name}.{name} lacks a constant default")
         if type(default) in CONTAINERS:
-            return starmap(type(default), repeat(()))
+            return starmap(type(default), repeat(()))  # each instance gets its own
         return repeat(default)
 
 
@@ -264,6 +286,7 @@ class _Plan:
     contents: Any = ()
     state: Any = None
     is_begun: bool = False
+    """A plan that is reached again through a cycle is used as it is by then."""
 
 
 class _DepthFirstReader(_ColumnReader):
@@ -300,7 +323,8 @@ class _DepthFirstReader(_ColumnReader):
         """Build each plan once. The stack is explicit, because a chain of objects may be long."""
         stack = [iter(column)]
         while stack:
-            plan = next(filter(_is_waiting, stack[-1]), None)
+            waiting = filter(_is_waiting, stack[-1])
+            plan = next(waiting, None)
             if plan is None:
                 stack.pop()
             else:
@@ -319,8 +343,12 @@ class _DepthFirstReader(_ColumnReader):
         if type(plan.state) is dict:
             yield from _build_attributes(plan)
         if base not in _IMMUTABLE:
-            yield from chain.from_iterable(plan.contents) if base in MAPPINGS else plan.contents
-            _put_contents(base, [plan.value], [plan.setting], [self._items(plan)])
+            if base in MAPPINGS:
+                yield from chain.from_iterable(plan.contents)
+            else:
+                yield from plan.contents
+            items = self._items(plan)
+            _put_contents(base, [plan.value], [plan.setting], [items])
         yield plan.state
         _set_states(plan.shape, [plan.value], [_value(plan.state)])
 

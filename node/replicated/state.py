@@ -5,6 +5,9 @@ that replays the log with a newer class would differ from one that has loaded a 
 
 A state that cannot be saved stops nothing. It raises an alarm, and the log keeps all calls since the
 last snapshot, from which a restart rebuilds the object.
+
+Invariant: the object, `version`, `outcomes` and `_initialized` depend only on the log, and not on what a
+member has read, or on when it last loaded a snapshot. The digest covers exactly these four.
 """
 
 import gc
@@ -198,7 +201,11 @@ class ObjectState:
         """Return this member's own call in a form that all can execute. Raises NotExecutableError."""
         if problem := self.shortage.obstacle():
             raise NotExecutableError(problem)
-        if self.offers.all_are_alike or (is_read and not (self.lacks_attributes and body)):
+        if self.offers.all_are_alike:
+            return body
+        # A read runs only here. But a new method may need the attributes that are still waiting.
+        may_need_attributes = self.lacks_attributes and bool(body)
+        if is_read and not may_need_attributes:
             return body
         uses: list[Use] = []
         call = self._calls.decode(body, uses)
@@ -225,9 +232,11 @@ class ObjectState:
         if not self.exists:
             return "the object has not been created yet"
         try:
-            return "" if self.admit(body, is_read=is_read) == body else _NEEDS_UPGRADE
+            admitted = self.admit(body, is_read=is_read)
         except NotExecutableError as error:
             return str(error)
+        # A client's request enters the log as it is, so it cannot be rewritten in the old style.
+        return "" if admitted == body else _NEEDS_UPGRADE
 
     # ── Calls ────────────────────────────────────────────────────────────────────────────────
 
@@ -245,15 +254,21 @@ class ObjectState:
             self.shortage.begin(f"{self._calls.name}.{call.method}", self.version)
         self.outcomes = hashed(agreed, self.outcomes)
         self.version += 1
-        if self.version == self.before_restart[0] and self.outcomes != self.before_restart[1]:
-            self._check_fields()  # this cause has a better message
-            failure = self._calls.last_failure
-            raise ReplayMismatch(
-                f"the calls in the log have other results than before the restart, so a method of"
-                f" {self._calls.name} has changed or is not deterministic"
-                + (failure and f" (the last exception was {failure})")
-            )
+        self._check_replay()
         return outcome
+
+    def _check_replay(self) -> None:
+        version, outcomes = self.before_restart
+        if self.version != version or self.outcomes == outcomes:
+            return
+        self._check_fields()  # this cause has a better message
+        problem = (
+            "the calls in the log have other results than before the restart, so a method of"
+            f" {self._calls.name} has changed or is not deterministic"
+        )
+        if failure := self._calls.last_failure:
+            problem += f" (the last exception was {failure})"
+        raise ReplayMismatch(problem)
 
     def _empty_caches(self) -> None:
         # Another thread may add a class while it encodes an argument.
@@ -272,13 +287,15 @@ class ObjectState:
             shape = self._calls.classes.shape_of(self._object)
             new = [name for name in given if name not in self._initialized]
             present = shape.attributes(self._object)
+            lacking = {name: given[name] for name in new if name not in present}
             try:
-                shape.set_attributes(self._object, {n: given[n] for n in new if n not in present})
+                shape.set_attributes(self._object, lacking)
             except AttributeError as error:
                 raise ClassMismatch(f"another member has added an attribute: {error}") from error
             self._initialized += new
         elif self._object is None:
-            self._object, self._initialized = given, self._first_attributes(given)
+            self._object = given
+            self._initialized = self._first_attributes(given)
 
     def _first_attributes(self, given: object) -> list[str]:
         """Return the stored attributes as gong 0.7.0 lists them, because the digest includes this."""
@@ -393,7 +410,9 @@ class ObjectState:
         own = cache(partial(mutable_parts, self._calls.classes, [self._object]))
         changes = {name: self._outside.parts_of_variable(name) for name in self._outside.changes()}
         for name, parts in changes.items():
-            if parts is None or (parts and not own().isdisjoint(map(id, parts))):
+            if parts is None:  # a class attribute
+                return name
+            if parts and not own().isdisjoint(map(id, parts)):
                 return name
             warning = (
                 f"{name} has changed, and a restart will lose that, because a snapshot has only the"
@@ -443,9 +462,11 @@ class ObjectState:
         pieces = iter(pieces)
         if (found := next(pieces, b"")) != FORMAT:
             raise MalformedFrame(f"expected the format {FORMAT!r}, found {found!r:.40}")
-        data, began = b"".join(pieces), time.thread_time()
+        data = b"".join(pieces)
+        began = time.thread_time()
         part = decode(self._calls.classes, data)
-        self._size, self.encoding_s = len(data), time.thread_time() - began
+        self._size = len(data)
+        self.encoding_s = time.thread_time() - began
         yield part, notes_of(data)
 
     def restore(self, parts: Iterable[Any]) -> None:

@@ -145,10 +145,11 @@ class Encoder:
 
     def old(self, values: list[Any], names: Collection[str]) -> bytes | None:
         """Return the bytes that gong 0.7.0 writes, or None if it cannot encode the values."""
+        if data := _of_atoms(values):
+            return data
+        writer = _Writer(self._classes.styled(Style.OLD))
         try:
-            return _of_atoms(values) or _Writer(self._classes.styled(Style.OLD)).encode(
-                values, names
-            )
+            return writer.encode(values, names)
         except NotEncodable:
             return None
 
@@ -170,7 +171,8 @@ class _Writer:
 
     def __init__(self, classes: Classes, constants: Collection[int] = ()) -> None:
         self._classes = classes
-        self._constants, self._sentinels = constants, classes.sentinels
+        self._constants = constants
+        self._sentinels = classes.sentinels
         self._needs_check = False
         """Whether decoding may fail, because it runs code of the application."""
         self._marks_surrogates = False
@@ -185,6 +187,7 @@ class _Writer:
     def _start(self) -> None:
         self._out: list[Any] = []
         self._numbers: dict[int, int] = {}
+        """The number of each mutable object, by its `id`. The reader counts them in the same order."""
         self.numbered: list[list[Any]] = []
         """These are kept alive, because the `id` of a temporary object could be used again."""
         self._deferred: deque[tuple[Shape, list[Any]]] = deque()
@@ -243,7 +246,8 @@ class _Writer:
         data = cbor2.dumps(self._out)
         if self._nans is None and self._classes.style is Style.EXACT and _NAN in data:
             # The members do not compare this, since one may have copies from a snapshot of 0.7.0.
-            self._nans, self.is_compared_as_it_is = {}, False
+            self._nans = {}
+            self.is_compared_as_it_is = False
             self._start()
             return self._write(values)
         return with_notes(data, self._defaults)
@@ -276,42 +280,47 @@ class _Writer:
         if ATOMS.issuperset(map(type, values)):
             self._out.append(values)
             return
+        # The types are kept in the order of their appearance, which is the same in every process.
         kinds = dict.fromkeys(map(type, values), 0)
         if self._classes.style is not Style.OLD and not self._sentinels.kinds.isdisjoint(kinds):
             is_compared = self._classes.style is Style.COMPARED
             replace = self._sentinels.copied if is_compared else self._sentinels.marked
-            values, self.is_compared_as_it_is = list(map(replace, values)), False
+            values = list(map(replace, values))
+            self.is_compared_as_it_is = False
             kinds = dict.fromkeys(map(type, values), 0)
         if len(kinds) == 1:
             self._instances(values, depth + 1)
             return
+        # All atoms form group 0, and each other type gets a group of its own.
         others = [kind for kind in kinds if kind not in ATOMS]
         kinds.update(zip(others, count(1)))
         groups = list(map(kinds.__getitem__, map(type, values)))
         self._out += MIXED, _packed(groups)
         for group in range(len(others) + 1):
-            self._column(list(compress(values, map(group.__eq__, groups))), depth)
+            are_in_group = map(group.__eq__, groups)
+            self._column(list(compress(values, are_in_group)), depth)
 
     def _instances(self, values: list[Any], depth: int) -> None:
         _check_depth(values[0], depth)
-        shape, numbers = self._classes.shape_of(values[0]), self._numbers
+        shape = self._classes.shape_of(values[0])
+        numbers = self._numbers
         self._needs_check |= shape.has_own_hooks
         self._needs_check |= shape.has_own_hash and self._keys_open > 0
         self.is_compared_as_it_is &= shape.is_compared_as_it_is
         if shape.has_identity:
             values = self._without_constants(values)
-            new = dict(zip(map(id, values), count(len(numbers))))
-            if len(new) < len(values) or not numbers.keys().isdisjoint(new.keys()):
-                self._out.append(SHARED)
-                unseen = {id(value): value for value in values if id(value) not in numbers}
-                self._column(list(unseen.values()), depth - 1)
-                self._out.append(list(map(numbers.__getitem__, map(id, values))))
+            free_numbers = count(len(numbers))
+            new = dict(zip(map(id, values), free_numbers, strict=False))
+            has_repetition = len(new) < len(values)
+            if has_repetition or not numbers.keys().isdisjoint(new.keys()):
+                self._shared(values, depth - 1)
                 return
             numbers.update(new)
             self.numbered.append(values)
         self._out += shape.name, len(values)
         if shape.conversion is not None:
-            self._column(list(map(shape.conversion[0], values)), depth)
+            convert, _ = shape.conversion
+            self._column(list(map(convert, values)), depth)
         elif shape.has_identity and depth > _DEFERRED_DEPTH:
             self._out.append(LATER)
             self._deferred.append((shape, values))
@@ -323,6 +332,14 @@ class _Writer:
                 self._check_size(shape, values, depth)
             self._parts(shape, values, depth)
             self._immutables_open = outside
+
+    def _shared(self, values: list[Any], depth: int) -> None:
+        """Write the objects that have no number yet, and then the number of each value."""
+        self._out.append(SHARED)
+        unseen = {id(value): value for value in values if id(value) not in self._numbers}
+        self._column(list(unseen.values()), depth)
+        references = map(self._numbers.__getitem__, map(id, values))
+        self._out.append(list(references))
 
     def _check_size(self, shape: Shape, values: list[Any], depth: int) -> None:
         """Refuse a column of immutable values whose copies would take too long to write."""
@@ -370,7 +387,8 @@ class _Writer:
         elif base is bytearray:
             self._column(list(map(bytes, values)), depth)
         elif base in COLLECTIONS:
-            self._out.append(_packed(list(map(base.__len__, values))))
+            lengths = list(map(base.__len__, values))
+            self._out.append(_packed(lengths))
             items = map(base.__iter__, values)
             if base in (set, frozenset):
                 in_order = self._ordering.each_sorted(list(map(list, items)))
@@ -392,7 +410,8 @@ class _Writer:
             columns = {name: list(map(itemgetter(name), rows)) for name in shape.fields}
             for name in shape.defaults:
                 if shape.are_default(name, columns[name]) and self._omit(columns[name]):
-                    default = _Writer(self._classes).write(columns.pop(name)[:1])
+                    omitted = columns.pop(name)
+                    default = _Writer(self._classes).write(omitted[:1])
                     self._defaults[f"{shape.name}.{name}"] = default
             self._out += FIELDS, list(columns)
             for column in columns.values():
@@ -426,7 +445,8 @@ class _Writer:
                 keys = first
         self._out.append(_packed(lengths))
         self._keys(keys, depth)
-        self._column(list(_flat(map(base.values, values))), depth)
+        items = _flat(map(base.values, values))
+        self._column(list(items), depth)
 
 
 def _check_depth(value: object, depth: int) -> None:
@@ -452,7 +472,8 @@ def _explain(classes: Classes, named: dict[str, Any], error: Exception) -> str:
     """Say which value caused `error`, and by which path it is reached."""
     if not isinstance(error, UnsupportedError):
         return f"{' or '.join(named)} cannot be encoded and decoded again: {error!r}"
-    queue, seen = deque(named.items()), dict[int, object]()
+    queue = deque(named.items())
+    seen = dict[int, object]()
     while queue:
         path, value = queue.popleft()
         if value is error.value:
