@@ -3,8 +3,7 @@
     send_now, send_all ── encrypted ──▶ transport_stream ──▶ receive_some, or `Readers` and open()
 
 Trio's `SSLStream` takes a turn of the scheduler for each piece, which here costs more than the
-cipher (docs/store/tls.md has the figures). In this module, "sealed" means encrypted and "opened" means
-decrypted.
+cipher. In this module, "sealed" means encrypted and "opened" means decrypted.
 
 **Waiting for acceptance.** In TLS 1.3, a client finishes its handshake before the server has
 examined the client's certificate. The client therefore waits for the ticket that the server sends

@@ -7,6 +7,10 @@ checkpoint nor anything after it.
 
 A response is bounded. A full one ends with a heartbeat, which makes the lagging replica ask for more at once. So the
 backlog arrives at the pace of the replica that executes it, and other tasks run between the responses.
+
+Truncation also forgets an older instance that is uncommitted. Either it depends on the checkpoint,
+and follows everything that was truncated, or it was not committed, because the checkpoint would
+have waited for it.
 """
 
 from dataclasses import dataclass

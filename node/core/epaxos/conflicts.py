@@ -5,8 +5,9 @@ stores one number per row, which stands for all instances up to that number, so 
 number of keys and not of commands.
 
 Entries are never withdrawn. An instance that became a no-op keeps its conflicts, because otherwise
-a replica that has not learned of the no-op could vote for an instance that contradicts it
-(docs/internals/epaxos.md, "What replicas must remember").
+a replica that has not learned of the no-op could vote for an instance that contradicts it.
+
+One number per row overstates the dependencies, which can only delay execution slightly.
 """
 
 from collections.abc import Iterable

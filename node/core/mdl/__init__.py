@@ -18,7 +18,7 @@ recovery procedure of the published design:
   certain.
 
 F7, F9 and F11 concern the buffers that gong does not have, and F12 is the incomplete proof that the
-manual's argument replaces. One further rule has no number. A query waits for the decisions that
+one in `recoverer` replaces. One further rule has no number. A query waits for the decisions that
 other shards have been told about. Otherwise it could miss an operation whose successor was
 observed.
 """

@@ -22,6 +22,29 @@ shard, which is never the case for the session's latest operation.
 
 This follows the timestamp chains of MDL's recovery procedure. The log makes the rest of that
 procedure unnecessary.
+
+docs/internals/mdl.md claims that each shard executes operations in the order in which they were
+decided, and that each is decided after its predecessor. Only a lost decision can violate the claim.
+A leader numbers its decisions, and each takes effect only directly after the previous one, so the
+surviving decisions are a prefix. The operation of a lost decision falls into one of three cases:
+
+1. It was not announced. No shard was told that it is certain, so nothing depends on it, and its
+   client resends it.
+2. Recovery found its stamp. Such operations are placed first, in stamp order. Within a shard, that
+   is the order of decision, because a new leader's stamps start above all that it has executed or
+   found.
+3. No shard knows its stamp. Its successors have not been decided, so it can be decided again.
+
+The last two cases require that an unknown stamp stays unknown. Let b#2 and b#3 be successive
+operations of a session. Shard B tells shard A that b#2 is unknown only after it has fenced A's
+earlier leaders. A deposed leader of B may still trust one of them, decide b#3, and declare it
+certain to shard C. But b#3 was then announced before B's current leader began, so it is among the
+operations that this leader recovers. That leader postpones its response about b#2 until it has
+resolved b#3, which makes C fence the deposed leader.
+
+There is no deadlock. An operation waits only for its predecessor. A request for stamps waits only
+for later operations of the same session (rule F3). So there is always an operation that needs
+nothing but a shard with a leader.
 """
 
 from typing import Final

@@ -17,6 +17,10 @@ chosen slots.
    another.
 3. A leader that is overtaken by a snapshot steps down, because a higher ballot may have chosen some
    of those slots while its followers still hold its own proposals.
+
+A fetched entry acts like a promise of its ballot. An older `Accept` must not overwrite it, and a
+leader that learns an entry of a higher ballot must step down. Otherwise that leader would declare
+the slot chosen, and its followers would execute the value that it had proposed there.
 """
 
 from typing import Final

@@ -12,6 +12,9 @@ indefinitely.
 This follows Ongaro, "Consensus: bridging theory and practice" (2014), section 9.6. Unlike in Raft,
 logs are not compared: a Paxos candidate with an outdated log recovers the missing entries from its
 quorum.
+
+A replica is unwilling while it leads or supports a campaign, and for one election timeout after it
+hears a leader, is deposed or starts.
 """
 
 from collections.abc import Sequence

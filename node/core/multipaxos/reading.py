@@ -15,8 +15,20 @@ anything before the round began, and phase 1 found everything that lower ballots
 
 This is the "read index" of Ongaro, "Consensus: bridging theory and practice" (2014), section 6.4.
 Unlike in Raft, the leader does not need to commit an entry of its own term first, because a Paxos
-leader recovers everything that lower ballots have chosen or will choose. docs/internals/multipaxos.md
-has the argument.
+leader recovers everything that lower ballots have chosen or will choose.
+
+To see why a read is never stale, suppose that a query arrives at time t at the leader of ballot b,
+and that a client observed a write, chosen in ballot c, before t.
+
+1. c > b is impossible. A quorum promised c before t, and one of its members would have had to send
+   `HeartbeatReply` for b after t.
+2. If c = b, the leader was the first to know that the write was chosen, and executed it in the same
+   step.
+3. If c < b, a quorum accepted the write before it promised b, so the campaign reported its slot.
+   The leader answers no query until it has executed all reported slots.
+
+A replica that lost its disk has forgotten its promises, so it confirms nothing until it votes
+again.
 """
 
 from collections import deque

@@ -11,6 +11,16 @@ A journal that only saves space is written in the background: see `compaction`.
 
 If the disk is full, all pending work waits for space. `has_space` becomes false well before that,
 and callers should then start nothing new that needs the disk.
+
+With Multi-Paxos, a replica goes on voting until it has used a quarter of the journal's reserve, and
+for another quarter after a leader change, because reads wait for a new leader's first slots.
+Otherwise it drops messages that would make the journal grow, which the protocol treats as message
+loss. It keeps the last quarter for promises.
+
+A vote is a message that is sent after its record is durable, including the leader's vote to itself.
+The leader therefore counts its own vote like any other, a cluster of one needs no special case, and
+a test can model a slow disk by delaying that message. The storage stage preserves order, because a
+message also depends on all earlier records.
 """
 
 import time
