@@ -210,6 +210,9 @@ class Shortage:
 
     def forget_members(self) -> None:
         """Note that the object moves to a cluster with other members."""
+        # A rescued log may end before the confirmation. What only a lost member knew is gone.
+        if set(self._record.reports.values()) == {self._polled}:
+            self._call = ""
         self._record = _Record()
 
 

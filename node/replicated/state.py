@@ -250,7 +250,9 @@ class ObjectState:
         self._empty_caches()
         (outcome, agreed), _ = self._perform(call)
         self._empty_caches()
-        if agreed in (OUT_OF_MEMORY, RESULT_OUT_OF_MEMORY):
+        # Only confirmed outcomes are kept for a restart, and `_check_replay` compares those.
+        is_replay = self.version < self.before_restart[0]
+        if agreed in (OUT_OF_MEMORY, RESULT_OUT_OF_MEMORY) and not is_replay:
             self.shortage.begin(f"{self._calls.name}.{call.method}", self.version)
         self.outcomes = hashed(agreed, self.outcomes)
         self.version += 1

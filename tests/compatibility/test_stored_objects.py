@@ -8,6 +8,7 @@ import pytest
 
 from gong.node.replicated.calls import Calls
 from gong.node.replicated.reading import comparable
+from gong.node.replicated.shortage import Point
 from gong.node.replicated.state import ObjectState
 from gong.node.replicated.values import Encoder, decode
 from tests.compatibility.project import object_members
@@ -77,3 +78,12 @@ def test_attrs_and_pydantic_keep_their_bytes_until_all_members_are_upgraded():
     data = Encoder(classes, ()).old([value], ["it"])
     assert crc32(data) == 3897610277  # as computed with 0.7.0
     assert decode(classes, data) == [value]
+
+
+def test_absences_and_confirmations_keep_their_bytes():
+    shortage = ObjectState(Calls(Notes)).shortage
+    shortage.restore(b'{"absent_since":{"3":0},"reports":{"1":[1,7]}}')
+    for body in (b"?absent 4", b"?absent 5", b"?back 5", b"?2 1 7"):
+        shortage.take(body, Point(1, 7))
+    assert shortage.take(b"?confirm 0 1 7 1 2 3", Point(1, 7))
+    assert shortage.save() == b'{"absent_since":{"3":0,"4":1},"reports":{}}'

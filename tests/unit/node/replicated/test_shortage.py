@@ -124,6 +124,14 @@ async def test_an_object_whose_encoding_does_not_fit_into_memory_raises_the_alar
     assert not log[1].state.alarm
 
 
+async def test_a_log_that_waits_for_a_lost_member_can_be_rescued():
+    log = Log(Small)
+    log.stop(3)
+    log.begin(1, "grow")
+    log[1].state.shortage.forget_members()
+    assert list(log[1].machine.copy_application())
+
+
 async def test_even_a_majority_stops_if_another_member_had_the_memory():
     log = Log(Small)
     log.start(3, Large)
