@@ -62,13 +62,18 @@ def from_factory(library, factory):
     return dataclasses.field(default_factory=factory)
 
 
-def release(library, *, is_new, has_job, factory=None):
-    """Return an application and its classes. The new release only adds to the old one."""
+def classes(library, *, is_new, factory):
     added = {"attempts": 0} if is_new else {}
     made = {"tags": from_factory(library, factory)} if factory else {}
     job = model(library, "Job", {"title": ..., "policy": None, **added, **made}, frozen=False)
     policy = model(library, "Policy", {"retries": 3, **added}, frozen=True)
     level = Enum("Level", ["LOW", "HIGH"] if is_new else ["LOW"], module=__name__)
+    return job, policy, level
+
+
+def release(library, *, is_new, has_job, factory=None):
+    """Return an application and its classes. The new release only adds to the old one."""
+    job, policy, level = classes(library, is_new=is_new, factory=factory)
     usual = policy()
 
     class Old:
