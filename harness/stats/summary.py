@@ -412,9 +412,9 @@ def _rounded(seconds: float | None) -> float | None:
 
 
 def _errors(figures: Figures) -> list[Error]:
-    answers, found = {*figures.service.answers}, list[Error]()
+    answers, found = {*figures.service.responses.answers}, list[Error]()
     for is_answer in (False, True):
-        failures = figures.service.failures.items()
+        failures = figures.service.responses.failures.items()
         failed = [each for n, each in failures if (n in answers) is is_answer]
         found += (
             Error(error=group.label, fail=group.fail, info=group.info, is_answer=is_answer)

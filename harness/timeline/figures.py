@@ -63,7 +63,7 @@ class Figures:
     @cached_property
     def counts(self) -> Counts:
         """The outcomes of all operations, including those after the load."""
-        return counts(self.service.recorded)
+        return counts(self.service.responses.recorded)
 
     @cached_property
     def load(self) -> Load:
@@ -133,14 +133,14 @@ class Figures:
         changes = 0
         for leader in self.timeline.leaders:
             is_new = leading.get(leader.shard, leader.name) != leader.name
-            changes += is_new and leader.time >= self.load.start and self.service.size > 0
+            changes += is_new and leader.time >= self.load.start and self.service.responses.size > 0
             leading[leader.shard] = leader.name
         return changes
 
     @cached_property
     def most_in_flight(self) -> int:
         """The largest number of operations that waited for the responses that they later got."""
-        timings = self.service.timings
+        timings = self.service.responses.timings
         is_answered = bytes(map(inf.__ne__, timings.returns))
         ends = sorted(compress(timings.returns, is_answered))
         ended = (bisect_right(ends, call) for call in compress(timings.calls, is_answered))
@@ -152,7 +152,7 @@ class Figures:
 
         A fault that nothing ended counts until the next one starts.
         """
-        faults, timings, found = self.timeline.faults, self.service.timings, []
+        faults, timings, found = self.timeline.faults, self.service.responses.timings, []
         for fault, following in pairwise([*faults, None]):
             assert fault is not None
             end = fault.end if fault.end < inf or following is None else following.start
@@ -176,7 +176,7 @@ class Figures:
 
         There is a series for the successes of each of `KINDS` that the load has, and one for `errors`.
         """
-        load, timings = self.load, self.service.served
+        load, timings = self.load, self.service.responses.served
         step = (load.end - load.start) / intervals
         ends = {kind: each.ok_returns for kind, each in self.service.kinds.items()}
         ends["errors"] = sorted(compress(timings.returns, timings.outcomes))  # OK has the index 0
@@ -190,10 +190,11 @@ class Figures:
     @cached_property
     def _cells(self) -> dict[_Cell, list[float]]:
         """The latencies in each cell. They are sorted once, so that any group only merges them."""
-        service = self.service
-        timings, nodes = service.timings, service.in_order(service.nodes)
+        responses = self.service.responses
+        timings = responses.timings
+        nodes = responses.in_order(responses.nodes)
         cells = defaultdict[_Cell, list[float]](list)
-        labels = zip(service.names, nodes, timings.outcomes, strict=True)
+        labels = zip(responses.names, nodes, timings.outcomes, strict=True)
         for cell, latency in zip(labels, map(sub, timings.returns, timings.calls), strict=True):
             cells[cell].append(latency)
         for latencies in cells.values():

@@ -67,7 +67,7 @@ def _never_answered(
         first = next((each for each in hung if error in str(each.error)), None)
         if first and service.serves_after(first.call_time, first.f):
             return (
-                f"hung request: {error.rpartition(': ')[0]} in more than {waited_s:.0f} s, "
+                f"hung request: {error}, and none came in another {waited_s:.0f} s, "
                 f"although no fault was injected and later requests of {first.f} succeeded. In "
                 f"all, {count_of(len(hung), 'request')} of {first.f} timed out, the first at line "
                 f"{hung[0].line}.\n    If the request is meant to wait for an event, pass "
@@ -86,7 +86,9 @@ def hung_requests(
     service: Service, faults: Sequence[Fault], until: float = inf
 ) -> dict[str, list[Operation]]:
     """Return the timeouts of each operation that neither a fault nor a slow start explains."""
-    unknown = (each for each in service.failures.values() if each.outcome is Outcome.UNKNOWN)
+    unknown = (
+        each for each in service.responses.failures.values() if each.outcome is Outcome.UNKNOWN
+    )
     timeouts = (each for each in unknown if each.call_time < until and _has_timed_out(each))
     hung: dict[str, list[Operation]] = {}
     for each in timeouts:

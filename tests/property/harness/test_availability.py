@@ -18,6 +18,7 @@ from gong.harness.stats import limits
 from gong.harness.timeline import suspects
 from gong.harness.timeline.availability import Service
 from gong.harness.timeline.lone_failures import LoneFailures
+from gong.harness.timeline.responses import Responses
 from gong.harness.timeline.timeline import Timeline
 from tests.support.harness.simulated_cluster import Cluster, Truth
 
@@ -222,16 +223,16 @@ RULES = {
         (Service, "_writes", "is_write[place] = True", "pass"),
     ],
     conflicts_are_no_successful_reads: [
-        (Service, "_accesses", "Access.NONE", "Access.READ"),
+        (Responses, "accesses", "Access.NONE", "Access.READ"),
     ],
     each_shard_must_recover_and_make_progress: [
         (limits, "_aftermaths", "history.by_shard.items()", "()"),
-        (Service, "_writes", "self._shard_places.items()", "()"),
+        (Service, "_writes", "self._parts.shard_places.items()", "()"),
     ],
     a_predicted_refusal_fails_no_run: [
         (recovery, "_is_refused", "predictions is None", "True"),
         (Predictions, "refuses", "return self", "return False and self"),
-        (Service, "_refusals", "if self._is_predicted and", "if False and"),
+        (Responses, "_refusals", "if self._is_predicted and", "if False and"),
     ],
     a_shop_with_stock_must_sell: [
         (Predictions, "_refusal", "else None\n", "else ''\n"),

@@ -1,0 +1,120 @@
+"""Say to which shard, node and key each request belongs."""
+
+from collections import defaultdict
+from collections.abc import Callable, Collection, Hashable, Mapping, Sequence
+from functools import cached_property
+from itertools import compress, count
+from typing import Any, TypeAlias
+
+from gong.harness.timeline.access import TXN
+from gong.harness.timeline.lone_failures import Sources, clients_of
+from gong.harness.timeline.responses import Responses
+from gong.harness.timeline.shards import recorded_shards, shards_of
+from gong.harness.timeline.steps import writes_by_shard
+from gong.harness.timeline.successes import column_of
+from gong.harness.timeline.suspects import Part
+from gong.harness.timeline.timeline import Timeline
+from gong.history import Outcome
+
+ShardOf: TypeAlias = Callable[[Any], object] | Mapping[Any, object]
+"""Gives the shard of a key, or None if that is unknown."""
+
+
+class Parts:
+    """The parts of the system that some requests went to, by the places of those requests."""
+
+    def __init__(self, timeline: Timeline, responses: Responses, shard_of: ShardOf | None) -> None:
+        self._timeline = timeline
+        self._responses = responses
+        self._shard_of = shard_of
+
+    def labels(self, part: Part) -> Sequence[Hashable] | None:
+        """Return the shard, the node or the key of each request."""
+        if part == "shard":
+            return self._shards
+        if part == "node":
+            return self._responses.in_order(self._responses.nodes)
+        keys = self._responses.in_order(column_of(self._timeline.history, "key"))
+        if _are_hashable({*map(type, keys)}):
+            return keys
+        return [None if key is None else repr(key) for key in keys]
+
+    @cached_property
+    def find_shard(self) -> Callable[[object], str | None]:
+        """The function that returns a key's shard, or None if that is unknown."""
+        shard_of = self._shard_of
+        if shard_of is None:
+            recorded = recorded_shards(self._timeline.history)
+            return lambda key: recorded.get(repr(key))
+        find = shard_of.get if isinstance(shard_of, Mapping) else shard_of
+        return lambda key: None if key is None or (shard := find(key)) is None else str(shard)
+
+    @cached_property
+    def shard_places(self) -> dict[str, list[int]]:
+        """The places of each shard's requests, in ascending order."""
+        places = defaultdict[str | None, list[int]](list)
+        for place, shard in enumerate(self._shards or ()):
+            for each in self._transactions.get(place) or (shard,):
+                places[each].append(place)
+        shards = sorted(filter(None, places), key=lambda name: (len(name), name))
+        return {shard: places[shard] for shard in shards}
+
+    @cached_property
+    def only_reading(self) -> dict[str | None, set[int]]:
+        """For each shard, the places of the transactions that write only to others."""
+        found = defaultdict[str | None, set[int]](set)
+        for place, shards in self._transactions.items():
+            for shard, writes in shards.items():
+                if not writes and any(shards.values()):
+                    found[shard].add(place)
+        return found
+
+    @cached_property
+    def sources(self) -> Sources:
+        """The node of each request, or else its client, by its position in the history."""
+        history, timings = self._timeline.history, self._responses.timings
+        if None not in self._responses.nodes:
+            return self._responses.nodes
+        processes = self._responses.in_order(column_of(history, "process"))
+        unknown = timings.has(Outcome.UNKNOWN)
+        clients = clients_of(processes, unknown, history.header.get("concurrency"))
+        pairs = [*zip(self._responses.in_order(self._responses.nodes), clients, strict=True)]
+        # A client that names nodes does not stand for one. Its errors without a node would otherwise
+        # form a single streak, which none of its successes ends. Each is a source of its own.
+        naming = {client for node, client in pairs if node is not None}
+        found = [
+            node if node is not None else (client, place) if client in naming else client
+            for place, (node, client) in enumerate(pairs)
+        ]
+        is_sorted = isinstance(self._timeline.timings.positions, range)
+        return found if is_sorted else dict(zip(timings.positions, found, strict=True))
+
+    @cached_property
+    def _shards(self) -> Sequence[str | None] | None:
+        history, shard_of = self._timeline.history, self._shard_of
+        if shard_of is None:
+            shards = shards_of(history)
+            return None if shards is None else self._responses.in_order(shards)
+        return [*map(self.find_shard, self._responses.in_order(column_of(history, "key")))]
+
+    @cached_property
+    def _transactions(self) -> dict[int, dict[str | None, bool]]:
+        """For each transaction, the shards for which it counts, and whether it writes there.
+
+        One that fails may have been refused for its writes, so it says nothing about other shards.
+        """
+        if TXN not in self._timeline.names or self._shards is None:
+            return {}
+        operations, found = self._responses.in_order([*self._timeline.history.operations]), {}
+        for place in compress(count(), map(TXN.__eq__, self._responses.names)):
+            shards = writes_by_shard(operations[place].value, self.find_shard)
+            if self._responses.proven.outcomes[place] and any(
+                shards.values()
+            ):  # OK has the index 0
+                shards = {shard: True for shard, writes in shards.items() if writes}
+            found[place] = shards
+        return found
+
+
+def _are_hashable(types: Collection[type]) -> bool:
+    return all(each in (str, int, bytes, type(None)) for each in types)
