@@ -12,10 +12,18 @@ gong reports missing work there, it advances the wall clocks of all nodes, and w
 If no request has ever had an effect, the test is probably still being written, and its author should
 not sit through all that. gong sends new requests, waits briefly before and after one step of the
 clocks, and leaves the run undecided, because the application may only be slow.
+
+A verdict rests on these invariants:
+
+- Deadlines are compared with the time at which the latest reads began, and a change counts from the
+  time at which gong saw it. Slow reads therefore never shorten the wait.
+- The wait ends as "quiet" only if the latest reads have returned the same as those before them.
+- Each change, new work and each step of the clocks start the time without a change anew.
+- The wait is bounded, because only new work, which is given once, and the steps move its limit.
 """
 
 from collections.abc import Awaitable, Callable, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import partial
 from math import inf
 from typing import Final
@@ -77,32 +85,38 @@ def patience_for(
     system: System, topology: Topology, *, is_virtual: bool, backoff_s: float = 0.0
 ) -> Patience:
     """Return the defaults, with what the system states instead, and with time for a backoff."""
-    default = _VIRTUAL if is_virtual else _REAL
+    patience = _VIRTUAL if is_virtual else _REAL
     settle_s = stated_settle_s(system)
-    steady_s = inf if settle_s is None else max(_STEADY_STEPS * settle_s, _STEADY_MIN_S)
-    limit_s = topology.drain_limit_s
-    return Patience(
-        holds_s=default.holds_s if settle_s is None else settle_s,
-        broken_s=(default.broken_s if settle_s is None else settle_s) + backoff_s,
-        drain_limit_s=(limit_s or max(default.drain_limit_s, 3 * (settle_s or 0))) + backoff_s,
-        advances_s=_ADVANCES_S
-        if is_virtual and settle_s is None and topology.advances_clocks
-        else (),
-        settle_s=settle_s,
-        steady_s=steady_s + backoff_s,
-        first_effect_s=(default.first_effect_s if settle_s is None else inf) + backoff_s,
+    if settle_s is not None:
+        patience = Patience(
+            holds_s=settle_s,
+            broken_s=settle_s,
+            drain_limit_s=max(patience.drain_limit_s, 3 * settle_s),
+            settle_s=settle_s,
+            steady_s=max(_STEADY_STEPS * settle_s, _STEADY_MIN_S),
+        )
+    elif is_virtual and topology.advances_clocks:
+        patience = replace(patience, advances_s=_ADVANCES_S)
+    drain_limit_s = topology.drain_limit_s or patience.drain_limit_s
+    return replace(
+        patience,
+        broken_s=patience.broken_s + backoff_s,
+        drain_limit_s=drain_limit_s + backoff_s,
+        steady_s=patience.steady_s + backoff_s,
+        first_effect_s=patience.first_effect_s + backoff_s,
     )
 
 
 def results_of(events: Sequence[Event]) -> frozenset[str]:
     """Return the results of these reads in a form that ignores timestamps and the order of rows."""
-
-    def plain(value: object) -> object:
-        return sorted(map(repr, value)) if isinstance(value, list) else value
-
-    return frozenset(
-        repr((e.f, e.key, plain(without_timestamps(e.value)))) for e in events if isinstance(e, Ok)
-    )
+    results = set()
+    for event in events:
+        if isinstance(event, Ok):
+            value = without_timestamps(event.value)
+            if isinstance(value, list):
+                value = sorted(map(repr, value))
+            results.add(repr((event.f, event.key, value)))
+    return frozenset(results)
 
 
 async def wait_quiet(
@@ -119,75 +133,145 @@ async def wait_quiet(
 
     `read` performs the final reads and returns their events, or None if they cannot be completed.
     `before` has the events of the run so far. `when_idle` is awaited once, when the invariants hold
-    and the system seems to have finished its work, or when it has done none. It returns whether it has added to `before`.
-    `initial_reads` are the final reads as they were performed before the load, if they all succeeded.
+    and the system seems to have finished its work, or when it has done none. It returns whether it
+    has added to `before`. `initial_reads` are the final reads from before the load, if all succeeded.
     """
-    wait, persistence = _Wait(patience, advance_clocks), Persistence()
-    look_at = partial(_look_at, before, workload)
-    known: frozenset[str] | None = None
+    wait = _Wait(patience, advance_clocks)
+    violations = _Violations(before, workload, initial_reads)
+    previous: frozenset[str] | None = None
     while True:
         wait.asked_at = trio.current_time()
-        if (events := await read()) is None:
+        events = await read()
+        if events is None:
             return wait.ended("cut short"), frozenset()
         if not events:
             if when_idle:
                 await when_idle()
             return None, frozenset()
-        if has_changed := known != (known := results_of(events)):
-            look = await look_at(events)
+
+        results = results_of(events)
+        has_changed = results != previous
+        previous = results
+        if has_changed:
+            look = await violations.note(events, wait.asked_at)
             wait.note_change(look)
             if any(each.is_permanent for each in look.complaints):
-                return wait.ended("cut short"), known
-            persistence.note(look.complaints, events, wait.asked_at)
-        has_backlog = wait.is_broken and not wait.has_never_worked
-        if when_idle and not has_backlog and (wait.is_steady or not has_changed):
+                return wait.ended("cut short"), results
+
+        ending = None
+        if when_idle and wait.seems_idle(has_changed=has_changed):
             if await when_idle():
-                known = None
+                previous = None  # with new requests, the same results may break an invariant
                 wait.note_new_work()
             when_idle = None
         elif has_changed:
-            if ending := await _end_despite_change(wait, persistence, look_at, initial_reads):
-                return ending, known
-        elif wait.is_quiet and not (wait.is_broken and wait.advance()):
-            return wait.ended("no effect" if wait.has_never_worked else "quiet"), known
+            ending = await _end_despite_change(wait, violations)
+        else:
+            ending = _end_without_change(wait)
+        if ending:
+            return ending, results
         await wait.pause()
 
 
-async def _end_despite_change(
-    wait: "_Wait",
-    persistence: Persistence,
-    look_at: Callable[[Sequence[Event]], Awaitable[Look]],
-    initial_reads: Sequence[Event],
-) -> Quiet | None:
+def _end_without_change(wait: "_Wait") -> Quiet | None:
+    """Return how the wait ends now that the results have stayed the same, or None if it goes on."""
+    if not wait.is_quiet:
+        return None
+    if wait.is_broken and wait.can_advance:
+        wait.advance()
+        return None
+    if wait.has_never_worked:
+        return wait.ended("no effect")
+    return wait.ended("quiet")
+
+
+async def _end_despite_change(wait: "_Wait", violations: "_Violations") -> Quiet | None:
     """Return how the wait ends although the results have just changed, or None if it goes on."""
     if wait.is_steady and not wait.is_broken:
         return wait.ended("periodic")
-    is_overdue = wait.is_past_limit or wait.has_awaited_advance
-    if not (is_overdue or wait.is_steady):
+    if wait.is_past_limit or wait.has_awaited_advance:
+        lasting = await violations.lasting(since=wait.asked_at - wait.patience.broken_s)
+    elif wait.is_steady:
+        lasting = await violations.lasting(since=wait.asked_at - wait.patience.steady_s)
+        lasting = await violations.believable_early(lasting)
+    else:
         return None
-    without_work = (await look_at(initial_reads)).complaints if initial_reads else None
-    patience_s = wait.patience.broken_s if is_overdue else wait.patience.steady_s
-    lasting = persistence.lasting(wait.asked_at - patience_s, without_work)
-    if not is_overdue and not all(each.is_specific for each in lasting):
-        reads = persistence.growing_list_alone(initial_reads)
-        within_list = (await look_at(reads)).complaints if reads else frozenset()
-        lasting = [each for each in lasting if each.is_specific or each in within_list]
-    is_over = not wait.advance() if lasting else wait.is_past_limit
-    return wait.ended("changing", lasting) if is_over else None
+    if lasting and wait.can_advance:
+        wait.advance()
+        return None
+    if lasting or wait.is_past_limit:
+        return wait.ended("changing", lasting)
+    return None
+
+
+class _Violations:
+    """What the workload's invariants have said about the reads of one wait."""
+
+    def __init__(
+        self, before: Sequence[Event], workload: Workload, initial_reads: Sequence[Event]
+    ) -> None:
+        self._before = before
+        self._invariants = workload.invariants
+        self._initial_reads = initial_reads
+        self._persistence = Persistence()
+
+    async def note(self, reads: Sequence[Event], asked_at: float) -> Look:
+        """Check the invariants as if these were the final reads, and remember their complaints."""
+        look = await self._look_at(reads)
+        self._persistence.note(look.complaints, reads, asked_at)
+        return look
+
+    async def lasting(self, *, since: float) -> Sequence[Complaint]:
+        """Return the complaints that have stayed since then, and are no sign of a backlog."""
+        without_work = None
+        if self._initial_reads:
+            without_work = (await self._look_at(self._initial_reads)).complaints
+        return self._persistence.lasting(since, without_work)
+
+    async def believable_early(self, lasting: Sequence[Complaint]) -> Sequence[Complaint]:
+        """Keep the complaints that are specific, or that a growing list causes by itself."""
+        if all(each.is_specific for each in lasting):
+            return lasting
+        within_list = frozenset[Complaint]()
+        if reads := self._persistence.growing_list_alone(self._initial_reads):
+            within_list = (await self._look_at(reads)).complaints
+        return [each for each in lasting if each.is_specific or each in within_list]
+
+    async def _look_at(self, reads: Sequence[Event]) -> Look:
+        numbered = enumerate((*self._before, *reads), start=1)
+        load_size = sum(isinstance(each, Invocation) for each in self._before)
+        trial = history_of(numbered, source=None, format="gong", warnings=(), ranked_by_time=False)
+        with reporting_assertions(None):  # the work may not be done yet
+            look = partial(first_look, trial, self._invariants, load_size=load_size)
+            return await trio.to_thread.run_sync(look, abandon_on_cancel=True)
 
 
 class _Wait:
     """The times and the deadlines of one wait."""
 
     def __init__(self, patience: Patience, advance_clocks: Callable[[float], None]) -> None:
-        self.patience, self._advance_clocks = patience, advance_clocks
-        self._began = self._changed_at = self._advanced_at = trio.current_time()
-        self._quiet_at, self._limit = inf, self._began + patience.drain_limit_s
-        self._advances_s, self._advanced_s = iter(patience.advances_s), 0.0
-        self.asked_at = self._began
+        now = trio.current_time()
+        self.patience = patience
+        self.asked_at = now
         """When the latest reads began."""
-        self.is_broken = self.has_never_worked = False
-        self._effects, self._steady_at = 0, self._began + patience.steady_s
+        self.is_broken = False
+        """Whether the latest results break an invariant."""
+        self.has_never_worked = False
+        """Whether gong waits only briefly, because nothing has had an effect. It implies `is_broken`."""
+        self._effects = 0
+
+        self._began = now
+        self._changed_at = now
+        self._quiet_at = inf
+        """It is infinite until the invariants have seen the results of the latest work."""
+        self._steady_at = now + patience.steady_s
+        self._limit = now + patience.drain_limit_s
+
+        self._advance_clocks = advance_clocks
+        self._offsets_left_s = [*patience.advances_s]
+        self._advanced_s = 0.0
+        """The current offset of the clocks. It only grows."""
+        self._advanced_at = now
 
     @property
     def is_quiet(self) -> bool:
@@ -207,46 +291,64 @@ class _Wait:
         """Whether the application has had the time to react to a step of its clocks."""
         return self._advanced_s > 0 and self.asked_at > self._advanced_at + _AFTER_ADVANCE_S
 
+    @property
+    def can_advance(self) -> bool:
+        """Whether the clocks have a step left. A system that has never worked gets only one."""
+        if self.has_never_worked and self._advanced_s:
+            return False
+        return bool(self._offsets_left_s)
+
+    def seems_idle(self, *, has_changed: bool) -> bool:
+        """Return whether the system seems to have finished its work, or has done none."""
+        has_backlog = self.is_broken and not self.has_never_worked
+        is_working = has_changed and not self.is_steady
+        return not (has_backlog or is_working)
+
     def note_change(self, look: Look) -> None:
-        self._changed_at, is_broken = trio.current_time(), bool(look.complaints)
-        if (is_broken, look.effects) != (self.is_broken, self._effects):
-            self._steady_at = self._changed_at + self.patience.steady_s
-        self.is_broken, self._effects = is_broken, look.effects
-        patience_s = self.patience.broken_s if is_broken else self.patience.holds_s
+        now = trio.current_time()
+        is_broken = bool(look.complaints)
+        concerns_load = is_broken != self.is_broken or look.effects != self._effects
+        if concerns_load:
+            self._steady_at = now + self.patience.steady_s
+        self._changed_at = now
+        self._effects = look.effects
+        self.is_broken = is_broken
         self.has_never_worked = (
             is_broken
-            and self.patience.first_effect_s < patience_s
+            and self.patience.first_effect_s < self.patience.broken_s
             and all(each.has_never_worked for each in look.complaints)
         )
         if self.has_never_worked:
-            patience_s = self.patience.first_effect_s
-        self._quiet_at = self._changed_at + patience_s
+            self._quiet_at = now + self.patience.first_effect_s
+        elif is_broken:
+            self._quiet_at = now + self.patience.broken_s
+        else:
+            self._quiet_at = now + self.patience.holds_s
 
     def note_new_work(self) -> None:
-        self._changed_at, self._quiet_at = trio.current_time(), inf
-        self._limit = self._changed_at + self.patience.drain_limit_s
-        self._steady_at = self._changed_at + self.patience.steady_s
+        now = trio.current_time()
+        self._changed_at = now
+        self._quiet_at = inf
+        self._steady_at = now + self.patience.steady_s
+        self._limit = now + self.patience.drain_limit_s
 
-    def advance(self) -> bool:
-        """Take the next step of the clocks, and return whether there was one."""
-        if self.has_never_worked and self._advanced_s:
-            return False
-        if (offset_s := next(self._advances_s, None)) is None:
-            return False
+    def advance(self) -> None:
+        """Take the next step of the clocks, and give the system time to react."""
+        offset_s = self._offsets_left_s.pop(0)
         self._advance_clocks(offset_s - self._advanced_s)
-        self._advanced_s, self._advanced_at = offset_s, self.asked_at
+        self._advanced_s = offset_s
+        self._advanced_at = self.asked_at
         self._quiet_at = self.asked_at + _AFTER_ADVANCE_S
         self._limit = self.asked_at + self.patience.drain_limit_s
-        return True
 
     async def pause(self) -> None:
         """Wait until the next reads are due."""
-        now, growth = trio.current_time(), _GROWTH["broken" if self.is_broken else "holds"]
-        pause_s = max(
-            _PAUSE_MIN_S,
-            growth * (now - max(self._changed_at, self._advanced_at)),
-            min((now - self._began) / 20, _PAUSE_BUSY_S),
-        )
+        now = trio.current_time()
+        unchanged_s = now - max(self._changed_at, self._advanced_at)
+        growth = _GROWTH["broken" if self.is_broken else "holds"]
+        # Each change costs a check of the invariants, so a long backlog is read ever more rarely.
+        busy_pause_s = min((now - self._began) / 20, _PAUSE_BUSY_S)
+        pause_s = max(_PAUSE_MIN_S, growth * unchanged_s, busy_pause_s)
         await trio.sleep_until(min(now + pause_s, self._quiet_at))
 
     def ended(self, how: WaitEnding, lasting: Sequence[Complaint] = ()) -> Quiet:
@@ -258,12 +360,3 @@ class _Wait:
             settle_s=self.patience.settle_s,
             lasting=frozenset((each.invariant, each.message) for each in lasting),
         )
-
-
-async def _look_at(before: Sequence[Event], workload: Workload, reads: Sequence[Event]) -> Look:
-    numbered = enumerate((*before, *reads), start=1)
-    load_size = sum(isinstance(each, Invocation) for each in before)
-    trial = history_of(numbered, source=None, format="gong", warnings=(), ranked_by_time=False)
-    with reporting_assertions(None):  # the work may not be done yet
-        look = partial(first_look, trial, workload.invariants, load_size=load_size)
-        return await trio.to_thread.run_sync(look, abandon_on_cancel=True)
