@@ -194,7 +194,7 @@ class ApplicationRecovery(Recovery):
         super().__init__()
         self._worked: set[tuple[str, str]] = set()
         self._failing: dict[tuple[str, str], _Streak] = {}
-        """The keys that have worked, but not in their latest request."""
+        """The keys whose latest request has failed, unless they have only ever been refused."""
 
     def note(self, answered: Answered, answer: Answer, *, route: object, has_faults: bool) -> None:
         """Count a response for its kind and for its key."""
@@ -206,23 +206,38 @@ class ApplicationRecovery(Recovery):
         if isinstance(response, Ok) or answer == "served":
             self._worked.add(name)
             self._failing.pop(name, None)
-        elif name in self._worked:
+        elif name in self._worked or answer != "refused":
             streak = self._failing.setdefault(name, _Streak(request.f))
             streak.attempts += 1
+            streak.last = answer
             streak.requests, streak.error = (request,), str(response.error)
             if self._is_probing:
                 streak.probes.append(answer)
 
+    @property
+    def has_failures(self) -> bool:
+        """Whether some kind is failing, or some key. The other keys would hide that."""
+        is_failing = (
+            each.last != "refused" and each.attempts > 1 for each in self._failing.values()
+        )
+        return super().has_failures or any(is_failing)
+
+    def _suspects(self) -> Iterator[tuple[str, _Streak]]:
+        """Yield the failing keys with their kinds. One error says nothing about a key that is used once."""
+        for name, streak in self._failing.items():
+            if name in self._worked or streak.attempts > 1:
+                yield name[0], streak
+
     def limit_s(self, sent: int) -> float:
         """Go on for a few requests if a key was left failing, and for longer if it fails again."""
-        is_open = any(each.probes or sent < self.requests_max for each in self._failing.values())
+        is_open = any(each.probes or sent < self.requests_max for _, each in self._suspects())
         return max(super().limit_s(sent), _PROBE_S if is_open else 0.0)
 
     def unserved(self) -> Iterator[Unserved]:
         """Also yield the keys that keep failing, although their operation has been served again."""
         yield from super().unserved()
         for kind in dict.fromkeys(k for (k, _), each in self._streaks.items() if each.is_recovered):
-            own = [each for (k, _), each in self._failing.items() if k == kind]
+            own = [each for k, each in self._suspects() if k == kind]
             stopped = [each for each in own if each.probes and each.attempts >= self.errors_min]
             # The load has sent too few requests to the other keys to show whether they work again.
             reported = {id(each) for each in stopped}

@@ -98,6 +98,35 @@ async def test_a_working_key_does_not_hide_a_dead_one(autojump_clock, answer, de
     assert [each.keys for each in recovery.unserved()] == keys
 
 
+@pytest.mark.parametrize(
+    ("answers", "found"),
+    [
+        (["served", "error", "error"], ["suspect"]),
+        (["error", "error"], ["suspect"]),
+        (["refused", "refused"], []),
+    ],
+)
+async def test_a_dead_key_needs_no_fault_and_no_earlier_success(autojump_clock, answers, found):
+    recovery = ApplicationRecovery()
+
+    def respond(request, answer):
+        answered = Answered(request, (Ok if answer == "served" else Info)(process=0, f="order"))
+        recovery.note(answered, answer, route=0, has_faults=False)
+        return answered.response
+
+    async def worker(request):
+        await trio.sleep(0.01)
+        return respond(request, answers[-1] if request.key == 1 else "served")
+
+    for answer in answers:
+        respond(gong.Request("order", 1), answer)
+    respond(gong.Request("order", 0), "served")
+    assert recovery.has_failures == bool(found)
+    recovery.rest = load_of(lambda context: gong.Request("order", context.random.randrange(2)))
+    await play(recovery.probes(trio.current_time(), 60), [worker], random=Random(0))
+    assert [each.state for each in recovery.unserved()] == found
+
+
 async def test_a_failed_key_that_the_load_no_longer_uses_is_listed_as_untested(autojump_clock):
     recovery = ApplicationRecovery()
 
