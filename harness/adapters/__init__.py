@@ -7,7 +7,14 @@ adapters may import too.
 from typing import TYPE_CHECKING
 
 from gong.harness.cluster.in_image import ContainerImage
-from gong.harness.cluster.interface import DEFECTS, Node, NotExecuted, System, search_path
+from gong.harness.cluster.interface import (
+    DEFECTS,
+    Node,
+    NotExecuted,
+    RateLimited,
+    System,
+    search_path,
+)
 from gong.harness.cluster.session import DualMethod
 from gong.harness.errors import StartError
 from gong.history.recording.stamps import set_stamp
@@ -22,6 +29,7 @@ __all__ = [
     "DualMethod",
     "Node",
     "NotExecuted",
+    "RateLimited",
     "StartError",
     "System",
     "search_path",

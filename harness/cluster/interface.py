@@ -49,6 +49,10 @@ class NotExecuted(Exception):
     """The operation did not take effect and never will. An adapter need not list this error."""
 
 
+class RateLimited(NotExecuted):
+    """A rate limit or a quota has refused the operation, which is no failure to recover."""
+
+
 def search_path(variables: Mapping[str, str] | None = None) -> str:
     """Return PATH, followed by the directories of servers, which ordinary users do not search."""
     return os.pathsep.join(

@@ -93,6 +93,8 @@ class Supervisor(ABC):
         self.forced_stops: dict[str, str] = {}
         """A warning for each node that `terminate` had to kill."""
         self.reported = LastWords()
+        self.launches: list[tuple[str, int]] = []
+        """The name of the node and the time on the history's clock for each call of `launch`."""
 
     def is_up(self, node: int) -> bool:
         """Return whether the node's server is running. It may still be starting, or be paused."""
@@ -145,6 +147,7 @@ class Supervisor(ABC):
         """Start a node that is down, without waiting until it is ready; raises StartError."""
         member = self._members[node]
         assert not member.is_up, f"{member.name} is already running"
+        self.launches.append((member.name, time.monotonic_ns()))
         if not member.has_finished:
             await member.server.launch(is_first=not member.was_launched)
         member.is_up = member.was_launched = True

@@ -19,7 +19,7 @@ from gong.harness.adapters.maelstrom.settings import Settings
 from gong.harness.formatting.text import value_text, visible
 from gong.harness.report.assembly import write_page
 from gong.harness.report.diagram import Dot, event_columns, render_diagram
-from gong.harness.run.display import headline
+from gong.harness.run.display import verdict_and_reason
 from gong.harness.run.result import RunResult
 from gong.harness.run.stored.directory import RunDirectory
 from gong.harness.timeline.bands import Band, read_faults
@@ -67,7 +67,7 @@ def write_message_diagram(
         "moment": None,
     }
     sent = messages["all"]["sent"]
-    word, _, sentence = headline(result).partition(": ")
+    word, sentence = verdict_and_reason(result)
     shown = (
         f"The diagram shows {len(entries):,} of {sent:,} messages, from {clock(begin)} to "
         f"{clock(end)}. {JOURNAL} has more."

@@ -119,8 +119,8 @@ def progress_line(progress: Progress, now: float) -> str:
     kinds = "".join(f"  {name} {count}" for name, count in faults.items())
     total = f"  {count_of(sum(faults.values()), 'fault')}" if faults else ""
     leader = f"  leader: {progress.leader}" if progress.leader else ""
-    without_ballot = leader.partition(",")[0]
-    endings = kinds + leader, total + without_ballot, total
+    ballot = f", ballot {progress.ballot}" if progress.ballot else ""
+    endings = kinds + leader + ballot, total + leader, total
     return first_that_fits([counts + ending for ending in endings])
 
 
@@ -519,21 +519,31 @@ def _errors(groups: Sequence[ErrorGroup], tracebacks: str | None, limit: int) ->
 
 def headline(result: RunResult) -> str:
     """Return the verdict of a run, followed by the reason if it did not pass."""
+    verdict, reason = verdict_and_reason(result)
+    return f"{verdict}: {reason}" if reason else verdict
+
+
+def verdict_and_reason(result: RunResult) -> tuple[str, str]:
+    """Return the two parts of the headline. The second may be empty."""
     consistency = result.violated or result.consistency
     guarantee = "multi-dispatch linearizable" if consistency == "mdl" else consistency
     if result.outcome == "passed" and result.verdict in VIOLATED:
-        return f"NOT {guarantee.upper()}, but only by failures that the test accepts"
+        return f"NOT {guarantee.upper()}, but only by failures that the test accepts", ""
     if result.outcome == "passed":
-        return guarantee.upper() + (", apart from known failures" if result.known_failures else "")
+        exception = ", apart from known failures" if result.known_failures else ""
+        return guarantee.upper() + exception, ""
     if result.outcome == "undecided":
-        return f"UNDECIDED: {result.reason}"
+        return "UNDECIDED", str(result.reason)
     if result.reason is None:
-        return f"NOT {guarantee.upper()}"
+        return f"NOT {guarantee.upper()}", ""
     if result.verdict == "undecided":
-        return f"FAILED: {result.reason}\n  the check of the history itself is undecided"
+        return "FAILED", f"{result.reason}\n  the check of the history itself is undecided"
     if result.verdict in ("not-linearizable", "invalid") and result.known_failures:
-        return f"FAILED: {result.reason}\n  the history also has a violation that the test accepts"
+        return (
+            "FAILED",
+            f"{result.reason}\n  the history also has a violation that the test accepts",
+        )
     kept = (
         f'keeps the guarantee "{guarantee}"' if guarantee.endswith(" once") else f"is {guarantee}"
     )
-    return f"FAILED: {result.reason}\n  the history itself {kept}"
+    return "FAILED", f"{result.reason}\n  the history itself {kept}"

@@ -65,6 +65,13 @@ class Unserved:
     """The keys of the request, if the operation has been served on others."""
     requests: tuple[Request, ...] = ()
     """The latest of the unserved requests, about which a model can be asked."""
+    doubt: str = ""
+    """Why the nodes may have been right to refuse them."""
+
+    def includes(self, request: Request) -> bool:
+        """Return whether a request has this operation, and one of the keys if there are any."""
+        has_key = not self.keys or any(key in self.keys for key in request.keys)
+        return request.f == self.f and has_key
 
 
 @dataclass(slots=True)
@@ -122,8 +129,8 @@ class FinalReads:
     has_failures: bool = False
     has_secondaries: bool = False
     """Whether a node may refuse a read that another one serves."""
-    may_be_limited: bool = False
-    """Whether a node that did not serve enough of them behaved like one that limits its rate."""
+    doubt: str = ""
+    """Why the nodes may have been right to refuse them. See `gong.harness.run.phases.rate_limits`."""
     waited_s: float = 0.0
     """For how long gong has repeated them, because data was missing."""
 
@@ -145,6 +152,7 @@ class Progress:
     """The operations that an adapter's clients have performed with success."""
     leader: str = "none"
     """A description of the leader, or the empty string if the system does not report one."""
+    ballot: str = ""
     fault_stats: FaultStats = field(default_factory=FaultStats)
     streaming: Streaming = field(default_factory=Streaming)
 
@@ -211,6 +219,8 @@ class Observed:
     with_unwatched_processes: list[str] = field(default_factory=list)
     """The nodes that have several processes, in a run in real time."""
     last_words: LastWords = field(default_factory=LastWords)
+    launches: Sequence[tuple[str, int]] = ()
+    """When gong began to start each node. The history shows only when a restart was complete."""
     has_broken_invariant: bool = False
     """Whether the violation is that of an invariant, which the model alone would not find again."""
     invariants_undecided: str | None = None

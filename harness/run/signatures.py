@@ -13,10 +13,11 @@ from gong.harness.diagnosis.sequence import RequestStory, Row
 from gong.harness.faults.plan import LOSING
 from gong.harness.run.result import Signature
 from gong.harness.timeline.faults import Fault
-from gong.harness.workloads.effects import LOST, Effects
+from gong.harness.workloads.effects import DUPLICATE, LOST, OF_REFUSED, SURPLUS, Effects
 from gong.harness.workloads.workload import Invariant
 from gong.history import History
 
+_OF_EFFECTS: Final = (DUPLICATE, LOST, OF_REFUSED, SURPLUS)
 _STOPPED: Final = "the work has stopped"
 
 
@@ -33,7 +34,7 @@ def signature_of(
         # The first request that was lost need not be the one at which the worker stopped.
         return Signature(shape=_STOPPED)
     # The operations that a user's invariant cites may be far from the damage.
-    if story is None or not counting or str(anomaly).startswith("broken invariant"):
+    if story is None or not counting or anomaly not in _OF_EFFECTS:
         return Signature()
     calls = [row for row in story.rows if row.style == "call"]
     # A fault that has held one of the request's own calls outweighs those that came near it.

@@ -174,6 +174,7 @@ class _Own(Loading):
         super().__init__(context)
         self._local = cluster
         context.observed.last_words = cluster.reported
+        context.observed.launches = cluster.launches
         self._options = options = context.options
         custom = context.test.own_workload
         self._workload = (
@@ -388,10 +389,11 @@ class _Own(Loading):
 
     def _on_leader(self, replica: ReplicaId, ballot: Ballot) -> None:
         context = self._context
-        context.progress.leader = f"replica {replica}, ballot {ballot}"
+        context.progress.leader = f"replica {replica}"
+        context.progress.ballot = str(ballot)
         details: dict[str, object] = {"replica": replica, "ballot": str(ballot)}
         if self._options.shards > 1:
             shard = self._local.config.replica(replica).shard
-            context.progress.leader = f"{context.progress.leader} (shard {shard})"
+            context.progress.ballot = f"{ballot} (shard {shard})"
             details["shard"] = shard
         context.recorder.annotate("nemesis", "leader", details)

@@ -45,6 +45,8 @@ class Fault:
     value: Mapping[str, Any]
     steps: tuple[float, ...] = ()
     """When it struck again after its start, as a fault does that kills one node after another."""
+    first_end: float = inf
+    """When the first of its bands ended."""
     is_crash: bool = False
     is_pause: bool = False
     """Whether the fault began with a kill, or with a pause."""
@@ -152,6 +154,7 @@ def _fault_of(bands: Sequence[Band], size: int) -> Fault:
         certain_until=first.certain_until,
         value=first.value,
         steps=tuple(band.start for band in bands[1:]),
+        first_end=inf if first.end is None else first.end,
         is_crash=first.effect == "crash" or is_crash(first.kind, first.value),
         is_pause=first.effect == "pause" or is_pause(first.kind, first.value),
         event=visible(max(str(band.value.get("event", "")) for band in bands)),

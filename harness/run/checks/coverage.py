@@ -20,8 +20,9 @@ from gong.harness.run.checks.findings import UNLESS_FAILED, EndedRun, Finding, L
 from gong.harness.run.result import FindingKind
 from gong.harness.run.topology import REPLICAS, Topology
 from gong.harness.run.user_tests.references import PYTEST
-from gong.harness.timeline.bands import NUMBERED_SHARD
+from gong.harness.timeline.bands import NUMBERED_SHARD, node_number
 from gong.harness.timeline.coverage import Coverage, by_kind
+from gong.harness.timeline.faults import Fault
 from gong.harness.timeline.shards import in_order, shards_of
 from gong.harness.timeline.timeline import Timeline
 from gong.harness.workloads.transactions import too_little_contention
@@ -60,7 +61,12 @@ def check_coverage(run: EndedRun) -> Iterator[Finding]:
         or why_faults_proved_nothing(options, stats)
     )
     has_served_by = "served_by" in dir(run.observed.client)
-    gaps = run_warnings(run.timeline, has_served_by=has_served_by, topology=run.topology)
+    gaps = run_warnings(
+        run.timeline,
+        has_served_by=has_served_by,
+        topology=run.topology,
+        launches=run.observed.launches,
+    )
     yield from drill_warnings(options, stats)
     yield from (*gaps, *effect_warnings(options, stats, run.more_time))
     yield from _about_shards(run)
@@ -317,11 +323,12 @@ def run_warnings(
     *,
     has_served_by: bool = False,
     topology: Topology = REPLICAS,
+    launches: Sequence[tuple[str, int]] = (),
 ) -> list[Finding]:
     """Return a warning for each kind of fault that left something untested in a run."""
     history = timeline.history
     size = history.header.get("nodes", history.header.get("replicas"))
-    unread, unstopped = timeline.unread_clocks, _unstopped(timeline)
+    unread, unstopped = timeline.unread_clocks, _unstopped(timeline, launches)
     of_failovers = {fault.name for fault in timeline.faults if fault.declared.tests_failover}
     warnings = []
     for kind, faults in by_kind(timeline.coverage).items():
@@ -352,8 +359,8 @@ def run_warnings(
     return warnings
 
 
-def _unstopped(timeline: Timeline) -> set[str]:
-    """Return the kinds of kill and pause whose targets served requests in every quarter of them.
+def _unstopped(timeline: Timeline, launches: Sequence[tuple[str, int]]) -> set[str]:
+    """Return the kinds of kill and pause whose targets served in every quarter of their downtime.
 
     A hook may do nothing, and a signal to a wrapper such as `docker run` misses the server.
     """
@@ -377,7 +384,23 @@ def _unstopped(timeline: Timeline) -> set[str]:
             for at in (start + number * quarter for number in range(4))
         )
 
-    return {f.name for f in faults if f.nodes and kept_serving(f.nodes[0], f.start, f.end)}
+    return {
+        f.name
+        for f in faults
+        if f.nodes and kept_serving(f.nodes[0], f.start, _down_until(f, launches))
+    }
+
+
+def _down_until(fault: Fault, launches: Sequence[tuple[str, int]]) -> float:
+    """Return from when on the first target of a kill or a pause may serve again.
+
+    The fault may end much later: it may have further steps, and a restart ends only when all its
+    nodes are healthy. A PostgreSQL primary serves five seconds before its standbys reconnect.
+    """
+    target = node_number(fault.nodes[0])
+    own = (time for node, time in launches if node_number(node) == target)
+    relaunched = next((time for time in own if time > fault.start), inf)
+    return min(relaunched, fault.first_end)
 
 
 def _missing_failover(faults: Sequence[Coverage], size: object) -> list[_Gap]:

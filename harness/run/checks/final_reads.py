@@ -18,7 +18,7 @@ from gong.checker.values import show
 from gong.harness.formatting.plurals import count_of, times
 from gong.harness.planning.options import RunOptions
 from gong.harness.run.checks.findings import UNLESS_FAILED, EndedRun, Finding, Level
-from gong.harness.run.checks.refusals import predictions_of
+from gong.harness.run.checks.refusals import IF_LIMITED, predictions_of
 from gong.harness.run.observations import FinalReads
 from gong.harness.run.result import FindingKind
 from gong.harness.timeline.access import Access, Accesses
@@ -27,6 +27,8 @@ from gong.harness.workloads.custom import model_of
 from gong.harness.workloads.order import FAILURES_MAX
 from gong.history import History, Operation, Outcome
 
+UNREADABLE: Final = "unreadable"
+"""The subject of a loss whose reads keep failing."""
 _REMOVALS: Final = ("delete", "delete-range", "remove")
 
 
@@ -66,9 +68,11 @@ def check_final_reads(run: EndedRun) -> Iterator[Finding]:
         kind = FindingKind.LOST_DATA
         if extent is not Extent.UNKNOWN and run.options.expect_losses:
             yield Finding(Level.NOTE, f"As the test expects, {text}.", kind=kind, subject=subject)
-        elif extent is Extent.EVERY_NODE and subject == "unreadable" and _is_erratic(run, reads):
-            doubt = "Readable data got that error too, so it may come from a rate limit"
-            yield Finding(Level.INCONCLUSIVE, f"{text}. {doubt}", kind=kind, subject=subject)
+        elif (
+            extent is Extent.EVERY_NODE and subject == UNREADABLE and (doubt := _doubt(run, reads))
+        ):
+            doubtful = f"{text}. {doubt}. {IF_LIMITED}"
+            yield Finding(Level.INCONCLUSIVE, doubtful, kind=kind, subject=subject)
         elif extent is Extent.EVERY_NODE:
             advice = (
                 f"{waited}If the system needs longer to catch up, raise its `settle_s`. If it is "
@@ -79,6 +83,13 @@ def check_final_reads(run: EndedRun) -> Iterator[Finding]:
             )
         else:
             yield Finding(Level.WARNING, text, kind=kind, subject=subject)
+
+
+def _doubt(run: EndedRun, reads: FinalReads) -> str:
+    """Say why the nodes may have been right to refuse some reads, or return ""."""
+    if _is_erratic(run, reads):
+        return "Readable data got that error too"
+    return reads.doubt
 
 
 def _is_erratic(run: EndedRun, reads: FinalReads) -> bool:
@@ -215,7 +226,7 @@ def _unreadable(
     if not found:
         return None
     extent = min(found, key=lambda each: each.value)
-    return Loss(extent, "unreadable", _describe_unreadable(found[extent], extent))
+    return Loss(extent, UNREADABLE, _describe_unreadable(found[extent], extent))
 
 
 def _has_data(operations: Sequence[Operation], key: object) -> bool:

@@ -12,7 +12,7 @@ from gong.checker.values import show
 from gong.harness.formatting.plurals import count_of
 from gong.harness.formatting.text import name_text
 from gong.harness.run.checks.findings import UNLESS_FAILED, EndedRun, Finding, Level
-from gong.harness.run.checks.refusals import Predictions, predictions_of
+from gong.harness.run.checks.refusals import IF_LIMITED, Predictions, predictions_of
 from gong.harness.run.observations import Probed, Unserved
 from gong.harness.run.result import FindingKind
 from gong.harness.timeline.availability import Service
@@ -71,6 +71,8 @@ def _finding(each: Unserved, run: EndedRun) -> Finding:
     still = f"{place} still failed {each.waited_s:.0f} s after healing; {errors}"
     if each.state == "broken":
         text = f"no recovery: {still}\n    {run.topology.slow_recovery}"
+    elif each.doubt:
+        text = f"{still}. {each.doubt}. {IF_LIMITED}"
     elif each.keys and (shard := run.figures.service.unwritten_shard(each.keys)):
         text = f"no write of shard {name_text(shard)} has ever succeeded; {still}"
         each = replace(each, state="unclear")

@@ -6,6 +6,7 @@ from collections.abc import Hashable, Iterable, Iterator, Sequence
 from functools import cached_property
 from itertools import accumulate, chain
 from math import inf
+from typing import Final
 
 from msgspec import structs
 
@@ -19,6 +20,12 @@ from gong.harness.timeline.access import Accesses
 from gong.harness.workloads import Request, Workload
 from gong.harness.workloads.custom import model_of
 from gong.history import History, Operation, Outcome
+
+IF_LIMITED: Final = (
+    "If the system has a rate limit, lift it for the test. If it only needs more time, raise its "
+    "`start_timeout_s`"
+)
+"""The advice for a run that is undecided because a refusal may be right."""
 
 
 def has_own_operations(workload: Workload | None) -> bool:

@@ -5,7 +5,7 @@ from typing import Final
 
 from gong.harness.run.checks.final_reads import predicted_reads
 from gong.harness.run.checks.findings import IF_FAILED, EndedRun, Finding, Level, findings
-from gong.harness.run.checks.refusals import has_own_operations, predictions_of
+from gong.harness.run.checks.refusals import IF_LIMITED, has_own_operations, predictions_of
 from gong.harness.run.result import FindingKind
 from gong.harness.timeline.availability import Overlong, Service
 from gong.history.analysis import NS_PER_S
@@ -62,8 +62,8 @@ def _stuck(run: EndedRun) -> Finding:
             "the system has recovered; choose final reads that succeed"
         )
         return Finding(Level.INCONCLUSIVE, text, kind=FindingKind.CUT_SHORT)
-    if (reads := run.observed.final_reads) and reads.may_be_limited:
-        text = f"{run.observed.stuck}. If that is a rate limit, raise it for the test"
+    if (reads := run.observed.final_reads) and reads.doubt:
+        text = f"{run.observed.stuck}. {reads.doubt}. {IF_LIMITED}"
         return Finding(Level.INCONCLUSIVE, text, kind=FindingKind.CUT_SHORT, comes_first=True)
     return Finding(Level.FAILURE, f"stuck: {run.observed.stuck}", kind=FindingKind.STUCK)
 

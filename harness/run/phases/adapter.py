@@ -5,7 +5,6 @@ from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
 from contextlib import asynccontextmanager
 from dataclasses import replace
 from functools import partial
-from http import HTTPStatus
 from typing import Final
 
 import trio
@@ -19,22 +18,24 @@ from gong.harness.cluster.polling import polling
 from gong.harness.cluster.terms import terms_of
 from gong.harness.planning.options import RunOptions
 from gong.harness.run.checks.final_reads import (
+    UNREADABLE,
     Extent,
+    Loss,
     losses_in,
     may_have_losses,
     serves_refused_reads,
 )
-from gong.harness.run.observations import DRAINING, Quiet
+from gong.harness.run.observations import DRAINING, FinalReads, Quiet
 from gong.harness.run.phases import half_open
 from gong.harness.run.phases.leaders import record_shards, recording_leaders
 from gong.harness.run.phases.loading import Loading
 from gong.harness.run.phases.maintenance import maintaining
 from gong.harness.run.phases.quiet import patience_for, results_of, wait_quiet
+from gong.harness.run.phases.rate_limits import RateLimits
 from gong.harness.run.phases.replica_recovery import rotating
 from gong.harness.run.phases.value_probe import longest_value
 from gong.harness.run.system_under_test import NodePlace, RunContext
 from gong.harness.run.topology import Topology
-from gong.harness.stack.handles import HttpError
 from gong.harness.streams import stream
 from gong.harness.user_code import with_place
 from gong.harness.workloads import (
@@ -108,7 +109,9 @@ class AdapterRun(Loading):
         """How the final reads failed before the load, if that counts."""
         self._served = set() if served is None else served
         """The nodes whose clients had a request served before the first fault."""
+        self._rate_limits = RateLimits(lambda: bool(context.observed.fault_stats.faults))
         context.observed.last_words = cluster.reported
+        context.observed.launches = cluster.launches
         context.observed.log_patterns = self._system.log_patterns
 
     async def start(self) -> None:
@@ -354,12 +357,7 @@ class AdapterRun(Loading):
             return None
         recorded = len(self._context.recorder.events) if results else 0
         with reading:
-            problem = await self._read_until_complete(clients, read_all, limit_s)
-            if problem and await self._has_only_lost_keys(
-                clients, partial(read_all, counts_retries=False), limit_s
-            ):
-                problem = None  # the check of the final reads names the keys
-            problem = problem and await self._read_slowly(problem, clients, read_all, limit_s)
+            problem = await self._read_healed_nodes(clients, read_all, limit_s)
             has_changed = results and results_of(self._context.recorder.events[recorded:]) - results
             if has_changed and observed.quiet and observed.quiet.ending == "quiet":
                 observed.quiet = replace(observed.quiet, ending="changing")
@@ -387,6 +385,40 @@ class AdapterRun(Loading):
         for client in [*clients, clients[0]] if len(clients) > 1 else clients:
             with trio.move_on_after(limit_s):
                 await read_all(client)
+
+    async def _read_healed_nodes(
+        self,
+        clients: Sequence[Client],
+        read_all: Callable[..., Awaitable[Played]],
+        limit_s: float,
+    ) -> str | None:
+        """Perform the final reads and return their problem. Note if a rate limit may explain it."""
+        self._rate_limits.begin_phase()
+        problem = await self._read_until_complete(clients, read_all, limit_s)
+        read_each_key = partial(read_all, counts_retries=False)
+        if problem and await self._has_only_lost_keys(clients, read_each_key, limit_s):
+            problem = None  # the check of the final reads names the keys
+        if problem:
+            problem = await self._read_slowly(problem, clients, read_all, limit_s)
+        final = self._context.observed.final_reads
+        if final is None or final.doubt or any(client.defects for client in clients):
+            return problem
+        if problem:
+            final.doubt = await self._rate_limits.doubt_if_stuck()
+        elif not self._context.options.expect_losses and await self._has_unreadable_data(final):
+            final.doubt = await self._rate_limits.doubt()
+        return problem
+
+    async def _losses(self, final: FinalReads) -> list[Loss]:
+        """Return the data that no node has returned."""
+        history = await trio.to_thread.run_sync(self._context.history)
+        losses = losses_in(history, final, model_of(self.workload), self._context.options)
+        return [each for each in losses if each.extent is Extent.EVERY_NODE]
+
+    async def _has_unreadable_data(self, final: FinalReads) -> bool:
+        if not final.has_failures:
+            return False
+        return any(each.subject == UNREADABLE for each in await self._losses(final))
 
     async def _read_until_complete(
         self,
@@ -432,7 +464,6 @@ class AdapterRun(Loading):
         """Perform the final reads again, with long pauses, if the problem may be a rate limit."""
         if (final := self._context.observed.final_reads) is None:
             return problem
-        final.may_be_limited = any(map(_was_told_to_slow_down, clients))
         if not await self._serves_refused_reads(final.began):
             return problem
         for client in clients:
@@ -442,7 +473,7 @@ class AdapterRun(Loading):
         began = time.monotonic_ns()
         remaining = await self._read_until_complete(clients, read_all, limit_s)
         if remaining and await self._serves_refused_reads(began):
-            final.may_be_limited = True
+            final.doubt = "The node served some reads after refusing them"
         return remaining
 
     async def _has_only_lost_keys(
@@ -455,25 +486,18 @@ class AdapterRun(Loading):
 
         If there are few keys, the retries of one such read outnumber the reads that succeed.
         """
-        context, model = self._context, model_of(self.workload)
-        final = context.observed.final_reads
+        final = self._context.observed.final_reads
         if not (final and final.has_successes) or any(client.defects for client in clients):
             return False
         final.has_secondaries = self._has_secondaries()
-
-        async def is_data_gone() -> bool:
-            history = await trio.to_thread.run_sync(context.history)
-            losses = losses_in(history, final, model, context.options)
-            return any(each.extent is Extent.EVERY_NODE for each in losses)
-
-        if not await is_data_gone():
+        if not await self._losses(final):
             return False
         for client in (*clients, *self._regulars):  # the time limit may have cancelled a request
             client.retire_process()
         problem = await read_each_node(
             clients, read_all, limit_s=limit_s, has_secondaries=final.has_secondaries
         )
-        return not problem and await is_data_gone()
+        return not problem and bool(await self._losses(final))
 
     async def probe_recovery(self) -> None:
         """Send the load's requests with new clients, whose operations the history does not show."""
@@ -491,10 +515,15 @@ class AdapterRun(Loading):
         members = (
             each for group in groups[:1] for each in group if each.node.number in self.cluster.nodes
         )
-        by_node = {client.node.name: client.perform for client in members}
+        by_node = {client.node.name: self._rate_limits.following(client) for client in members}
+        self._rate_limits.begin_phase()
         async with closing_all([client for group in groups for client in group]):
             workers = [*map(self._probing_worker, groups)]
             await self._probe(workers, self._patience_s(), by_node=by_node)
+        unserved = self._context.observed.unserved
+        for place, each in enumerate(unserved):
+            if each.state == "broken" and (doubt := await self._rate_limits.doubt(each.includes)):
+                unserved[place] = replace(each, state="unclear", doubt=doubt)
 
     def _places_for(self, client: int) -> Sequence[Node]:
         """Return the nodes that a client tries in turn. The new primary may have had no client."""
@@ -503,7 +532,7 @@ class AdapterRun(Loading):
         return (*places[first:], *places[:first])
 
     def _probing_worker(self, clients: Sequence[Client]) -> Worker:
-        return rotating([client.perform for client in clients])
+        return rotating([*map(self._rate_limits.following, clients)])
 
     def _patience_s(self) -> float:
         """Return for how long after the final reads an operation may still fail."""
@@ -633,16 +662,13 @@ class AdapterRun(Loading):
         return client
 
     def _worker(self, client: Client) -> Worker:
+        send = self._rate_limits.following(client)
+
         async def perform(request: Request) -> Response:
-            response = await client.perform(request)
+            response = await send(request)
             self._note_response(client, request, response)
             if isinstance(response, Ok) and not self._context.observed.fault_stats.faults:
                 self._served.add(client.node.number)
             return response
 
         return perform
-
-
-def _was_told_to_slow_down(client: Client) -> bool:
-    response = client.last_error.response if isinstance(client.last_error, HttpError) else None
-    return response is not None and response.status == HTTPStatus.TOO_MANY_REQUESTS

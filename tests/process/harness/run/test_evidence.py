@@ -99,7 +99,7 @@ def test_a_workload_without_final_reads_warns_about_a_key_that_fails(run, tmp_pa
     [
         ((0, 1), [], "failed", "lost data"),
         ((0, 1), ["--expect-losses"], "passed", "lost data"),
-        ((0,), ["--expect-losses"], "failed", "stuck"),
+        ((0,), ["--expect-losses"], "undecided", "cut short"),  # without a fault, it may be a quota
     ],
 )
 def test_the_retries_of_one_key_do_not_make_a_node_stuck(

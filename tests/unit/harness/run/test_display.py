@@ -50,7 +50,8 @@ def test_the_progress_line_has_the_time_and_the_counts() -> None:
         ok=4321,
         failed=3,
         unknown=5,
-        leader="replica 2, ballot 4.2",
+        leader="replica 2",
+        ballot="4.2",
         fault_stats=FaultStats(faults={"kill-leader": 2}),
     )
     line = progress_line(progress, 112.3)

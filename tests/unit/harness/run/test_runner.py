@@ -57,6 +57,7 @@ class MemoryCluster:
         self.shards = (tuple(member.client_address for member in config.replicas),)
         self.unexpected_ends: list[str] = []
         self.reported = LastWords()
+        self.launches = ()
         self._nursery = nursery
         self._weather = weather
         self._lives: dict[ReplicaId, trio.CancelScope] = {}

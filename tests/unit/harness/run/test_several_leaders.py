@@ -1,26 +1,18 @@
 """Whole runs against sharded clusters in memory, compared with what has really happened there."""
 
-import time
 from dataclasses import replace
 from pathlib import Path
 
 import pytest
-import trio
-from trio.testing import MockClock
 
-from gong.harness.planning.options import RunOptions
 from gong.harness.report.run import write_run_report
 from gong.harness.run.display import summary
-from gong.harness.run.observations import Progress
 from gong.harness.run.result import RunResult
-from gong.harness.run.runner import run_cluster
 from gong.harness.run.stored.directory import RunDirectory
-from gong.harness.run.verdicts import judge
-from gong.harness.stack.handles import HttpResponse, Refused
 from gong.harness.timeline.shards import shards_of
 from gong.history import load
-from tests.support.harness.prepared import prepared
 from tests.support.harness.sharded_cluster import Client, NoLeader, Sharded, Truth, WithShardOf
+from tests.support.harness.sharded_runs import runner
 
 pytestmark = pytest.mark.slow
 PAIRS = ((1, 3), (2, 4))
@@ -28,37 +20,7 @@ PAIRS = ((1, 3), (2, 4))
 
 @pytest.fixture
 def run(tmp_path, monkeypatch):
-    """Everything uses the fake clock, which would jump to the next timeout while a thread works."""
-
-    async def run_sync(function, *arguments, **_):
-        await trio.lowlevel.checkpoint()
-        return function(*arguments)
-
-    monkeypatch.setattr(trio.to_thread, "run_sync", run_sync)
-
-    def run(system, **given):
-        shards = len(system.truth.replicas)
-        defaults = {
-            "nemesis": ("kill-leader",),
-            "nemesis_interval_s": 7,
-            "time_limit_s": 7 * shards + 10 * len(system.truth.without_failover) + 4,
-            "rate": 10 * shards,
-        }
-        options = RunOptions(
-            **defaults | given,
-            replicas=system.truth.nodes,
-            clients=8,
-            keys=shards,
-            seed=1,
-            out=tmp_path,
-        )
-        directory, planned = RunDirectory.create(options, model="kv"), prepared(options, system)
-        clock = MockClock(autojump_threshold=0)
-        monkeypatch.setattr(time, "monotonic_ns", lambda: round(clock.current_time() * 1e9))
-        observed = trio.run(run_cluster, planned, directory, Progress(), clock=clock)
-        return judge(planned, directory, observed)
-
-    return run
+    return runner(tmp_path, monkeypatch)
 
 
 @pytest.mark.parametrize("seed", range(12))
@@ -200,70 +162,6 @@ def test_a_known_failure_of_one_key_hides_no_other_key(run):
     outcome, text = texts(f"no recovery: {first}")
     assert outcome == "failed"
     assert f'on key "{second}"' in text
-
-
-@pytest.mark.parametrize(
-    ("gap_s", "outcome"),
-    [(0.2, "passed"), (0.9, "passed"), (3, "undecided"), (12, "undecided"), (999, "failed")],
-)
-def test_a_node_that_limits_its_rate_is_not_stuck(run, gap_s, outcome):
-    class Limited(Client):
-        async def _respond(self, key):
-            await super()._respond(key)
-            now = trio.current_time()
-            if now < self.system.free_at:
-                raise NoLeader("too many requests")
-            self.system.free_at = now + gap_s * (now > 4)
-
-    class System(Sharded):
-        free_at = 0
-
-        async def client(self, node):
-            return Limited(self)
-
-    system = System(Truth(replicas=((1,), (1,), (1,)), names_shards=True))
-    result = run(system, nemesis=(), time_limit_s=4, rate=8)
-    assert result.outcome == outcome, result.reason
-
-
-@pytest.mark.parametrize(("status", "outcome"), [(429, "undecided"), (503, "failed")])
-def test_a_node_that_says_that_it_limits_its_rate_is_not_stuck(run, status, outcome):
-    class Limited(Client):
-        async def _respond(self, key):
-            await super()._respond(key)
-            if trio.current_time() > 4:
-                raise Refused("refused", HttpResponse(status, {}, b""))
-
-    class System(Sharded):
-        async def client(self, node):
-            return Limited(self)
-
-    system = System(Truth(replicas=((1,), (1,), (1,)), names_shards=True))
-    result = run(system, nemesis=(), time_limit_s=4, rate=8)
-    assert result.outcome == outcome, result.reason
-
-
-def test_a_read_that_a_rate_limit_keeps_refusing_is_no_lost_data(run):
-    class Limited(Client):
-        async def _respond(self, key):
-            await super()._respond(key)
-            system, now = self.system, trio.current_time()
-            if now >= system.refills_at:
-                system.refills_at, system.left = now + 10 * (now > 4), 5
-            if not system.left:
-                raise NoLeader("too many requests")
-            system.left -= 1
-
-    class System(Sharded):
-        refills_at = 0
-
-        async def client(self, node):
-            return Limited(self)
-
-    system = System(Truth(replicas=((1,),) * 12, names_shards=True))
-    result = run(system, nemesis=(), time_limit_s=8, rate=12)
-    assert result.outcome == "undecided"
-    assert "rate limit" in result.reason
 
 
 def test_other_names_in_shard_of_get_a_warning(run):

@@ -1,0 +1,47 @@
+"""Perform and judge a whole run against a sharded cluster in memory."""
+
+import time
+
+import trio
+from trio.testing import MockClock
+
+from gong.harness.planning.options import RunOptions
+from gong.harness.run.observations import Progress
+from gong.harness.run.runner import run_cluster
+from gong.harness.run.stored.directory import RunDirectory
+from gong.harness.run.verdicts import judge
+from tests.support.harness.prepared import prepared
+
+
+def runner(tmp_path, monkeypatch):
+    """Everything uses the fake clock, which would jump to the next timeout while a thread works."""
+
+    async def run_sync(function, *arguments, **_):
+        await trio.lowlevel.checkpoint()
+        return function(*arguments)
+
+    monkeypatch.setattr(trio.to_thread, "run_sync", run_sync)
+
+    def run(system, **given):
+        shards = len(system.truth.replicas)
+        defaults = {
+            "nemesis": ("kill-leader",),
+            "nemesis_interval_s": 7,
+            "time_limit_s": 7 * shards + 10 * len(system.truth.without_failover) + 4,
+            "rate": 10 * shards,
+        }
+        options = RunOptions(
+            **defaults | given,
+            replicas=system.truth.nodes,
+            clients=8,
+            keys=shards,
+            seed=1,
+            out=tmp_path,
+        )
+        directory, planned = RunDirectory.create(options, model="kv"), prepared(options, system)
+        clock = MockClock(autojump_threshold=0)
+        monkeypatch.setattr(time, "monotonic_ns", lambda: round(clock.current_time() * 1e9))
+        observed = trio.run(run_cluster, planned, directory, Progress(), clock=clock)
+        return judge(planned, directory, observed)
+
+    return run
