@@ -126,7 +126,7 @@ def check_files(
                 verdict, history, specified, engine=engine, budget=budget, started=started
             )
             if specified.inference:
-                from gong.harness.cli.inferred import assumed_promise  # noqa: PLC0415 - as below
+                from gong.harness.cli.review import assumed_promise  # noqa: PLC0415 - as below
 
                 reviewed["notes"] += assumed_promise(verdict, specified)
         verdict = _with_faults(verdict, history, model, name)
@@ -156,13 +156,13 @@ def _reviewed(
     """Question a verdict. Return the final one, what it is about, and fields for `--json`."""
     notes = [str(specified.inference)] if specified.inference else []
     if specified.inference and isinstance(verdict, Linearizable | Valid):
-        from gong.harness.cli.inferred import doubt_about_pass  # noqa: PLC0415 - only without a model
+        from gong.harness.cli.review import doubt_about_pass  # noqa: PLC0415 - only without a model
 
         if doubt := doubt_about_pass(specified):
             verdict = Undecided(doubt, verdict.statistics)
     if not isinstance(verdict, NotLinearizable | Invalid):
         return verdict, specified, {"notes": notes}
-    from gong.harness.cli.inferred import review  # noqa: PLC0415 - only for a violation
+    from gong.harness.cli.review import review  # noqa: PLC0415 - only for a violation
 
     deadline = budget.time_limit_s and started + budget.time_limit_s
     found = review(verdict, history, specified, Meter(budget, deadline=deadline), **options)

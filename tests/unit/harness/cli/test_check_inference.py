@@ -9,7 +9,7 @@ from random import Random
 import pytest
 
 from gong.checker import Undecided
-from gong.harness.cli import inferred
+from gong.harness.cli import review
 from tests.support.command_line import caller
 from tests.support.harness.jepsen_histories import nemesis, operation, text_of
 
@@ -342,7 +342,7 @@ def test_an_initial_value_that_was_not_ruled_out_prevents_a_conviction(gong, mon
     steps = ("read", "nil", 0), ("write", 3, 3), ("read", "nil", 3), ("read", "nil", 0)
     parts = (operation(10 * n, f, v, result=r) for n, (f, v, r) in enumerate(steps, start=1))
     Path("h.edn").write_text(text_of(operation(0, "write", 0, process=1, took=99), *parts))
-    monkeypatch.setattr(inferred, "check", lambda *_, **__: Undecided("the limit was reached"))
+    monkeypatch.setattr(review, "check", lambda *_, **__: Undecided("the limit was reached"))
     code, result = checked(gong, "h.edn")
     assert (code, "could not quickly check" in result["reason"]) == (2, True)
 
