@@ -10,15 +10,13 @@ history is convicted.
 import argparse
 import json
 import re
-from concurrent.futures import ProcessPoolExecutor
-from multiprocessing import get_context
 from random import Random
 from statistics import median
 from typing import Final
 
 from benchmarks.crash_histories import with_crashes
 from benchmarks.entry_classes import REQUESTS
-from benchmarks.facts import Measured, measured
+from benchmarks.facts import Measured, measured_apart
 from benchmarks.plain_histories import Request, Workload
 from benchmarks.tables import add_write_option, format_table, table_row, write_table
 from gong.checker import State, model_of
@@ -44,8 +42,7 @@ def history_of(kind: type, seed: int, *, operations: int, undone: int) -> list[O
 
 def _measure(kind: type, seed: int, undone: int, options: argparse.Namespace) -> Measured:
     history = history_of(kind, seed, operations=options.operations, undone=undone)
-    with ProcessPoolExecutor(1, get_context("fork")) as process:
-        found = process.submit(measured, history, model_of(kind), options.limit).result()
+    found = measured_apart(history, model_of(kind), options.limit)
     assert undone or found.verdict != "not-linearizable", "a false alarm"
     return found
 

@@ -11,6 +11,7 @@ import signal
 import time
 from collections import Counter
 from concurrent.futures import ProcessPoolExecutor
+from functools import partial
 from multiprocessing import get_context
 from typing import Any, Final, NamedTuple, get_args
 
@@ -41,8 +42,10 @@ class _OutOfTime(BaseException):
     pass
 
 
-def _interrupt(*_: object) -> None:
-    raise _OutOfTime
+def _interrupt(deadline: float, *_: object) -> None:
+    # The timer counts ticks, and can fire a quarter too early on a busy machine.
+    if time.process_time() >= deadline:
+        raise _OutOfTime
 
 
 def measure(kind: type, bug: Bug, facts: str, options: argparse.Namespace) -> Measured:
@@ -59,15 +62,23 @@ def measure(kind: type, bug: Bug, facts: str, options: argparse.Namespace) -> Me
 
 def measured(history: list[Operation], model: Model, limit_s: float, **facts: Any) -> Measured:  # noqa: ANN401 - as in `check`
     """Check a history within a limit on the CPU time of this process."""
-    signal.signal(signal.SIGPROF, _interrupt)
-    signal.setitimer(signal.ITIMER_PROF, limit_s, 0.1)
     started = time.process_time()
+    signal.signal(signal.SIGPROF, partial(_interrupt, started + limit_s))
+    signal.setitimer(signal.ITIMER_PROF, limit_s, 0.1)
     try:
         verdict = str(check(history, model, **facts).kind)
     except _OutOfTime:
+        # Leaving this block frees the search, which can last until the next signal.
+        signal.setitimer(signal.ITIMER_PROF, 0)
         verdict = "undecided"
     signal.setitimer(signal.ITIMER_PROF, 0)
     return Measured(verdict, time.process_time() - started, peak_resident_mb())
+
+
+def measured_apart(history: list[Operation], model: Model, limit_s: float) -> Measured:
+    """Check a history in a process of its own, which has its own caches and its own peak of memory."""
+    with ProcessPoolExecutor(1, get_context("fork")) as process:
+        return process.submit(measured, history, model, limit_s).result()
 
 
 def main() -> None:

@@ -14,7 +14,6 @@ import argparse
 import json
 import random
 import re
-import resource
 import subprocess
 import sys
 import tempfile
@@ -24,6 +23,7 @@ from pathlib import Path
 from typing import Final, NamedTuple
 
 from benchmarks import grid_porcupine, plain_crashes, plain_models
+from benchmarks.cpu_time import children_cpu_s
 from benchmarks.plain_histories import WORKLOADS, history_of, stalls, write
 from benchmarks.tables import add_write_option, table_head, table_row, write_table
 from gong.history import Operation, load
@@ -98,15 +98,10 @@ def by_porcupine(program: Path, history: list[Operation], model: str, limit_s: f
 
 def timed(command: Callable[[], str], rounds: int) -> tuple[str, float]:
     """Return the verdict, and the least CPU time of the child processes."""
-
-    def used() -> float:
-        usage = resource.getrusage(resource.RUSAGE_CHILDREN)
-        return usage.ru_utime + usage.ru_stime
-
     times: list[float] = []
     while True:
-        before, verdict = used(), command()
-        times.append(used() - before)
+        before, verdict = children_cpu_s(), command()
+        times.append(children_cpu_s() - before)
         if verdict == UNDECIDED or len(times) == rounds:
             return verdict, min(times)
 

@@ -9,7 +9,6 @@ import inspect
 import json
 import random
 import re
-import resource
 import subprocess
 import sys
 import tempfile
@@ -18,6 +17,7 @@ from statistics import median
 from typing import Final, NamedTuple
 
 from benchmarks import crash_histories, grid_porcupine, plain_histories
+from benchmarks.cpu_time import children_cpu_s
 from benchmarks.crash_histories import Crashed, with_crashes
 from benchmarks.tables import table_head, table_row, write_table
 from gong.checker import Model
@@ -42,11 +42,6 @@ class _Result(NamedTuple):
     megabytes: float
 
 
-def _cpu_s() -> float:
-    usage = resource.getrusage(resource.RUSAGE_CHILDREN)
-    return usage.ru_utime + usage.ru_stime
-
-
 def _check(model: Model, history: Crashed, limit_s: float, *, is_lossy: bool) -> _Result:
     with tempfile.TemporaryDirectory(prefix="plain-") as directory:
         plain_histories.write(history.operations, path := Path(directory, "history.jsonl"))
@@ -63,9 +58,9 @@ def _check(model: Model, history: Crashed, limit_s: float, *, is_lossy: bool) ->
             "--json",
             *limits,
         )
-        before = _cpu_s()
+        before = children_cpu_s()
         done = subprocess.run(command, stdout=subprocess.PIPE, check=False)  # noqa: S603 - our own
-    seconds, found = _cpu_s() - before, json.loads(done.stdout)
+    seconds, found = children_cpu_s() - before, json.loads(done.stdout)
     if found["valid"] is False:
         culprit = history.operations[found["counterexample"]["operation"]]
         if not is_lossy or (culprit.return_ or 0) < history.operations[history.recovered].call:

@@ -27,11 +27,12 @@ from itertools import product
 from pathlib import Path
 from typing import TextIO
 
+from benchmarks.cpu_time import children_cpu_s
 from benchmarks.tables import add_write_option, format_table, write_table
 from gong.checker import check, find_model, peak_resident_mb
 from gong.history import load
 
-COLUMNS = ("Register operations", "Processes", "Time of `gong check`")
+COLUMNS = ("Register operations", "Processes", "CPU time of `gong check`")
 REPETITIONS = 5
 LARGEST = 10_000_000
 STALE_BY = 1000
@@ -188,7 +189,7 @@ def print_row(name: str, found: dict[str, float]) -> None:
 
 
 def time_command(count: int, processes: int, keys: int) -> list[str]:
-    """Return the row with the median real time of `gong check` on a valid history."""
+    """Return the row with the median CPU time of `gong check` on a valid history."""
     times = []
     with tempfile.TemporaryDirectory() as folder:
         path = Path(folder, "valid.jsonl")
@@ -196,9 +197,9 @@ def time_command(count: int, processes: int, keys: int) -> list[str]:
             Author(file, count, processes=processes, keys=keys).write()
         command = [sys.executable, "-m", "gong", "check", "--json", str(path)]
         for _ in range(REPETITIONS):
-            started = time.perf_counter()
+            before = children_cpu_s()
             subprocess.run(command, capture_output=True, check=True)  # noqa: S603
-            times.append(time.perf_counter() - started)
+            times.append(children_cpu_s() - before)
     return [f"{count:,}", str(processes), f"{statistics.median(times):.1f} s"]
 
 

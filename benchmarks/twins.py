@@ -7,13 +7,11 @@ The histories are correct, and have ten clients and four crashes. Neither model 
 
 import argparse
 from collections import deque
-from concurrent.futures import ProcessPoolExecutor
-from multiprocessing import get_context
 from random import Random
 from typing import Any, Final
 
 from benchmarks.crash_histories import with_crashes
-from benchmarks.facts import measured
+from benchmarks.facts import measured_apart
 from benchmarks.plain_histories import WORKLOADS
 from benchmarks.tables import add_write_option, format_table, write_table
 from gong.checker import Model, model_of
@@ -116,8 +114,7 @@ def _cpu_s(histories: list[list[Operation]], model: Model, limit_s: float) -> fl
     """Return the mean time, or None if a history is undecided."""
     total_s = 0.0
     for history in histories:
-        with ProcessPoolExecutor(1, get_context("fork")) as process:
-            found = process.submit(measured, history, model, limit_s).result()
+        found = measured_apart(history, model, limit_s)
         assert found.verdict != "not-linearizable", "a false alarm"
         if found.verdict == "undecided":
             return None
