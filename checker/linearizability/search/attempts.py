@@ -11,6 +11,10 @@ For a class with one attribute, these searches take that attribute's value as th
 
 Most operations do not touch a part of the state, which makes its search short. In the long run, the
 exhaustive search has most turns, because only it is certain to end.
+
+Each search decides some history with crashes in `benchmarks` that the others leave undecided for five seconds:
+guesses `Text`, collections `Undo`, fixed amounts `Account`, the greedy search `Feed`, parts a lossy `Journal`, and the
+single attribute the classes `Text` and `Bank`. `few_states` refutes a wrong read of a register that is a class.
 """
 
 from collections.abc import Callable, Iterator
