@@ -2,7 +2,7 @@
 
 The native readers produce only columns, because creating a Python object for each operation would
 cost more than checking it. `OperationsView` creates the objects on demand, and otherwise behaves
-like a list of `Operation`.
+like a list of `Operation`. The arrays are not numpy's, whose import would slow down every check.
 
 A JSON value is encoded as a 64-bit *word*, whose two lowest bits give its kind:
 
