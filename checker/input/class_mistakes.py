@@ -82,10 +82,14 @@ def reject_false_copies(operations: Sequence[Operation], model: Model) -> None:
     own = class_model(model)
     if own is None or own.initial != model.initial:
         return
-    original, state = own.new_object(), own.initial
+    original, copy, state = own.new_object(), restored(own.created), own.initial
+
+    def fits(action: Action) -> bool:
+        own.call(copy, action)  # this raises where the original, with its real locks, would hang
+        return is_match(own.call(original, action), action.output)
+
     with suppress(ModelError):  # the method need not expect this order
-        actions = map(own.action, watched(operations))
-        if all(is_match(own.call(original, action), action.output) for action in actions):
+        if all(fits(own.action(one)) for one in watched(operations)):
             for operation in watched(operations):
                 if (state := own.after(state, own.action(operation))) is ILLEGAL:
                     break

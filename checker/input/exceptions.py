@@ -14,6 +14,7 @@ from gong.checker.input.outside import guarding
 from gong.checker.limits import watched
 from gong.checker.model import Model
 from gong.checker.models.classes.model import ClassModel, class_model
+from gong.checker.models.classes.snapshots import restored
 from gong.history import Operation, Outcome
 from gong.history.python_calls import is_interruption
 from gong.history.ranks import ranks_of
@@ -91,11 +92,11 @@ def _raised_by(
         if wanted <= raised:
             break
         if (part := model.partition(one)) not in objects:
-            objects[part] = model.new_object()
+            objects[part] = restored(model.created)
         call(objects[part], one)
         if (kind := kinds.get(one.index)) and kind not in raised and tried[kind] < _TRIED_MAX:
             tried[kind] += 1
-            value = model.new_object()
+            value = restored(model.created)
             for _ in range(_REPEATS):
                 call(value, one)
     return raised

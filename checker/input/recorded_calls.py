@@ -39,6 +39,8 @@ def questioned(
         if changed := header.get(OUTSIDE_STATE):
             reject_recorded_changes(own, operations, changed)
         _reject_identities(recorded)
+        if recorded:
+            _reject_threads(operations, verdict.counterexample, own)
         changes: list[Change] = []
         if header.get(SOLE_INSTANCE) == own.name:
             _reject_unseen_change(operations, verdict.counterexample.operation, own)
@@ -96,6 +98,33 @@ def _reject_identities(operations: Sequence[Operation]) -> None:
                 )
 
 
+def _reject_threads(
+    operations: Sequence[Operation], found: Counterexample, model: ClassModel
+) -> None:
+    from gong.checker.input import threads  # noqa: PLC0415 - it imports `logging`
+
+    if reason := threads.dependence_on_threads(operations, model):
+        _doubt(found, reason, "Use a model whose results depend only on its calls and arguments")
+    if len({o.process for o in operations}) == 1:
+        return
+    # A recording copies a result after the method has released its lock.
+    changing = threads.with_changing_results(operations, model)
+    cut = _cut(operations, found)
+    for o in operations:
+        if o.f in changing and o.call_time <= cut and o.pycall and o.pycall.is_instance:
+            _doubt(
+                found,
+                f"{o.f} returns a part of the object, which another thread may have changed before "
+                "it was recorded",
+                "Let the method return a copy",
+            )
+
+
+def _cut(operations: Sequence[Operation], found: Counterexample) -> float:
+    """Return when the culprit returned. A violation rests only on the calls that began by then."""
+    return max(o.return_time or inf for o in operations if o.index == found.operation)
+
+
 def _reject_unseen_change(operations: Sequence[Operation], culprit: int, model: ClassModel) -> None:
     """Calls that do not overlap are linearizable by definition, if they go to the model's own class."""
     ordered = sorted(operations, key=lambda o: o.call_time)
@@ -135,10 +164,10 @@ def _reject_earlier_change(
     found: Counterexample,
     model: ClassModel,
 ) -> None:
-    """A violation rests on the calls that began before its culprit returned. No later change can explain it."""
-    cut = max(o.return_time or inf for o in operations if o.index == found.operation)
+    """A change after the calls on which a violation rests cannot explain it."""
+    cut = _cut(operations, found)
     end = max(o.return_time or o.call_time for o in operations if o.call_time <= cut)
-    for change in changes:
+    for change in sorted(changes, key=lambda change: change.after):
         if change.after < end and _concerns(change, model):
             _doubt(
                 found,

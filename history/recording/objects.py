@@ -349,13 +349,19 @@ class Recording(Generic[T]):
         for name in _QUERIES:
             if name not in members and hasattr(type(target), name):
                 members[name] = staticmethod(getattr(target, name))
-        members["__getattr__"] = lambda _, name: getattr(target, name)
+        members["__getattr__"] = lambda _, name: self._look_up(target, name)
         members["__setattr__"] = lambda _, name, value: self._assign(target, name, value)
         members["__repr__"] = lambda _: f"<recorded {target!r}>"
         members["__reduce__"] = lambda _: (
             _received, (target, dict(methods), self._clock, self._directory)
         )  # fmt: skip
         return type(f"Recorded{type(target).__name__}", (), members)()
+
+    def _look_up(self, target: T, name: str) -> object:
+        value = getattr(target, name)
+        if self._unseen is not None and self._unseen.target is target:
+            self._unseen.after_look_up(name, value, self._clock())
+        return value
 
     def _assign(self, target: T, name: str, value: object) -> None:
         if self._unseen is not None and self._unseen.target is target:

@@ -1,8 +1,8 @@
 """Notice changes of a recorded object that bypass its recorded methods, and that a model therefore cannot repeat.
 
 This runs none of the user's code, because even reading a container can change it, as it does an LRU cache. It
-takes no lock either. It compares the attributes only across moments at which no call runs, and only their top level,
-so it can miss a change. It cannot tell which thread has made one.
+takes no lock either. It compares the attributes only across moments at which no call runs, and only their first
+parts, so it can miss a change that bypasses the proxy. It cannot tell which thread has made one.
 """
 
 import sys
@@ -12,9 +12,10 @@ from datetime import date, timedelta
 from enum import Enum
 from gc import get_referents
 from hashlib import sha256
+from itertools import islice
 from numbers import Number
 from operator import is_
-from types import FunctionType, ModuleType
+from types import BuiltinMethodType, FunctionType, MethodType, MethodWrapperType, ModuleType
 from typing import Any, Final, NamedTuple
 
 from gong.history.recording.calls import is_same
@@ -22,6 +23,7 @@ from gong.history.rich_values import fields_in
 
 _ATOMS: Final = frozenset({type(None), bool, int, float, str, bytes})
 _MUTABLE: Final = (list, dict, set, deque)
+_METHODS: Final = (MethodType, BuiltinMethodType, MethodWrapperType)
 _CODE: Final = (type, ModuleType, FunctionType)
 
 _FOLLOWED_MAX: Final = 16
@@ -35,6 +37,9 @@ _DEPTH_MAX: Final = 6
 
 _ITEMS_MAX: Final = 200
 """Of a longer container in an attribute, only the length is compared, so that the cost of a call is bounded."""
+
+_NESTED_MAX: Final = 32
+"""For the same reason, only this many containers and objects within one attribute are compared."""
 
 
 class Change(NamedTuple):
@@ -97,6 +102,17 @@ class UnseenChanges:
         if name not in attributes or not is_same(attributes[name], value):
             self.found.setdefault(name, Change(f"self.{name} was assigned", time, name))
 
+    def after_look_up(self, name: str, value: object, time: int) -> None:
+        """Note that the proxy has handed out a means to change the object, which may be used while calls run."""
+        if type(value) in _METHODS and getattr(value, "__self__", None) is self.target:
+            change = Change(f"the method {name} was used, which is not recorded", time)
+            self.found.setdefault(name, change)
+        elif name not in self.found:
+            # A property may have returned a copy.
+            is_shared = any(_refers_to(self.target, part) for part in _mutable_parts([value]))
+            if is_shared:
+                self.found[name] = Change(f"self.{name} was used outside a method", time, name)
+
     def before_call(self, call: object) -> None:
         """Look for changes since the latest call."""
         self._compare_with_rest()
@@ -129,13 +145,13 @@ class UnseenChanges:
         self._running.discard(call)
         latest = self._latest
         if time is not None and not self._running:
-            self._rest = _Rest(latest, time, _top_level(self.target))
+            self._rest = _Rest(latest, time, _contents(self.target))
 
     def _compare_with_rest(self) -> None:
         rest, self._rest = self._rest, None
         if rest is None or rest.latest is not self._latest:
             return
-        now = _top_level(self.target)
+        now = _contents(self.target)
         if rest.latest is not self._latest:
             return
         for name in rest.parts | now:
@@ -155,18 +171,34 @@ def _attributes(target: object) -> dict[str, object]:
     return {**(in_dict or {}), **in_slots}
 
 
-def _top_level(target: object) -> dict[str, Sequence[object]]:
-    """Return the value, the length and the items of each attribute. The object's own length has the name ""."""
-    parts: dict[str, Sequence[object]] = {}
-    for name, value in _attributes(target).items():
-        if issubclass(type(value), _MUTABLE):
-            length = _length(value)
-            parts[name] = value, length, *(get_referents(value) if length <= _ITEMS_MAX else ())
-        else:
-            parts[name] = (value,)
+def _contents(target: object) -> dict[str, Sequence[object]]:
+    """Return the parts of each attribute. The object's own length has the name ""."""
+    parts = {name: _flattened(value) for name, value in _attributes(target).items()}
     if issubclass(type(target), _MUTABLE):
         parts[""] = (_length(target),)
     return parts
+
+
+def _flattened(value: object) -> Sequence[object]:
+    """Return the value, and the lengths and items of its first containers and objects."""
+    if type(value) in _ATOMS:
+        return (value,)
+    found, todo = [value], [value]
+    for one in islice(todo, _NESTED_MAX):  # the list grows meanwhile
+        if issubclass(type(one), _MUTABLE):
+            length = _length(one)
+            found.append(length)
+            items = get_referents(one) if length <= _ITEMS_MAX else []
+        elif type(one) is tuple:
+            items = list(one[:_ITEMS_MAX])
+        elif _is_users(one) and type(one).__dictoffset__:
+            items = list(object.__getattribute__(one, "__dict__").values())
+        else:
+            continue
+        found += items
+        if not _ATOMS.issuperset(map(type, items)):
+            todo += [item for item in items if type(item) not in _ATOMS]
+    return found
 
 
 def _length(container: Any) -> int:  # noqa: ANN401 - any container
@@ -195,10 +227,11 @@ def _mutable_parts(values: Iterable[object]) -> list[object]:
 
 
 def _is_users(value: object) -> bool:
-    """Whether this is an object with data, and not one of Python's own, such as a lock or a logger."""
+    """Whether this is an object with data, and not one of Python's or gong's, such as a lock or a logger."""
     kind = type(value)
     package = str(kind.__module__).partition(".")[0]
-    return package not in sys.stdlib_module_names and not issubclass(kind, (*_CODE, Enum))
+    is_library = package == "gong" or package in sys.stdlib_module_names
+    return not is_library and not issubclass(kind, (*_CODE, Enum))
 
 
 def _refers_to(target: object, part: object) -> bool:

@@ -21,6 +21,7 @@ from gong.checker.model import (
 )
 from gong.checker.models.classes.binding import Binder
 from gong.checker.models.classes.calls import Bound, Parameters, returns_nothing
+from gong.checker.models.classes.locks import WouldWait
 from gong.checker.models.classes.orders import observed, without_order
 from gong.checker.models.classes.results import (
     Acknowledgement,
@@ -99,6 +100,8 @@ class ClassModel(Model):
         """The attributes over which a method has iterated unexpectedly. The variants share this set."""
         self._transitions: dict[Hashable, _Transition] = {}
         """The latest calls. A search asks for one call with each of the results that it has in the history."""
+        self._copied: set[str] = set()
+        """The methods that have passed `_reject_held_lock`."""
         sample = restored(self.initial)
         self._parameters = {f: Parameters(f, getattr(sample, f)) for f in names}
         self.binder: Final = Binder(kind.__module__)
@@ -157,6 +160,7 @@ class ClassModel(Model):
                     objects[part] = restored(start)
                 with suppress(StepError):  # this need not be a valid order
                     self._call(objects[part], self.action(one), seen)
+                    self._reject_held_lock(objects[part], one.f)
         return list(dict.fromkeys(seen))
 
     def dictionaries(self) -> list[str]:
@@ -222,7 +226,7 @@ class ClassModel(Model):
     def _refuses_with_false(self, f: str) -> bool:
         """Whether the method returns False if it gets arguments that equal nothing."""
         method = getattr(restored(self.created), f)
-        with suppress(Exception):  # it need not expect them
+        with suppress(Exception, WouldWait):  # it need not expect them
             return method(*(object() for _ in self.parameters_of(f))) is False
         return False
 
@@ -275,9 +279,18 @@ class ClassModel(Model):
             self._performed(value, action)
         except LimitReached:
             raise
+        except WouldWait:  # the search reports that
+            return None
         except Exception as why:
             return why
+        self._reject_held_lock(value, action.f)
         return None
+
+    def _reject_held_lock(self, value: object, f: str) -> None:
+        """A lock that a method creates is real until it is copied, so the next call could hang on it."""
+        if f not in self._copied:
+            self._snapshot(value, f)
+            self._copied.add(f)
 
     def is_observer(self, action: Action) -> bool:
         """Whether the method is marked with `read_only`."""
@@ -293,7 +306,7 @@ class ClassModel(Model):
         name = state, action.f, _identity_of(action.value)
         if (known := self._transitions.get(name)) is None:
             value = restored(state)
-            known = _Transition(value, self._returned(value, action))
+            known = _Transition(value, self.returned(value, action))
             if action.f in self._observers:
                 self._check_unchanged(state, value, action)
                 known.after = state
@@ -313,7 +326,7 @@ class ClassModel(Model):
             VariantError: see `reading`.
             StepError: the method has a bug.
         """
-        return self._recorded(self._returned(value, action), action)
+        return self._recorded(self.returned(value, action), action)
 
     def arguments_of(self, action: Action) -> object:
         """Return copies of the arguments that the method gets."""
@@ -323,7 +336,8 @@ class ClassModel(Model):
         """Return one object, on which an order is replayed without any copy."""
         return _RunningObject(self)
 
-    def _returned(self, value: object, action: Action) -> Value:
+    def returned(self, value: object, action: Action) -> Value:
+        """Like `call`, but return the result itself, which may be a part of the object."""
         seen: list[str] = []
         try:
             return self._call(value, action, seen)
@@ -367,6 +381,12 @@ class ClassModel(Model):
             return self._performed(value, action)
         except LimitReached:
             raise
+        except WouldWait:
+            raise StepError(
+                f"{self.name}.{action.f} waits for another thread ({self.place(action.f)}), but "
+                "gong calls one method at a time. Check the history against a class that raises "
+                "an exception where this one waits"
+            ) from None
         except _BUGS as why:
             if action.output == Raised(type(why).__name__):  # the object has raised it too
                 return action.output
@@ -389,7 +409,7 @@ class ClassModel(Model):
             raise ModelError(
                 f"the state of the model {self.name} cannot be copied after {f}, because {where} "
                 f"holds {why} ({self.place(f)}). gong calls one method at a time on copies of the "
-                "object, so a model needs only data, and no locks, files or connections"
+                "object, so a model may hold only data and free locks, and no files or connections"
             ) from None
 
     def _check_unchanged(self, state: Snapshot, after: object, action: Action) -> None:

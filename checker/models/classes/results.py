@@ -18,6 +18,7 @@ from uuid import UUID
 
 from msgspec import Struct
 
+from gong.checker.models.classes.locks import LOCKS
 from gong.checker.values import Value, Wrapped, show, token
 from gong.history.formats.structs import is_zero
 from gong.history.rich_values import (
@@ -244,7 +245,7 @@ def _readable(value: Value, depth: int) -> Value:
         return [readable(item, depth + 1) for item in value]
     if isinstance(value, str | bytes | Number | date | UUID):
         return value
-    fields = fields_in(value)
+    fields = None if type(value) in LOCKS else fields_in(value)
     return f"<{type(value).__name__}>" if fields is None else readable(fields, depth)
 
 

@@ -25,6 +25,7 @@ from uuid import UUID
 
 from msgspec import Struct
 
+from gong.checker.models.classes.locks import LOCKS, parts_of_lock
 from gong.checker.models.classes.orders import UNORDERED_TYPES, parts_of_unordered
 
 Node = Any
@@ -267,6 +268,7 @@ def is_plain(kind: type) -> bool:
         and not any(vars(one).get("__slots__") for one in kind.__mro__)
         and any("__dict__" in vars(one) for one in kind.__mro__)
         and kind not in copyreg.dispatch_table
+        and not issubclass(kind, LOCKS)
     )
 
 
@@ -287,6 +289,12 @@ def _taken_apart(value: Any) -> tuple[Any, ...] | None:  # noqa: ANN401 - any ob
         raise UncopyableError(f"the function {value.__qualname__}, which refers to mutable data")
     if isinstance(value, Enum):  # members of two enumerations may be equal
         return kind, (value.value,), None, None, None, None
+    if issubclass(kind, LOCKS):
+        if kind not in LOCKS:  # its own methods would be lost
+            raise UncopyableError(f"an object of the type {kind.__qualname__}")
+        if (call := parts_of_lock(value)) is None:
+            raise UncopyableError("a lock that has not been released")
+        return *call, None, None, None, None
     if is_constant(value):
         return None
     try:

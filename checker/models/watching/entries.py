@@ -18,6 +18,7 @@ from typing import Any, Final, Generic, final
 
 from msgspec import Struct
 
+from gong.checker.models.classes.locks import LOCKS
 from gong.checker.models.classes.snapshots import (
     UncopyableError,
     is_constant,
@@ -124,7 +125,7 @@ def container_of(value: Any) -> Container | None:  # noqa: ANN401 - any object
 def _base_of(kind: type) -> type | None:
     """Return the type whose behaviour this one has, if none of its own code takes part in an access."""
     own = [one for one in kind.__mro__ if one not in _BUILT_IN]
-    if type(kind) not in (type, ABCMeta) or kind is object or kind in dispatch_table:
+    if type(kind) not in (type, ABCMeta) or kind in (object, *LOCKS) or kind in dispatch_table:
         return None
     base = next((one for one in (dict, set, list) if issubclass(kind, one)), None)
     if base is None:

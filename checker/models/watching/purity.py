@@ -18,9 +18,11 @@ from enum import Enum
 from types import FunctionType, MemberDescriptorType
 from typing import Any, Final, Generic
 
+from gong.checker.models.classes.locks import Lock
 from gong.checker.models.source.rewriting import syntax_of
 
-_CONTAINERS: Final = (list, dict, set, deque, Counter, OrderedDict, defaultdict)
+_CONTAINERS: Final = (list, dict, set, deque, Counter, OrderedDict, defaultdict, Lock)
+"""`with` leaves a lock as it was. Any other context manager has special methods, which the proof examines."""
 
 _VALUES: Final = (
     object, bool, int, float, str, bytes, tuple, frozenset, Decimal, date, datetime, timedelta,
@@ -46,7 +48,7 @@ _NEW: Final = (
 )  # fmt: skip
 
 _REFUSED: Final = (
-    ast.Global, ast.Nonlocal, ast.Import, ast.ImportFrom, ast.With, ast.Try, ast.TryStar, ast.Match,
+    ast.Global, ast.Nonlocal, ast.Import, ast.ImportFrom, ast.Try, ast.TryStar, ast.Match,
     ast.ClassDef, ast.FunctionDef, ast.AsyncFunctionDef, ast.Delete,
 )  # fmt: skip
 

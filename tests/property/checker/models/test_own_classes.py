@@ -14,7 +14,9 @@ import graphlib
 import http.cookies
 import inspect
 import io
+import queue
 import random
+import threading  # noqa: TID251 - the classes under test use it
 import warnings
 import wsgiref.headers
 from collections.abc import Iterator
@@ -26,7 +28,7 @@ import multidict
 import ordered_set
 import pytest
 import sortedcontainers
-from boltons import dictutils, queueutils, setutils
+from boltons import cacheutils, dictutils, queueutils, setutils
 from msgspec.structs import replace
 
 import gong
@@ -95,6 +97,12 @@ CASES = [
     case(dictutils.OrderedMultiDict, TEXTS + PAIRS),
     case(setutils.IndexedSet, TEXTS + NUMBERS),
     case(queueutils.HeapPriorityQueue, TEXTS + NUMBERS),
+    # These have locks. The methods that are left out would wait for another thread.
+    case(queue.Queue, ANYTHING, 3, without="get put join"),
+    case(queue.LifoQueue, ANYTHING, 3, without="get put join"),
+    case(queue.PriorityQueue, PAIRS, 3, without="get put join"),
+    case(threading.Event, ANYTHING, without="wait"),
+    case(cacheutils.LRU, TEXTS + NUMBERS, 3),
 ]
 
 

@@ -563,9 +563,6 @@ def changed_argument(shelves):
         (lambda shelves: setattr(shelves, "limit", 4), r"self\.limit was assigned"),
         (changed_argument, "an argument of put, which the object shares"),
         (lambda shelves: shelves.get("a").append(1), "a result of get, which the object shares"),
-        (lambda shelves: shelves.items.pop("a"), r"self\.items changed while no recorded call"),
-        (lambda shelves: shelves.items.update(a=[1]), r"self\.items changed while no recorded"),
-        (lambda shelves: shelves.grow(), r"self\.limit changed while no recorded call"),
         (None, r"began with another value of self\.items"),
     ],
 )
@@ -579,6 +576,35 @@ def test_an_unseen_change_convicts_no_object_whose_calls_overlap(record, check, 
         change(shelves)
     shelves.state()
     with pytest.raises(OperationError, match=f"(?s){words}.*is real:.*state returned"):
+        check(recording, Shelves)
+
+
+BYPASSES = [
+    lambda shelves: shelves.items.pop("a"),
+    lambda shelves: shelves.items.update(a=[1]),
+    lambda shelves: shelves.items["a"].append(1),
+    lambda shelves: setattr(shelves.items["job"], "name", "new"),
+    lambda shelves: shelves.grow(),
+]
+
+
+@pytest.mark.parametrize("change", BYPASSES, ids=range(len(BYPASSES)))
+def test_a_change_of_the_original_is_noticed_between_calls(check, change):
+    recording, shelves = by_class(target := Overlapping(), Shelves)
+    shelves.pause()
+    change(target)
+    shelves.state()
+    with pytest.raises(OperationError, match="changed while no recorded call ran"):
+        check(recording, Shelves)
+
+
+@pytest.mark.parametrize("change", BYPASSES, ids=range(len(BYPASSES)))
+def test_a_change_through_the_proxy_is_noticed_even_while_a_call_runs(check, change):
+    recording, shelves = by_fixture(target := Overlapping(), Shelves)
+    target.other = lambda: change(shelves)
+    shelves.pause()
+    shelves.state()
+    with pytest.raises(OperationError, match=r"(self\.items|the method grow) was used"):
         check(recording, Shelves)
 
 
@@ -626,6 +652,7 @@ def test_changes_that_the_model_sees_or_that_have_no_effect_hide_no_violation(ch
     shelves.get("b")
     shelves.add("b", 1)
     shelves.copied("b").clear()
+    assert shelves.limit == 3
     shelves.state()
     shelves.limit = 4
     assert not check(recording, Shelves)

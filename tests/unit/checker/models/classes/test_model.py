@@ -232,6 +232,7 @@ def test_a_state_that_cannot_be_copied_is_named():
     class Locked(Seats):
         def __init__(self):
             self.lock = threading.Lock()
+            self.lock.acquire()
 
     class Late(Seats):
         def open(self):

@@ -157,7 +157,7 @@ def closure():
     return lambda: items.append(1)
 
 
-@pytest.mark.parametrize("value", [threading.Lock(), (n for n in ()), closure()])
+@pytest.mark.parametrize("value", [threading.local(), (n for n in ()), closure()])
 def test_what_cannot_be_copied_is_refused(value):
     with pytest.raises(UncopyableError):
         snapshot({"part": [value]})
