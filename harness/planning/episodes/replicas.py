@@ -65,7 +65,11 @@ def _next_of(names: Iterator[str]) -> list[str]:
 
 
 class _Planner:
-    """Generates endless episodes."""
+    """Generates endless episodes.
+
+    All draws come from one stream of the seed, so their order is a part of the plan. Episodes do not
+    overlap unless the user has chosen an interval; only the faults within an episode do.
+    """
 
     def __init__(
         self, kinds: Sequence[str], settings: Settings, registry: Mapping[str, Kind]
@@ -75,11 +79,15 @@ class _Planner:
         self._settings = settings
         self._random = stream(settings.seed, "plan")
         self._nodes = {name: self._shuffled(range(1, settings.nodes + 1)) for name in kinds}
-        self._long_faults, self._healings = count(), count()
+        self._long_faults = count()
+        self._healings = count()
         self._measured = Counter[str]()
+        """How many long faults of the leader, and of each other kind, could have timed a failover."""
         self._crashes = self._shuffled((True, True, False))
+        """Whether the other side of each partition is taken out before it heals."""
         self._builds_up_before_long = cycle((True, False))
         self._builds_up_before_short = cycle((True, False, True, False, False, False))
+        """Whether a fault that builds up precedes each failover, and each other fault."""
         self._background = self._with_role(Role.BACKGROUND)
         has_followers = settings.shuffles and settings.nodes > 2 and self._with_role(Role.LEADER)
         self._of_followers = self._placed(Placement.ON_FOLLOWER) if has_followers else []
@@ -94,9 +102,7 @@ class _Planner:
         """Yield the faults of each episode, in the order of their starts."""
         settings, interval_s = self._settings, self._settings.interval_s
         at = FAILOVER_S if interval_s is None else interval_s / 2
-        mixed = self._swarm() if settings.is_dense else self._mixed()
-        turns = mixed if settings.shuffles else self._in_rotation()
-        for (name, is_long), (following, _) in pairwise(turns):
+        for (name, is_long), (following, _) in pairwise(self._turns()):
             episode = self._episode(name, at, is_long=is_long)
             yield episode
             if interval_s is not None:
@@ -108,12 +114,21 @@ class _Planner:
             else:
                 at += MOMENT_S  # rounding must not make the two overlap
 
+    def _turns(self) -> Iterator[tuple[str, bool]]:
+        """Return the kind of each episode's main fault, with whether it lasts long."""
+        if not self._settings.shuffles:
+            return self._in_rotation()
+        if self._settings.is_dense:
+            return self._swarm()
+        return self._mixed()
+
     def _swarm(self) -> Iterator[tuple[str, bool]]:
         """Yield the kinds in a new order each round. The first round measures the failover time."""
         turns = [name for name in self._kinds if name != self._preceding]
         kinds = chain(self._settings.named, self._shuffled(turns))
         for number, name in enumerate(kinds):
-            yield name, number < len(self._kinds) or self._random.random() < 0.5
+            is_first_round = number < len(self._kinds)
+            yield name, is_first_round or self._random.random() < 0.5
 
     def _in_rotation(self) -> Iterator[tuple[str, bool]]:
         """Yield the kinds in their order, each with whether it lasts long."""
@@ -129,24 +144,32 @@ class _Planner:
         The share of the long faults thus does not depend on the number of kinds.
         """
         main = self._failovers()
-        elections = self._with_role(Role.ELECTION) if main else []
-        frequent = self._placed(Placement.EVERY_ROUND) if main else []
-        alternate = self._placed(Placement.EVERY_OTHER_ROUND) if main else []
+        if not main:  # no fault can cause a failover
+            for name in chain(self._settings.named, self._shuffled(self._kinds)):
+                yield name, True
+            return
+        elections = self._with_role(Role.ELECTION)
+        frequent = self._placed(Placement.EVERY_ROUND)
+        alternate = self._placed(Placement.EVERY_OTHER_ROUND)
         rest = [
             name for name in self._kinds if name not in (*main, *elections, *frequent, *alternate)
         ]
-        if self._settings.overlaps and main:
+        if self._settings.overlaps:  # the background faults then come with the others
             rest = [name for name in rest if name not in self._background]
-        named = (name for name in self._settings.named if name not in main[:1])
-        others = chain(named, self._shuffled(rest))
-        seconds = cycle([self._shuffled(alternate), others] if alternate else [others])
+        others = self._shuffled(rest)
+        # A round has two places for other kinds. The second is shared with the alternating ones.
+        second_sources = cycle([others])
+        if alternate:
+            second_sources = cycle([self._shuffled(alternate), others])
         absences = self._shuffled(self._of_followers)
         for number, name in enumerate(cycle(main)):
             yield name, True
-            yield from ((other, other in main) for other in named)
+            if number == 0:  # even a short run must reach the faults that the user has named
+                named = [other for other in self._settings.named if other != name]
+                yield from ((other, other in main) for other in named)
             absence = _next_of(absences) if number % 3 == 0 else []
             first = absence or _next_of(others)
-            second = _next_of(next(seconds))
+            second = _next_of(next(second_sources))
             if self._settings.nodes == 1:  # without replication, the bugs are in the storage
                 between = [*frequent * 3, *first, *frequent * 2, *second]
             elif elections and number == 0:  # they often miss their moment, so a minute needs three
@@ -154,7 +177,6 @@ class _Planner:
             else:
                 between = [*(elections or frequent), *frequent, *first, *frequent, *second]
             yield from ((other, other in (*elections, *absence)) for other in between)
-        yield from ((other, True) for other in others)  # no fault can cause a failover
 
     def _failovers(self) -> list[str]:
         """Return the faults that are meant to cause a failover, in the order of their turns.
@@ -168,33 +190,49 @@ class _Planner:
         self._random.shuffle(others)
         if known:
             return [*cuts, *others[:1], *cuts, *others[1:]]
+        # The leader is unknown, so each node is cut off in turn.
         return [*cuts * self._settings.nodes, *others]
 
     def _episode(self, name: str, at: float, *, is_long: bool) -> list[PlannedFault]:
         kind, settings = self._registry[name], self._settings
-        aim: Aim = "leader" if kind.role in {Role.LEADER, Role.ELECTION} else None
-        takes_out_a_node = aim is not None or kind.role in {Role.NODE, Role.SPLIT}
-        if kind.role in {Role.NODE, Role.SPLIT}:
-            aim = next(self._nodes[name])
+        aim = self._aim(name)
         fault = self._fault(name, at, self._length(name, is_long=is_long), aim)
         if Placement.DURING_RECOVERY in kind.placement and settings.shuffles:
-            return [replace(fault, wait_s=WAIT_S if settings.nodes == 1 else _CLUSTER_WAIT_S)]
+            wait_s = WAIT_S if settings.nodes == 1 else _CLUSTER_WAIT_S
+            return [replace(fault, wait_s=wait_s)]
         if hits_elections(kind) and settings.shuffles and not settings.is_dense:
             return [replace(fault, wait_s=_CLUSTER_WAIT_S)]
         if Placement.ALONE in kind.placement:
             return [fault]
         if is_long and name in self._of_followers and settings.interval_s is None:
             fault = replace(fault, target="follower", length_s=_ABSENCE * FAILOVER_S)
-            return self._after(next(self._build_ups, None) if settings.overlaps else None, fault)
-        is_long &= not kind.is_momentary
-        if is_long and takes_out_a_node and settings.interval_s is None and settings.nodes > 1:
-            # One failover shows how long the system takes. Any node may be the one that leads.
-            series, tries = ("leader", 1) if aim == "leader" else (name, settings.nodes)
-            self._measured[series] += 1
-            fault = replace(fault, awaits_failover=self._measured[series] <= tries)
+            if not settings.overlaps:
+                return [fault]
+            return self._after(next(self._build_ups, None), fault)
+        may_fail_over = is_long and aim is not None and not kind.is_momentary
+        if may_fail_over and settings.interval_s is None and settings.nodes > 1:
+            fault = replace(fault, awaits_failover=self._times_failover(name, aim))
         if not settings.overlaps or kind.role in {Role.BACKGROUND, Role.ELECTION}:
             return [fault]
-        return self._overlapped(kind, fault, may_fail_over=is_long and takes_out_a_node)
+        return self._overlapped(kind, fault, may_fail_over=may_fail_over)
+
+    def _aim(self, name: str) -> Aim:
+        """Return the node that the next fault of this kind takes out, if it takes one out."""
+        role = self._registry[name].role
+        if role in {Role.LEADER, Role.ELECTION}:
+            return "leader"
+        if role in {Role.NODE, Role.SPLIT}:
+            return next(self._nodes[name])
+        return None
+
+    def _times_failover(self, name: str, aim: Aim) -> bool:
+        """Count a long fault, and return whether it waits for a failover in order to time it."""
+        if aim == "leader":  # one failover shows how long the system takes
+            self._measured["leader"] += 1
+            return self._measured["leader"] == 1
+        # Any node may be the one that leads, so each gets a try.
+        self._measured[name] += 1
+        return self._measured[name] <= self._settings.nodes
 
     def _overlapped(
         self, kind: Kind, fault: PlannedFault, *, may_fail_over: bool
@@ -207,7 +245,9 @@ class _Planner:
         if not may_fail_over:
             return self._after(self._background_before_short(), fault)
         episode = self._after(self._delay_before(fault), fault)
-        return episode + self._before_healing(episode[-1]) if Ability.CUT in kind.needs else episode
+        if Ability.CUT in kind.needs:
+            episode += self._before_healing(episode[-1])
+        return episode
 
     def _background_before_short(self) -> str | None:
         """Choose the background fault, if any, that is in place when a short fault begins.
@@ -233,11 +273,12 @@ class _Planner:
         kind, settings = self._registry[name], self._settings
         if kind.is_momentary:
             return MOMENT_S
-        if kind.role is Role.ELECTION:
-            interval_s = settings.interval_s
-            return _TWO_ELECTIONS * FAILOVER_S if interval_s is None else interval_s / 2
         if settings.interval_s is not None:
-            return DOWN_MIN_S if Need.KILL in kind.needs else settings.interval_s / 2
+            if Need.KILL in kind.needs and kind.role is not Role.ELECTION:
+                return DOWN_MIN_S
+            return settings.interval_s / 2  # the other half is for the recovery
+        if kind.role is Role.ELECTION:
+            return _TWO_ELECTIONS * FAILOVER_S
         if Need.KILL in kind.needs:
             if kind.role is Role.LEADER:
                 is_long = True  # it lasts until there is a successor in any case
@@ -261,7 +302,9 @@ class _Planner:
         of_nodes = [name for name in kinds if self._registry[name].role is Role.NODE]
         if not of_nodes or not next(self._crashes):
             return []
-        at, length_s = cut.end_s - cut.length_s / 8, cut.length_s / 6
+        # The nodes go down shortly before the partition heals, and return just after it.
+        at = cut.end_s - cut.length_s / 8
+        length_s = cut.length_s / 6
         chosen = of_nodes[next(self._healings) % len(of_nodes)]
         return [
             self._fault(chosen, at, length_s, "others"),
