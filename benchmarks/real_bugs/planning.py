@@ -24,6 +24,8 @@ from gong.harness.run.factories.from_options import load_system, load_test
 from gong.harness.run.job import Job
 from gong.harness.run.preparation import PreparedRun, prepare_job
 from gong.harness.run.result import RunResult
+from gong.harness.search.rounds.owed import obligations_of
+from gong.harness.search.rounds.schedule import Rounds
 from gong.harness.search.tally import Tally
 
 SEARCH_CPU_S: Final = 180.0
@@ -48,6 +50,7 @@ _RUN_S: Final = 1.0
 _NOISE: Final = 0.25
 _TRIAL_S, _TRIAL_OPERATIONS = 5.0, 100
 """A drill ends with its last trial, long before its time limit."""
+_TARGETS: Final = 4
 _LIBRARIES: Final = ("pysyncobj", "rocksdict")
 """The files of the tests import these, but only their servers use them."""
 
@@ -64,10 +67,13 @@ def planned_search(test: str, *, seed: int, cpu_s: float) -> Iterator[PlannedRun
     """Yield the runs that a search of one of the `TESTS` would finish in this CPU time."""
     given = given_by(TESTS[test]) | {"vary": True, "virtual_time": True}
     loaded = load_test(Job(options=given))
-    tally, noise, spent_s = Tally(first_seed=seed, limit_s=inf), Random(seed), 0.0
+    system, options = load_system(given, loaded)
+    rounds = Rounds(obligations_of(options, system))
+    tally = Tally(first_seed=seed, limit_s=inf, rounds=rounds)
+    noise, spent_s = Random(seed), 0.0
     for next_seed in count(seed):
         # The planner learns about the earlier runs just as in a real search.
-        job = Job(options=given, experience=tally.start_new_run(), report="never")
+        job = Job(options=given, experience=tally.start_new_run(next_seed), report="never")
         job = job.with_options(seed=next_seed, already_tried=tuple(tally.tried))
         run = prepare_job(job, loaded)
         result = _passed(run, COST_FACTORS[test] * noise.uniform(1 - _NOISE, 1 + _NOISE))
@@ -76,7 +82,7 @@ def planned_search(test: str, *, seed: int, cpu_s: float) -> Iterator[PlannedRun
             return
         yield PlannedRun(job, run, result.cpu_s)
         tally.add_cost(result)
-        tally.add(result)
+        tally.add(result, seed=next_seed)
 
 
 def _passed(run: PreparedRun, cost_factor: float) -> RunResult:
@@ -100,12 +106,19 @@ def _passed(run: PreparedRun, cost_factor: float) -> RunResult:
         faults=dict(injected),
         choices=with_injected(dict(options.choices), injected),
         operations=operations,
+        ok=operations,
+        maintained=[*options.maintenance],
         restarts=restarts,
         seconds=seconds,
         cluster_size=options.replicas,
         cpu_s=_RUN_S + cost_factor * work_s,
-        handover=Handover() if options.trials else None,
+        handover=Handover(hits=_hits(options.trials)) if options.trials else None,
     )
+
+
+def _hits(trials: int) -> dict[str, int]:
+    """Spread the trials of a drill over as many targets as a typical focus has."""
+    return {str(target): max(1, trials // _TARGETS) for target in range(_TARGETS)}
 
 
 @contextmanager

@@ -31,7 +31,7 @@ _FIRST: Final = (
 )
 _COMMON: Final = (*_FIRST, "verbose", "as_json")
 _OF_OTHER_FORMS: Final = (
-    *("search", "cpu", "failures", "record", "keep_going", "jobs", "scheduler", "send"),
+    *("search", "rounds", "cpu", "failures", "record", "keep_going", "jobs", "scheduler", "send"),
     *("replay", "own_environment", "test"),
 )
 """`gong run` accepts these, but the help offers `gong search`, `gong replay` and an argument."""

@@ -69,6 +69,13 @@ def search_options(command: _Command) -> _Command:
         metavar="SECONDS",
         help="Also end a search when all of its processes together have used this much CPU time.",
     )(command)
+    command = click.option(
+        "--rounds",
+        type=click.IntRange(min=1),
+        metavar="N",
+        help="Search until this many rounds are complete. A round tries each workload, method of "
+        "maintenance, size and kind of fault of the test.",
+    )(command)
     return click.option(
         "--search",
         type=SECONDS,
@@ -82,7 +89,10 @@ def search_options(command: _Command) -> _Command:
 
 def is_search(context: click.Context) -> bool:
     """Return whether the command line asks for a search. Raises UsageError if it is ambiguous."""
-    is_asked = context.params["search"] is not None
+    params = context.params
+    if params["rounds"] and params["replay"]:
+        raise click.UsageError("a replay tries only its own steps, so it takes no --rounds")
+    is_asked = params["search"] is not None or params["rounds"] is not None
     for parameter in context.command.params:
         name, flag = str(parameter.name), parameter.opts[0]
         if context.get_parameter_source(name) is click.core.ParameterSource.DEFAULT:
@@ -139,6 +149,7 @@ def perform_search(
             first_seed=trial.seed,
             limit_s=_real_time_limit_s(context),
             cpu_limit_s=params["cpu"] or inf,
+            rounds=trial.rounds(params["rounds"]),
             keeps_going=params["keep_going"],
             meter=meter,
         )
@@ -161,9 +172,10 @@ def perform_search(
 
 
 def _real_time_limit_s(context: click.Context) -> float:
-    """The default time of `gong search` must not cut short a budget of CPU time."""
+    """The default time of `gong search` must not cut short a round or a budget of CPU time."""
     is_default = context.get_parameter_source("search") is click.core.ParameterSource.DEFAULT
-    return inf if is_default and context.params["cpu"] else float(context.params["search"])
+    has_other_end = context.params["cpu"] or context.params["rounds"]
+    return inf if is_default and has_other_end else float(context.params["search"])
 
 
 def _to_check(run: Path, given: dict[str, Any], *, is_local: bool) -> tuple[Retry, dict[str, Any]]:

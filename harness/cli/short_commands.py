@@ -14,7 +14,7 @@ from gong.harness.cli.numbers import SECONDS
 _SEARCH_EPILOG: Final = """\b
 Examples:
   gong search my_test.py --time 5m
-  gong search my_test.py --failures tests/failures
+  gong search my_test.py --rounds 1 --failures tests/failures
   gong search --system my_adapter.py:System --time 1h --keep-going
 """
 _REPLAY_EPILOG: Final = """\b
@@ -39,7 +39,10 @@ def _options_of_run(*, without: Collection[str], shown: Collection[str]) -> list
     epilog=_SEARCH_EPILOG,
     params=_options_of_run(
         without=("search",),
-        shown=("system", "cpu", "failures", "record", "keep_going", "jobs", "scheduler", "send"),
+        shown=(
+            *("system", "rounds", "cpu", "failures", "record"),
+            *("keep_going", "jobs", "scheduler", "send"),
+        ),
     ),
 )
 @click.argument("file", required=False, metavar="[FILE.py[:NAME] | FILE.yaml]")
@@ -52,7 +55,7 @@ def _options_of_run(*, without: Collection[str], shown: Collection[str]) -> list
     default=120,
     show_default=True,
     metavar="S",
-    help="How long to search, in real time. With --cpu, the default does not apply.",
+    help="How long to search, in real time. With --cpu or --rounds, the default does not apply.",
 )
 def search(**parameters: Any) -> ExitCode:  # noqa: ANN401 - those of `gong run`
     """Try one seed after another on all cores, until a run fails or the time is over.

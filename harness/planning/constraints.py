@@ -59,13 +59,13 @@ def _if_valid(options: PartialOptions, system: VariedSystem) -> list[str] | None
 
 def omitted_faults(given: PartialOptions, system: VariedSystem) -> dict[str, str]:
     """Return the faults that a search omits although its options allow them, each with the remedy."""
-    pairs = product(system.repertoire.table, _situations(given, system))
+    pairs = product(system.repertoire.table, situations_of(given, system))
     return {name: why for recipe, each in pairs for name, why in recipe.omitted(each).items()}
 
 
-def _situations(given: PartialOptions, system: VariedSystem) -> list[Situation]:
+def situations_of(given: PartialOptions, system: VariedSystem) -> list[Situation]:
     """Return a situation for each size and each workload."""
-    draft = drafted(given | {"seed": 0}, system, Experience(number=0))
+    draft = drafted(given | {"seed": 0}, system, Experience())
     sizes = [PartialOptions(replicas=size) for size in dict.fromkeys(draft.sizes)]
     workloads = [PartialOptions(workload=name) for name in dict.fromkeys(draft.workloads)]
     situations = []
@@ -77,11 +77,7 @@ def _situations(given: PartialOptions, system: VariedSystem) -> list[Situation]:
 
 
 def possible_recipes(given: PartialOptions, system: VariedSystem) -> list[str]:
-    """Return the recipes that suit some size and some workload, with the most important first."""
-    situations = _situations(given, system)
-    weights = {
-        recipe.name: max(map(recipe.weight, suited))
-        for recipe in system.repertoire.table
-        if (suited := [*filter(recipe.suits, situations)])
-    }
-    return sorted(weights, key=weights.__getitem__, reverse=True)
+    """Return the recipes that suit some size and some workload."""
+    situations = situations_of(given, system)
+    table = system.repertoire.table
+    return [recipe.name for recipe in table if any(map(recipe.suits, situations))]

@@ -8,9 +8,8 @@ Measured times never enter a run. They only decide its rate and its length, whic
 options, so a replay is exact on a faster or a slower machine.
 """
 
-from collections import defaultdict
-from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, field, replace
+from collections.abc import Sequence
+from dataclasses import dataclass, replace
 from statistics import fmean
 from typing import Final, NamedTuple
 
@@ -19,6 +18,8 @@ _ALLOWANCE_MIN_S: Final = 12.0
 with three nodes costs, and has not been tuned."""
 _ALLOWANCE_SHARE: Final = 0.05
 """A run may also take this share of the search so far, so that a long search has full-sized runs."""
+_LOAD_PER_START: Final = 2
+"""A run may take this multiple of the start of its nodes, which tests nothing."""
 _FITTING_ROUNDS: Final = 10
 """More rounds would fit the noise of a few runs, and forget the typical costs from which they start."""
 
@@ -51,8 +52,6 @@ class Costs:
     """How often the nodes restart in a run that kills them."""
     spent_s: float = 0.0
     """The CPU time of the finished runs."""
-    shares_of_sizes: Mapping[int, float] = field(default_factory=dict)
-    """For each number of nodes, the fraction of that time which its runs have taken."""
 
     def of(self, *, operations: float, starts: float, node_seconds: float) -> float:
         """Return the CPU time of this much work."""
@@ -61,8 +60,11 @@ class Costs:
 
     def allowance_s(self, nodes: int) -> float:
         """Return the CPU time that the load and the faults of a run may take."""
-        # It would be a waste to start slow nodes for a run that costs less than their start.
-        return max(_ALLOWANCE_MIN_S, _ALLOWANCE_SHARE * self.spent_s, nodes * self.start_s)
+        return max(_ALLOWANCE_MIN_S * self.stretch(nodes), _ALLOWANCE_SHARE * self.spent_s)
+
+    def stretch(self, nodes: int) -> float:
+        """Return how many times longer than usual a run should be, because its start is costly."""
+        return max(1.0, _LOAD_PER_START * nodes * self.start_s / _ALLOWANCE_MIN_S)
 
     def fit(self, wanted: Load, *, least: Load, nodes: int, has_restarts: bool) -> Load:
         """Return as much of the `wanted` load as a run can afford, but no less than `least`.
@@ -94,11 +96,7 @@ def costs_of(runs: Sequence[Usage]) -> Costs:
     runs = [run for run in runs if run.cpu_s and run.operations and run.nodes and run.seconds]
     if not runs:
         return Costs()
-    spent_s = sum(run.cpu_s for run in runs)
-    shares = defaultdict[int, float](float)
-    for run in runs:
-        shares[run.nodes] += run.cpu_s / spent_s
-    costs = Costs(spent_s=spent_s, shares_of_sizes=dict(shares))
+    costs = Costs(spent_s=sum(run.cpu_s for run in runs))
     for _ in range(_FITTING_ROUNDS):
         costs = _refined(costs, runs)
     if killing := [run for run in runs if run.restarts]:

@@ -16,12 +16,8 @@ from gong.harness.planning.system import PlannedSystem
 _SETTING_SHARES: Final = (0.0, 0.5, 0.5)
 """The shares of the declared settings that a run may change. A setting that reveals one bug can hide
 another, so a third of the runs keep all defaults, and the others keep half of them."""
-_OPENING_RUNS: Final = 6
-"""The longest opening, with a run for named faults before it."""
-_USUAL_SIZE_RUNS: Final = 10
-"""A short search has only one run of each important recipe, which should be cheap and typical."""
 _RECOMMENDED_SHARE: Final = 0.25
-"""The share of the runs that inject the faults which the adapter recommends, if it names some."""
+"""Outside a search, this share of the runs inject the faults that the adapter recommends."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -75,7 +71,7 @@ class Draft:
             options["settings"] = (*filter(settings.get, settings), *self._fixed_settings())
         if workloads := earlier.get("workload"):
             options["workload"] = next(filter(workloads.get, workloads))
-            self.choices.overrule("workload", self.workloads, options["workload"])
+            self.choices.note("workload", self.workloads, options["workload"])
         return options
 
     def _fixed_settings(self) -> tuple[str, ...]:
@@ -86,25 +82,12 @@ Step: TypeAlias = Callable[[Draft], PartialOptions]
 
 
 def draw_size(draft: Draft) -> PartialOptions:
-    """Draw the number of nodes, if the system has several sizes and the hosts do not decide it.
-
-    Most bugs show in the smallest cluster that replicates, and a run with five nodes can cost as much
-    as three runs with three. A larger size therefore waits while its share of the CPU time exceeds
-    its share of the declared sizes.
-    """
-    sizes, memory = draft.system.cluster_sizes, draft.choices.memory
+    """Draw the number of nodes, if the system has several sizes and the hosts do not decide it."""
+    sizes, choices = draft.system.cluster_sizes, draft.choices
     if not sizes or draft.given.get("hosts"):
         return {}
-    usual = min((size for size in sizes if size > 1), default=1)
-    if memory.is_among_first(_USUAL_SIZE_RUNS):
-        return draft.unless_chosen(replicas=usual)
-    spent = memory.costs.shares_of_sizes
-    affordable = [
-        size
-        for size in sizes
-        if size <= usual or spent.get(size, 0) <= sizes.count(size) / len(sizes)
-    ]
-    return draft.unless_chosen(replicas=draft.choices.random.choice(affordable))
+    size = choices.memory.assignment.nodes or choices.random.choice(sizes)
+    return draft.unless_chosen(replicas=size)
 
 
 def draw_mix(draft: Draft) -> PartialOptions:
@@ -114,8 +97,10 @@ def draw_mix(draft: Draft) -> PartialOptions:
     if "nemesis" in draft.recommended:
         # An adapter that recommends a mix thereby says what the system survives.
         is_mix = draft.system.configure(draft.chosen).mixes_faults
-        share = 0.0 if draft.choices.memory.is_among_first(_OPENING_RUNS) else _RECOMMENDED_SHARE
-        if is_mix or draft.choices.random.random() < share:
+        is_their_turn = draft.choices.memory.assignment.has_recommended_faults
+        if not draft.choices.memory.is_search:
+            is_their_turn = draft.choices.random.random() < _RECOMMENDED_SHARE
+        if is_mix or is_their_turn:
             if "time_limit_s" in draft.recommended:  # it was chosen for these faults
                 return draft.unless_chosen(time_limit_s=draft.recommended["time_limit_s"])
             return {}
@@ -123,10 +108,13 @@ def draw_mix(draft: Draft) -> PartialOptions:
 
 
 def draw_workload(draft: Draft) -> PartialOptions:
-    """Take the declared workloads in turn."""
+    """Take one of the declared workloads."""
     if not draft.workloads:
         return {}
-    return {"workload": draft.choices.pick("workload", draft.workloads)}
+    choices = draft.choices
+    workload = choices.memory.assignment.workload or choices.random.choice(draft.workloads)
+    choices.note("workload", draft.workloads, workload)
+    return {"workload": workload}
 
 
 def draw_settings(draft: Draft) -> PartialOptions:
@@ -140,7 +128,7 @@ def fit_size(draft: Draft) -> PartialOptions:
         return {}
     options = draft.system.configure(draft.chosen)
     # In a search, a fault beside `all` just stays out of the runs with one node.
-    is_optional = options.mixes_faults and draft.choices.memory.number is not None
+    is_optional = options.mixes_faults and draft.choices.memory.is_search
     has_named = options.named_faults and not is_optional
     if has_named or options.max_unavailable_s or "network" in draft.given:
         sizes = [size for size in sizes if size > 1] or sizes

@@ -10,7 +10,7 @@ from dataclasses import dataclass, field
 from random import Random
 from typing import Final, NamedTuple, TypeVar
 
-from gong.harness.faults.coverage.handover import Handover
+from gong.harness.faults.coverage.handover import Focus, Handover
 from gong.harness.planning.costs import Costs
 
 FAULT: Final = "fault"
@@ -21,6 +21,8 @@ NAMED: Final = "named fault"
 """The faults that the user has named, and that a search spreads over its runs."""
 RECIPE: Final = "focus"
 """The subject for recipes, under the name that stored runs and the JSON output have for it."""
+LENGTHENED: Final = "length: extended for a costly start"
+"""The choice of a run that is longer than its recipe asks for."""
 _LINKS: Final = "links between nodes"
 _FATIGUE: Final = 1 / 30
 """The factor by which a value becomes less likely for each round that it is ahead. A strict rotation
@@ -31,20 +33,18 @@ _ROUNDS_MAX: Final = 10
 _T = TypeVar("_T")
 
 
-class Spent(NamedTuple):
-    """What one recipe has had of a search."""
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Assignment:
+    """What a search needs from one run. The run draws whatever is left open."""
 
-    runs: int = 0
-    cpu_s: float = 0.0
-
-    @property
-    def mean_s(self) -> float:
-        """The CPU time of one run, or 0 before the first."""
-        return self.cpu_s / self.runs if self.runs else 0.0
-
-    def plus(self, cpu_s: float) -> "Spent":
-        """Add a run. If its CPU time is unknown, it still takes a turn."""
-        return Spent(self.runs + 1, self.cpu_s + (cpu_s or self.mean_s or 1.0))
+    recipe: str | None = None
+    nodes: int | None = None
+    workload: str | None = None
+    maintenance: tuple[str, ...] | None = None
+    faults: tuple[str, ...] = ()
+    """The kinds that the recipe takes first, if it has a choice."""
+    focus: Focus | None = None
+    has_recommended_faults: bool = False
 
 
 class LastDrill(NamedTuple):
@@ -59,13 +59,8 @@ class LastDrill(NamedTuple):
 class Experience:
     """What a search knows when it starts a run, apart from the choices of the finished runs."""
 
-    number: int | None = None
-    """How many new runs the search has started before this one, or None for a single varied run."""
+    assignment: Assignment = field(default_factory=Assignment)
     costs: Costs = field(default_factory=Costs)
-    spent: Mapping[str, Spent] = field(default_factory=dict)
-    """The finished runs of each recipe."""
-    in_progress: Sequence[str | None] = ()
-    """The recipes of the runs that have not finished, with None for each that is unknown."""
     drills: Mapping[str, Mapping[int, LastDrill]] = field(default_factory=dict)
     """The last run of each drill, by its recipe and its number of nodes."""
     earlier_choices: frozenset[str] = frozenset()
@@ -79,8 +74,10 @@ class Memory:
         self, already_tried: Iterable[str] = (), experience: Experience | None = None
     ) -> None:
         known = experience or Experience()
-        self.number, self.costs, self.spent = known.number, known.costs, known.spent
-        self.in_progress, self.drills = known.in_progress, known.drills
+        self.is_search = experience is not None
+        self.assignment = known.assignment
+        self.costs = known.costs
+        self.drills = known.drills
         self._earlier = known.earlier_choices
         self._tries = defaultdict[str, Counter[str]](Counter)
         for choice, runs in Counter(already_tried).items():
@@ -100,10 +97,6 @@ class Memory:
         """Return the values that earlier searches have left over, or else all that this one lacks."""
         untried = [value for value in values if not self.tries(subject)[value]]
         return [value for value in untried if self.is_left_over(subject, value)] or untried
-
-    def is_among_first(self, runs: int) -> bool:
-        """Return whether this is one of the first runs of a search."""
-        return self.number is not None and self.number < runs
 
     @property
     def has_idle_links(self) -> bool:
@@ -142,16 +135,10 @@ class Choices:
         """
         tries = self.memory.tries(subject)
         untried = self.memory.untried(subject, values)
-        turns = tries - self.memory.tries(_out_of_turn(subject))
-        weights = in_rotation(Counter(untried or values), turns)
+        weights = in_rotation(Counter(untried or values), tries)
         (chosen,) = self.random.choices(list(weights), list(weights.values()))
         self.note(subject, values, chosen)
         return chosen
-
-    def overrule(self, subject: str, values: Sequence[str], value: str) -> None:
-        """Replace the value that `pick` has chosen. Neither of the two uses up a turn."""
-        self.note(subject, values, value)
-        self.note(_out_of_turn(subject), values, value)
 
     def some(self, subject: str, groups: Iterable[Sequence[str]], share: float) -> list[str]:
         """Choose one value from each of about this share of the groups."""
@@ -161,10 +148,6 @@ class Choices:
             if self.random.random() < share:
                 chosen.append(self.pick(subject, values))
         return chosen
-
-
-def _out_of_turn(subject: str) -> str:
-    return f"{subject} out of turn"
 
 
 def with_injected(
@@ -187,7 +170,7 @@ def recipe_of(made: Mapping[str, bool]) -> str | None:
 
 def shown_choices(made: Mapping[str, bool]) -> dict[str, bool]:
     """Leave out the entries that only keep track of turns and links."""
-    internal = DRAWN, _LINKS, _out_of_turn("")
+    internal = DRAWN, _LINKS, " out of turn"  # only the results of earlier versions have the last
     return {name: made[name] for name in made if not name.partition(": ")[0].endswith(internal)}
 
 

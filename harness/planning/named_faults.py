@@ -36,7 +36,7 @@ def take_in_turn(kinds: Sequence[Kind], most: int, situation: Situation) -> Sequ
     tries, ranked = choices.memory.tries(NAMED), list(kinds)
     if len(ranked) > most:  # the runs should not always combine the same ones
         choices.random.shuffle(ranked)
-    ranked.sort(key=lambda kind: tries[kind.name])
+    ranked.sort(key=lambda kind: (kind.name not in situation.assignment.faults, tries[kind.name]))
     if ranked and needs_own_run(ranked[0]):
         taken = ranked[:1]
     else:

@@ -2,7 +2,7 @@
 
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
-from typing import Final, NamedTuple, TypeAlias
+from typing import Final, TypeAlias
 
 from gong.harness.faults.fault import Kind
 from gong.harness.faults.selection import SWARM
@@ -19,22 +19,11 @@ TIMING: Final = ("nemesis_interval_s", "max_unavailable_s")
 """The options that leave no room for faults with a timing of their own."""
 
 
-class Weights(NamedTuple):
-    """A recipe's part of the CPU time, for each kind of server."""
-
-    leader: float
-    leaderless: float
-    single_node: float
-    transactions: float
-
-
 @dataclass(frozen=True, slots=True, eq=False)
 class Recipe:
     """One kind of run of a search, which reports it under its `name`."""
 
     name: str
-    weights: Weights | float
-    """With 0, the recipe gets only its run in the opening."""
     faults: Faults
     """Returns the kinds that a run may inject, or None if the recipe does not suit. It draws nothing."""
     load: DrawLoad = lambda _faults, _situation: {}
@@ -62,16 +51,6 @@ class Recipe:
             return False
         return self.requires(situation) and self.faults(situation) is not None
 
-    def weight(self, situation: Situation) -> float:
-        """Return the weight that applies to a run."""
-        if not isinstance(self.weights, Weights):
-            return self.weights
-        if situation.has_transactions:
-            return self.weights.transactions
-        if situation.options.replicas == 1:
-            return self.weights.single_node
-        return self.weights.leader if situation.has_leader else self.weights.leaderless
-
 
 def only(*names: str) -> Faults:
     """Return the `faults` of a recipe that needs all of these kinds."""
@@ -90,10 +69,7 @@ class Repertoire:
     steps: Sequence[Step]
     """They draw the options that do not depend on the recipe."""
     table: Sequence[Recipe]
-    """In every situation, some recipe with a weight must suit."""
-    opening: Sequence[str] = ()
-    opening_with_leader: Sequence[str] = ()
-    """The recipes of the first runs of a search, and those that follow if the system has a leader."""
+    """In every situation, some recipe must suit."""
     mix: str = SWARM
     """The mix from which the recipes take their faults."""
 

@@ -1,7 +1,7 @@
 """What a recipe knows about a run: its options so far, and the faults that it may inject."""
 
 from collections.abc import Callable, Mapping, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from math import inf
 
 from gong.harness.cluster.network.interface import Ability
@@ -12,7 +12,7 @@ from gong.harness.faults.traits import separates_nodes
 from gong.harness.faults.when import When
 from gong.harness.planning.draft import Draft
 from gong.harness.planning.faults import available_kinds, registry_for
-from gong.harness.planning.memory import FAULT, RECIPE, Choices, LastDrill, Memory
+from gong.harness.planning.memory import FAULT, RECIPE, Assignment, Choices, LastDrill, Memory
 from gong.harness.planning.options import RunOptions
 
 
@@ -55,6 +55,11 @@ class Situation:
         return self.draft.choices
 
     @property
+    def assignment(self) -> Assignment:
+        """What the search needs from the run."""
+        return self.choices.memory.assignment
+
+    @property
     def names_all_faults(self) -> bool:
         """Whether the test allows only the faults that it names."""
         return bool(self.options.named_faults) and not self.options.mixes_faults
@@ -64,7 +69,7 @@ class Situation:
         """Whether other runs share the named faults with this one."""
         # If an adapter recommends some faults, they are meant for one run.
         is_for_all_runs = "nemesis" in self.draft.given or self.options.mixes_faults
-        return is_for_all_runs and self.choices.memory.number is not None
+        return is_for_all_runs and self.choices.memory.is_search
 
     @property
     def length_max_s(self) -> float:
@@ -87,23 +92,6 @@ class Situation:
         if self.draft.declared is None or self.options.max_unavailable_s:
             return ()
         return self.draft.declared.maintenance
-
-    def with_nodes(self, wanted: int) -> "Situation":
-        """Replace a drawn size with the closest declared one. A cluster keeps at least three nodes."""
-        draft, options = self.draft, self.options
-        sizes = [size for size in draft.sizes if size >= min(wanted, 3)]
-        if not sizes:
-            return self
-        size, clients = min(sizes, key=lambda size: abs(size - wanted)), options.clients
-        draft.choices.note("nodes", draft.sizes, size)
-        if "clients" in draft.chosen and "clients" not in draft.given:  # it was given for each node
-            clients = clients // options.replicas * size
-        return replace(self, options=replace(options, replicas=size, clients=clients))
-
-    def with_workload(self, name: str) -> "Situation":
-        """Replace the drawn workload with another of the declared ones."""
-        self.choices.overrule("workload", self.draft.workloads, name)
-        return replace(self, options=replace(self.options, workload=name))
 
     def in_mix(self, belongs: Callable[[Kind], bool]) -> list[str]:
         """Return the names of the kinds of the mix that belong to a group."""

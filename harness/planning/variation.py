@@ -3,13 +3,12 @@
 from dataclasses import replace
 from typing import Protocol
 
-from gong.harness.planning.chooser import choose
 from gong.harness.planning.draft import Draft
-from gong.harness.planning.memory import Choices, Experience, Memory
+from gong.harness.planning.memory import RECIPE, Choices, Experience, Memory
 from gong.harness.planning.named_faults import nemesis_with, take_in_turn
 from gong.harness.planning.options import OPTIONS, PartialOptions, validate, without
-from gong.harness.planning.recipe import Repertoire
-from gong.harness.planning.situation import situation_of
+from gong.harness.planning.recipe import Recipe, Repertoire
+from gong.harness.planning.situation import Situation, situation_of
 from gong.harness.planning.system import PlannedSystem
 from gong.harness.streams import stream
 
@@ -42,6 +41,18 @@ def varied(
     # A recipe may narrow the faults and add settings, but it overrules no other option of the user.
     drawn = without(drawn, given.keys() - {"nemesis", "settings"})
     return draft.chosen | drawn | {"choices": tuple(draft.choices.made.items())}
+
+
+def choose(repertoire: Repertoire, situation: Situation) -> Recipe:
+    """Return the recipe that the search has assigned if it suits, and otherwise draw one that does."""
+    choices = situation.choices
+    suitable = [recipe for recipe in repertoire.table if recipe.suits(situation)]
+    if situation.named and not situation.spreads_named:
+        suitable = [recipe for recipe in suitable if recipe.named(situation) == situation.named]
+    assigned = [recipe for recipe in suitable if recipe.name == situation.assignment.recipe]
+    chosen = choices.random.choice(assigned or suitable)
+    choices.note(RECIPE, [recipe.name for recipe in suitable], chosen.name)
+    return chosen
 
 
 def drafted(given: PartialOptions, system: VariedSystem, experience: Experience | None) -> Draft:

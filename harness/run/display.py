@@ -27,6 +27,7 @@ from gong.harness.report.remarks import remarks_of
 from gong.harness.report.shard_table import shard_rows
 from gong.harness.run.observations import Progress
 from gong.harness.run.result import VIOLATED, FindingKind, Latency, RunResult, Searched
+from gong.harness.run.round_lines import about_rounds
 from gong.harness.run.untested import ruled_out_line, untested_line
 from gong.harness.timeline.client_errors import ErrorGroup
 from gong.harness.timeline.coverage import Coverage
@@ -310,6 +311,8 @@ def _about_search(
         yield from _totals(result, search, is_verbose=is_verbose)
     elif search.runs > 1 and search.operations and has_figures:
         yield "all runs", _in_all(search)
+    if is_verbose or result.outcome != "failed":
+        yield from about_rounds(search, is_verbose=is_verbose)
     if search.ruled_out and (is_verbose or result.outcome != "failed"):
         yield "ruled out", ruled_out_line(search.ruled_out, is_whole=is_verbose)
     yield from _failures(search)

@@ -51,7 +51,7 @@ class Job:
     """These options override those of the test and of a replayed run. They include
     the reference to the test, the seed, and what the earlier runs of a search have tried."""
     experience: Experience | None = None
-    """How far the search has come, and what it has measured. Only the draw of options uses it."""
+    """What the search needs from the run, and what it has measured. Only the draw of options uses it."""
     cleared: tuple[str, ...] = ()
     """The fields of the test that count as not given."""
     removed_faults: tuple[str, ...] = ()

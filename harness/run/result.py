@@ -243,6 +243,26 @@ class KnownFailure(Struct, frozen=True, kw_only=True):
         return f"{self.anomaly} after {self.fault}" if self.fault else self.anomaly
 
 
+class Owed(Struct, frozen=True, kw_only=True):
+    """An obligation of a search's round, and how far it has come."""
+
+    name: str
+    unit: str
+    done: int
+    amount: int
+    missing: list[str] = []
+    """The kinds of fault or the file operations that it still lacks, if it counts those."""
+    cpu_s: float | None = None
+    """Roughly what the rest will cost. That is unknown before the first run has ended."""
+    reason: str | None = None
+    """Why the search has given it up."""
+
+    @property
+    def is_met(self) -> bool:
+        """Whether all of it is done."""
+        return self.done >= self.amount
+
+
 class Searched(Struct, frozen=True, kw_only=True):
     """The extent of a search."""
 
@@ -282,6 +302,18 @@ class Searched(Struct, frozen=True, kw_only=True):
     """The number of runs of the earlier searches in that record."""
     ruled_out: dict[str, str] = {}
     """The kinds of run that the options have ruled out, each with the flags that are the cause."""
+    rounds: int = 0
+    round_share: float | None = None
+    earlier_share: float = 0.0
+    """The number of complete rounds, the share of the next that is done, and the share of the first that
+    came from the record. `round_share` is null if the search has no rounds."""
+    owed: list[Owed] = []
+    unmet: list[Owed] = []
+    """The obligations that keep the first round from being complete, and those that were given up. Each has
+    a `name`, what is `done` of its `amount` in some `unit`, the `missing` targets, the estimated `cpu_s` of the
+    rest, and the `reason` for giving up. `owed` is also at the top level."""
+    costly_start_s: float | None = None
+    """If the runs were made longer because their start is costly, its estimated CPU time for one node."""
 
 
 class Layout(Struct, frozen=True, kw_only=True, omit_defaults=True):
@@ -355,6 +387,8 @@ class RunResult(Struct, frozen=True, kw_only=True):
     """The points at which the run aimed a fault, by names that are the same in other runs."""
     handover: Handover | None = None
     """What a drill passes to its next run in the search. Its form may change."""
+    maintained: list[str] = []
+    """The adapter's methods of maintenance that have succeeded at least once."""
     reached: list[str] | None = None
     """The events at which the steps of strategies were performed."""
     choices: dict[str, bool] = {}
@@ -477,6 +511,7 @@ class RunResult(Struct, frozen=True, kw_only=True):
             fields["replay"] = virtual.replay or self.replay
         if self.search is not None:
             fields["runs"] = self.search.runs
+            fields["owed"] = fields["search"]["owed"]
         return fields | {name: value for name, value in details.items() if name not in fields}
 
     @property

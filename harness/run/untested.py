@@ -53,7 +53,8 @@ def _parts(result: RunResult) -> Iterator[str]:
     yield _faults(result, [*result.faults_skipped, *untried.pop(FAULT, ())])
     if result.unsatisfied:
         yield count_of(len(result.unsatisfied), "unsatisfied assertion")
-    if recipes := untried.pop(RECIPE, None):  # the most important come first
+    recipes = untried.pop(RECIPE, None)
+    if recipes and not (result.search and result.search.owed):  # what is owed has its own line
         yield _first_recipes(recipes)
     yield from (each.untested for each in result.findings if each.untested)
     for field, noun in _POINTS.items():

@@ -256,6 +256,7 @@ def _with_figures(result: RunResult, run: EndedRun) -> RunResult:
         tried=[name for points in stats.points for name in points.tried_names()],
         injections=stats.injections,
         handover=handover_of(stats) if run.options.trials else None,
+        maintained=sorted(stats.survey.maintained),
         reached=sorted(stats.reached),
         choices=with_injected(
             dict(run.options.choices),

@@ -31,8 +31,9 @@ from gong.harness.workers.placement import place_runs
 
 def search(
     test: Test,
-    seconds: float,
+    seconds: float | None = None,
     *,
+    rounds: int | None = None,
     cpu: float | None = None,
     out: str | PathLike[str] | None = None,
     failures: str | PathLike[str] | None = None,
@@ -48,7 +49,8 @@ def search(
 
     Args:
         test: the test.
-        seconds: the real time after which the search ends.
+        seconds: the real time after which the search ends. It is required unless `rounds` is given.
+        rounds: the number of complete rounds after which the search ends.
         cpu: the CPU time in seconds, of all its processes together, after which the search also ends.
         out: the directory in which a failed run is kept, by default `runs`.
         failures: a directory in which each failure is stored. Those in it are tried first.
@@ -63,7 +65,7 @@ def search(
         InputError: the test cannot start, for example because its server is not installed.
     """
     refuse_misplaced_call("gong.search")
-    _validate(test, seconds, cpu, jobs)
+    _validate(test, seconds, cpu, jobs, rounds)
     meter = CpuMeter()
     changed = replace(test, **changes)
     job = job_for(test, changed, changes).with_options(vary=changed.vary is not False)
@@ -85,7 +87,8 @@ def search(
             trial=trial,
             tally=Tally(
                 first_seed=trial.seed,
-                limit_s=seconds,
+                limit_s=seconds or inf,
+                rounds=trial.rounds(rounds),
                 cpu_limit_s=cpu or inf,
                 keeps_going=keep_going,
                 meter=meter,
@@ -127,12 +130,14 @@ def _default_jobs(*, is_virtual: bool) -> int:
     return max(1, processors() // sharing // cores_per_run)
 
 
-def _validate(test: object, seconds: object, cpu: object, jobs: object) -> None:
+def _validate(test: object, seconds: object, cpu: object, jobs: object, rounds: object) -> None:
     if not isinstance(test, Test):
         raise InputError(f"gong.search: test is {test!r}; expected a gong.Test")
-    if not (isinstance(seconds, int | float) and 0 < seconds < inf):
+    has_only_rounds = seconds is None and rounds is not None
+    if not has_only_rounds and not (isinstance(seconds, int | float) and 0 < seconds < inf):
         raise InputError(f"gong.search: seconds is {seconds!r}; expected a finite number above 0")
     if cpu is not None and not (isinstance(cpu, int | float) and 0 < cpu < inf):
         raise InputError(f"gong.search: cpu is {cpu!r}; expected a finite number above 0")
-    if jobs is not None and not (isinstance(jobs, int) and jobs > 0):
-        raise InputError(f"gong.search: jobs is {jobs!r}; expected an integer above 0")
+    for name, count in ("jobs", jobs), ("rounds", rounds):
+        if count is not None and not (isinstance(count, int) and count > 0):
+            raise InputError(f"gong.search: {name} is {count!r}; expected an integer above 0")

@@ -1,8 +1,7 @@
 """Decide, before the first run, how a search runs and which stored failures apply to its test."""
 
-from collections.abc import Callable, Mapping
-from dataclasses import dataclass, field, fields
-from functools import partial
+from collections.abc import Mapping
+from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Final
 
@@ -15,9 +14,7 @@ from gong.harness.faults.selection import needs_virtual_time, requested
 from gong.harness.maelstrom.options import CLIENTS_PER_NODE
 from gong.harness.planning.constraints import omitted_faults, ruled_out
 from gong.harness.planning.faults import registry_for
-from gong.harness.planning.memory import recipe_of
 from gong.harness.planning.options import OPTIONS, PartialOptions, RunOptions, flags_of, without
-from gong.harness.planning.variation import VariedSystem, varied
 from gong.harness.run.factories.configuration import fault_names, settings_of
 from gong.harness.run.factories.from_options import load_system, load_test
 from gong.harness.run.job import Job
@@ -27,6 +24,9 @@ from gong.harness.run.supervised.inputs import read_shell
 from gong.harness.run.user_tests.definition import Test
 from gong.harness.run.user_tests.references import UNNAMED, is_reference
 from gong.harness.search.retries import Retry, first_names
+from gong.harness.search.rounds.obligation import Obligation
+from gong.harness.search.rounds.owed import obligations_of
+from gong.harness.search.rounds.schedule import Rounds
 from gong.harness.search.scenario import Attempt, Scenario
 from gong.harness.search.stored import Origin, StoredFailure, without_settings
 from gong.harness.virtual.shell import unlike_the_run
@@ -34,6 +34,8 @@ from gong.harness.virtual.supervisor import environment
 
 _OF_THE_STEPS: Final = ("seed", "time_limit_s", "nemesis")
 """A stored failure keeps these options even if the search was given others."""
+_NO_TERMS: Final = ("seed", "out", "test", "system")
+"""These options may differ between the searches of a round. The record itself knows its test."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -54,16 +56,20 @@ class Trial:
     """The recipes that no run can have, each with the flags that are the cause."""
     faults_skipped: dict[str, str] = field(default_factory=dict)
     """The faults that no recipe injects into this system unasked, each with the remedy."""
-    recipe_for: Callable[[Job], str | None] | None = None
-    """Returns the recipe that a new run will choose, if this process has loaded the system."""
+    obligations: list[Obligation] = field(default_factory=list)
+    """What a round owes. There are no rounds if the runs do not vary."""
+    terms: str = ""
+    """The options as text. What was done under other options does not count towards a round."""
     retries: list[Retry] = field(default_factory=list)
     warnings: list[str] = field(default_factory=list)
 
-    def __reduce__(self) -> tuple[Callable[[], "Trial"], tuple[()]]:
-        """Leave `recipe_for` on a Dask worker, because it holds the user's classes."""
-        values = {each.name: getattr(self, each.name) for each in fields(self)}
-        del values["recipe_for"]
-        return partial(Trial, **values), ()
+    def rounds(self, wanted: int | None) -> Rounds | None:
+        """Return the rounds of a search that ends after `wanted` of them. Raises InputError."""
+        if self.obligations:
+            return Rounds(self.obligations, wanted=wanted)
+        if wanted:
+            raise InputError("--rounds: only varied runs make a round, so leave out --no-vary")
+        return None
 
 
 def try_out(job: Job, stored: Mapping[Path, StoredFailure], test: Test | None = None) -> Trial:
@@ -87,13 +93,14 @@ def try_out(job: Job, stored: Mapping[Path, StoredFailure], test: Test | None = 
         why_real_time=why,
         may_use_real_time="virtual_time" not in chosen,
         has_time_limit="time_limit_s" in chosen or not chosen.get("vary"),
-        recipe_for=partial(_recipe_for, system, given),
+        terms=repr(sorted(without(given, _NO_TERMS).items())),
         origin=(origin := _origin(run, chosen)),
     )
     if chosen.get("vary"):
         trial.ruled_out.update(ruled_out(given, system, is_virtual=trial.is_virtual))
         search = given | {"virtual_time": trial.is_virtual}
         trial.faults_skipped.update(omitted_faults(search, system))
+        trial.obligations.extend(obligations_of(search, system))
     # A test that has no failures under its name may have been renamed, so it tries all that suit it.
     own = {path: failure for path, failure in stored.items() if failure.test == origin.test}
     for path, failure in (own or stored).items():
@@ -107,15 +114,6 @@ def try_out(job: Job, stored: Mapping[Path, StoredFailure], test: Test | None = 
         else:
             trial.retries.append(Retry(path, scenario))
     return trial
-
-
-def _recipe_for(system: VariedSystem, given: PartialOptions, job: Job) -> str | None:
-    """Make the same draws as the run's worker, which reports its choices only at its end."""
-    own = without(job.options, job.options.keys() - {"seed", "virtual_time", "already_tried"})
-    try:
-        return recipe_of(dict(varied(given | own, system, job.experience).get("choices", ())))
-    except InputError:  # the run itself reports that
-        return None
 
 
 def try_check(job: Job, retry: Retry) -> Trial:

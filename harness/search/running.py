@@ -67,14 +67,15 @@ class Search:
     """Why the search has given up virtual time."""
     _compared: set[str] = field(default_factory=set)
     """The signs for which a run has been repeated in real time."""
-    _recipes: dict[int, str | None] = field(default_factory=dict)
-    """The recipes of the runs in progress, by their seeds."""
+    _new_runs: int = 0
+    """How many runs have started that draw their own options."""
+    _run_ended: trio.Event = field(default_factory=trio.Event)
     _numbers: Iterator[int] = field(default_factory=count)
     _comparing: trio.Lock = field(default_factory=trio.Lock)
 
     def run(self, show: Callable[[], Awaitable[None]] = trio.sleep_forever) -> RunResult:
         """Return the result. Call this outside Trio. `show` displays the tally until cancelled."""
-        with recording(self.record, self.out, self.trial, self.tally.meter) as self.recorder:
+        with recording(self.record, self.out, self.trial, self.tally) as self.recorder:
             self.tally.first_seed = self.recorder.record.latest.first_seed
             result = self.recorder.conclude(self._search(show))
         if result.run is not None:
@@ -112,12 +113,15 @@ class Search:
         async def work(number: int) -> None:
             # A run in real time needs two cores.
             while not (self._why_real_time and number % 2):
+                await self._wait_needed()
                 seed = self.recorder.take_seed()
                 await self._try_seed(seed, out, elapsed_s=trio.current_time() - began)
+                self._run_ended.set()
+                self._run_ended = trio.Event()
                 if self._may_end():
                     may_end.set()
                 is_used_up = tally.used_share(trio.current_time() - began) >= 1
-                if tally.is_over:
+                if tally.is_over or self._has_finished_rounds():
                     working.cancel_scope.cancel()
                 elif is_used_up and may_end.is_set():
                     await end()
@@ -149,6 +153,16 @@ class Search:
         finally:
             tally.seconds = trio.current_time() - began
 
+    async def _wait_needed(self) -> None:
+        """Wait while the runs in progress may suffice for the last round."""
+        while self.tally.rounds and not self.tally.rounds.needs_run:
+            await self._run_ended.wait()
+
+    def _has_finished_rounds(self) -> bool:
+        """The runs that are still in progress may fail, so the search waits for them."""
+        rounds = self.tally.rounds
+        return rounds is not None and rounds.is_finished and not self.tally.unfinished
+
     async def _try_seed(self, seed: int, out: Path, *, elapsed_s: float) -> None:
         """Perform a new run or the steps of an earlier failure, and add the result to the tally."""
         is_virtual = self.trial.is_virtual and not self._why_real_time
@@ -156,29 +170,28 @@ class Search:
         if retry := self._next_retry(elapsed_s):
             job = retry.next_job(job)
         else:
-            job = self._with_experience(job)
-            if self.jobs > 1:
-                self._recipes[seed] = self.trial.recipe_for(job) if self.trial.recipe_for else None
+            self._new_runs += 1
+            job = self._with_experience(job, seed)
         job = dataclasses.replace(job, report="never")
         result = await self._perform(job, out)
-        self._recipes.pop(seed, None)
         if is_virtual and not retry and (sign := self._sign_for_real_time(result)):
             if real := await self._in_real_time(sign, result, job, out):
                 result = real
-            elif self._why_real_time:
-                return  # another job has made the change
+            elif self._why_real_time:  # another job has made the change
+                if self.tally.rounds:
+                    self.tally.rounds.finish(seed, None)
+                return
         self.recorder.add(result, job.options.get("seed"), is_retry=retry is not None)
-        for unneeded in self.tally.add(result, retry):
+        for unneeded in self.tally.add(result, retry, seed):
             if unneeded.run is not None:
                 shutil.rmtree(out / Path(unneeded.run).name, ignore_errors=True)
 
-    def _with_experience(self, job: Job) -> Job:
+    def _with_experience(self, job: Job, seed: int) -> Job:
         """Tell a new run what this search and those that it continues have tried."""
         recorder = self.recorder
         recorded = recorder.record.already_tried() if recorder.earlier_runs else ()
         experience = dataclasses.replace(
-            self.tally.start_new_run(),
-            in_progress=(*self._recipes.values(),),
+            self.tally.start_new_run(seed),
             earlier_choices=recorder.earlier_choices,
         )
         job = job.with_options(already_tried=(*recorded, *self.tally.tried))
@@ -237,7 +250,11 @@ class Search:
 
     def _next_retry(self, elapsed_s: float) -> Retry | None:
         """Return the earlier failure that the next run tries, or None for a new run."""
-        most = _STORED_RUNS_MAX if self.tally.used_share(elapsed_s) < _STORED_SHARE else 1
+        has_time = self.tally.used_share(elapsed_s) < _STORED_SHARE
+        if self.tally.rounds and self.tally.rounds.wanted:
+            # The length of such a search is unknown, so stored failures take turns with new runs.
+            has_time &= sum(retry.started for retry in self.trial.retries) < self._new_runs
+        most = _STORED_RUNS_MAX if has_time else 1
         waiting = [r for r in self.trial.retries if r.started < most and not r.outcomes["failed"]]
         return self.checked or min(waiting, key=lambda retry: retry.started, default=None)
 
@@ -252,6 +269,10 @@ class Search:
             notes += self.checked.replacements()
         elif result.outcome == "passed" and (few := self.tally.why_too_few_runs()):
             first.insert(0, few)
+        rounds = self.tally.rounds
+        if rounds and rounds.wanted and not rounds.is_finished and result.outcome == "passed":
+            wanted = count_of(rounds.wanted, "round")
+            first.insert(0, f"the search ran out of time before it had completed {wanted}")
         if self._why_real_time:
             last.append(f"the search changed to real time, because {self._why_real_time}")
         searched = replace(

@@ -3,7 +3,6 @@
 from collections import Counter, defaultdict, deque
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
-from itertools import count
 from math import inf
 from pathlib import Path
 from typing import Any, Final
@@ -15,9 +14,10 @@ from gong.harness.formatting.plurals import count_of
 from gong.harness.formatting.terminal import first_that_fits
 from gong.harness.planning.costs import Usage, costs_of
 from gong.harness.planning.memory import (
+    LENGTHENED,
+    Assignment,
     Experience,
     LastDrill,
-    Spent,
     recipe_of,
     untried_note,
     with_injected,
@@ -35,6 +35,7 @@ from gong.harness.run.result import (
     Signature,
     same_failure,
 )
+from gong.harness.run.round_lines import percent, rough_cost
 from gong.harness.run.set_up.producing import SET_UP_PREFIX
 from gong.harness.run.stacks.checks import untried_calls
 from gong.harness.run.stored.directory import RunDirectory
@@ -44,6 +45,7 @@ from gong.harness.search.cpu_meter import CpuMeter
 from gong.harness.search.known import KnownInRuns
 from gong.harness.search.remarks import Remarks
 from gong.harness.search.retries import Retry
+from gong.harness.search.rounds.schedule import Rounds
 from gong.harness.search.totals import Totals
 
 _REMEMBERED_MAX: Final = 2000
@@ -86,6 +88,7 @@ class Tally:
     limit_s: float
     cpu_limit_s: float = inf
     """The search ends when it has used up either its real time or its CPU time."""
+    rounds: Rounds | None = None
     meter: CpuMeter = field(default_factory=CpuMeter)
     unfinished: int = 0
     """The number of runs that have started and not finished."""
@@ -103,9 +106,7 @@ class Tally:
     named: NamedFaults = field(default_factory=NamedFaults)
     _cpu_s: defaultdict[str, float] = field(default_factory=lambda: defaultdict(float))
     _usages: deque[Usage] = field(default_factory=lambda: deque(maxlen=_MEASURED_MAX))
-    _spent: dict[str, Spent] = field(default_factory=dict)
     _drills: dict[str, dict[int, LastDrill]] = field(default_factory=dict)
-    _new_runs: Iterator[int] = field(default_factory=count)
     _totals: Totals = field(default_factory=Totals)
     _empty_runs: int = 0
     _votes: Counter[str] = field(default_factory=Counter)
@@ -170,20 +171,17 @@ class Tally:
                 seconds=result.seconds + result.healing_s,
             )
         )
-        if recipe := recipe_of(result.choices):
-            self._spent[recipe] = self._spent.get(recipe, Spent()).plus(result.cpu_s)
         if result.virtual_time is not None:
             for part, seconds in result.virtual_time.cpu_s.items():
                 self._cpu_s[part] += seconds
         elif result.cpu_s:
             self._cpu_s["runs in real time"] += result.cpu_s
 
-    def start_new_run(self) -> Experience:
-        """Count a run that draws its own options, and return what it should know."""
+    def start_new_run(self, seed: int) -> Experience:
+        """Return what a run that draws its own options should know. Pass its seed to `add` too."""
         return Experience(
-            number=next(self._new_runs),
+            assignment=self.rounds.start(seed) if self.rounds else Assignment(),
             costs=costs_of(self._usages),
-            spent=dict(self._spent),
             drills=dict(self._drills),
         )
 
@@ -206,17 +204,14 @@ class Tally:
             parts["unfinished runs" if self.unfinished else "gong"] += rest_s
         return {part: round(seconds, 3) for part, seconds in parts.items()}
 
-    def add(self, result: RunResult, retry: Retry | None = None) -> list[RunResult]:
+    def add(self, result: RunResult, retry: Retry | None = None, seed: int = 0) -> list[RunResult]:
         """Count a run. Return the runs whose directories are no longer needed."""
         self.outcomes[result.outcome] += 1
         if retry is not None:
             retry.add(result)
             result = _as_retried(result, retry)
         else:
-            self.named.add(result.choices, result.outcome)
-            self._add_drill(result)
-            if not (_lacked_only_a_target(result) or _was_cut_short_as_known(result)):
-                self._votes[result.outcome] += 1
+            self._add_new_run(result, seed)
         self.faults.update(result.faults)
         self.virtual_s += result.virtual_time.seconds if result.virtual_time else 0.0
         made = [name for name, was_made in result.choices.items() if was_made]
@@ -247,6 +242,18 @@ class Tally:
         needed = {*map(id, (self._suspect, self._latest.get("undecided"), *self.examples()))}
         self._held = [each for each in held if id(each) in needed]
         return [each for each in held if id(each) not in needed]
+
+    def _add_new_run(self, result: RunResult, seed: int) -> None:
+        self.named.add(result.choices, result.outcome)
+        self._add_drill(result)
+        has_vote = not (_lacked_only_a_target(result) or _was_cut_short_as_known(result))
+        if self.rounds:
+            # An obligation that is tried again must not count twice against the test.
+            if result.outcome == "undecided" and self.rounds.follows_miss(seed):
+                has_vote = False
+            self.rounds.finish(seed, result)
+        if has_vote:
+            self._votes[result.outcome] += 1
 
     def _add_drill(self, result: RunResult) -> None:
         if result.handover and result.faults and (recipe := recipe_of(result.choices)):
@@ -344,13 +351,7 @@ class Tally:
         is_mostly_undecided = votes["undecided"] > votes["passed"]
         return self._latest["undecided"] if is_mostly_undecided and not self.problem else None
 
-    def result(
-        self, deciding: RunResult | None, places: Mapping[str | None, str] = {}
-    ) -> RunResult:
-        """Return the result of the search, which is that of its deciding run if it has one.
-
-        `places` has the directory to which each of the `examples` has been moved.
-        """
+    def _extent(self, places: Mapping[str | None, str]) -> Searched:
         searched = Searched(
             runs=self.runs,
             undecided=self.outcomes["undecided"],
@@ -366,6 +367,18 @@ class Tally:
             cpu_s=self._cpu_parts(),
             kept=[*places.values()],
         )
+        if self._choices.get(LENGTHENED):
+            searched = replace(searched, costly_start_s=round(costs_of(self._usages).start_s, 1))
+        return self.rounds.added_to(searched) if self.rounds else searched
+
+    def result(
+        self, deciding: RunResult | None, places: Mapping[str | None, str] = {}
+    ) -> RunResult:
+        """Return the result of the search, which is that of its deciding run if it has one.
+
+        `places` has the directory to which each of the `examples` has been moved.
+        """
+        searched = self._extent(places)
         if deciding is not None:
             notes = []
             if self._is_hopeless:
@@ -419,6 +432,8 @@ class Tally:
         if undecided := self.outcomes["undecided"]:
             parts.append(f"{undecided:,} undecided")
         checks = [f"checking {count_of(checking, 'history', 'histories')}"] if checking else []
+        if self.rounds:
+            parts += _of_round(self.rounds)
         parts += *checks, count_of(self.faults.total(), "fault")
         if self.virtual_s:
             parts.append(f"{self.virtual_s:,.0f} virtual seconds")
@@ -432,6 +447,13 @@ class Tally:
         doing = "finishing required runs" if self.used_share(elapsed_s) > 1 else "searching"
         ends = range(len(parts), 0, -1)
         return first_that_fits([f"{doing}, {used}: {', '.join(parts[:end])}" for end in ends])
+
+
+def _of_round(rounds: Rounds) -> Iterator[str]:
+    yield f"{percent(rounds.current.share)} of round {rounds.current.number}"
+    if owed := rounds.owed():
+        cost = rough_cost(owed)
+        yield f"{len(owed)} owed (about {cost})" if cost else f"{len(owed)} owed"
 
 
 def _of_limit(used_s: float, limit_s: float) -> str:

@@ -145,10 +145,21 @@ def test_a_search_obeys_its_options_and_soon_injects_each_named_fault(case):
     assert tally.result(None).outcome == "passed"
 
 
+@FEW
+@given(cases())
+def test_a_round_ends_and_has_a_run_of_each_recipe_that_the_options_allow(case):
+    more = {"first_seed": case.seed, "jobs": case.jobs, "rounds": 1}
+    runs, tally = planned_search(case.test(), 500, **more, **case.fixed)
+    result = tally.result(None)
+    assert (result.outcome, result.search.rounds, result.search.owed) == ("passed", 1, [])
+    assert {*map(recipe, runs)} == case.possible()
+    assert not [each for each in result.search.unmet if "not to apply" in each.reason]
+
+
 @pytest.mark.parametrize("seed", [0, 100, 200])
 @pytest.mark.parametrize("system", [Cluster, Leaderless, Single, gong.Test()])
-def test_twenty_runs_plan_every_plain_kind(system, seed):
-    runs, _ = planned_search(system, 20, first_seed=seed)
+def test_a_round_plans_every_plain_kind(system, seed):
+    runs, _ = planned_search(system, 500, rounds=1, first_seed=seed)
     mix = by_subject(dict(runs[0].options.choices))["fault"]
     plain = {name for name in mix if not hits_elections(KINDS[name])}
     assert plain <= {name for run in runs for name in kinds_in_time(run)}
@@ -157,7 +168,7 @@ def test_twenty_runs_plan_every_plain_kind(system, seed):
 @pytest.mark.parametrize("jobs", [1, 2, 8])
 @pytest.mark.parametrize("seed", [0, 100, 200])
 def test_a_search_tests_the_leader_before_it_repeats_a_recipe(seed, jobs):
-    runs, _ = planned_search(Cluster, 5, first_seed=seed, jobs=jobs)
+    runs, _ = planned_search(Cluster, 6, first_seed=seed, jobs=jobs)
     assert len({*map(recipe, runs)}) == len(runs)
     assert {name for run in runs for name in kinds_in_time(run)} >= {
         *("kill-leader", "pause-leader", "partition-leader"),

@@ -93,6 +93,7 @@ class KillAfterMaintenance(KillAll):
             await trio.sleep(_DRAIN_S)
             try:
                 await cluster.maintain(name, random.choice(cluster.nodes))
+                cluster.stats.survey.maintained.add(name)
             except StartError as error:
                 cluster.results["error"] = str(error)
             await super().inject(cluster, random)

@@ -7,6 +7,16 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 
+class Focus(Struct, frozen=True, kw_only=True):
+    """What the trials of a storage drill aim at before anything else."""
+
+    method: str | None = None
+    """The maintenance in which each kind of crash and error is a target. Without one, each file
+    operation that writes cause is the target of a crash."""
+    met: tuple[str, ...] = ()
+    """The targets that earlier runs have hit often enough."""
+
+
 class Handover(Struct, frozen=True, kw_only=True, omit_defaults=True):
     """The fields have the meanings of those in `FaultStats` and in `Survey`."""
 
@@ -16,7 +26,9 @@ class Handover(Struct, frozen=True, kw_only=True, omit_defaults=True):
     points: dict[str, dict[str, int]] = {}
     amounts: dict[str, float] = {}
     seen: dict[str, int] = {}
+    focus: Focus | None = None
+    hits: dict[str, int] = {}
 
     def without_survey(self) -> "Handover":
         """Leave out the crash points, which depend on the workload and the settings."""
-        return replace(self, points={}, amounts={}, seen={})
+        return replace(self, points={}, amounts={}, seen={}, hits={})

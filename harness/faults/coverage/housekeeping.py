@@ -13,6 +13,7 @@ from gong.harness.cluster.disk.tripwire import (
     uneventful,
 )
 from gong.harness.faults.coverage.crashes import CrashCoverage, faults_at, probe_operations
+from gong.harness.faults.coverage.handover import Focus
 
 CRASHES: Final = ("kill", "power-cut")
 READ_ERROR: Final = "disk-read-error"
@@ -50,10 +51,13 @@ class Survey:
     """The adapter's methods of maintenance. A subclass with another client inherits none."""
     maintained: set[str] = field(default_factory=set)
     maintenance_errors: dict[str, str] = field(default_factory=dict)
-    """The methods that a drill has called with success, and the last error of each that has failed."""
+    """The methods that the run has called with success, and the last error of each in a drill."""
     presumes_snapshots: bool = False
     """Whether a drill has run that tests little unless the server takes and sends snapshots."""
     victim: int = 0
+    focus: Focus | None = None
+    hits: dict[str, int] = field(default_factory=dict)
+    """For each target of the focus, how often this run has hit it."""
 
     def causes(self) -> dict[str, list[Cause]]:
         """Return the ways to reach each point."""

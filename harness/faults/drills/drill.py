@@ -55,6 +55,7 @@ def handover_of(stats: FaultStats) -> Handover | None:
         points={work: dict(counts) for work, counts in survey.points.items()},
         amounts=dict(survey.amounts),
         seen=dict(stats.crash_points.known),
+        hits=dict(survey.hits),
     )
     if stats.crash_points.met and survey.amounts:  # the survey is whole, and still leads to points
         return handover
@@ -67,5 +68,6 @@ def take_over(handover: Handover, stats: FaultStats) -> None:
     stats.catch_ups_s += handover.catch_ups_s
     stats.survey.turns.update({(fault, when): count for fault, when, count in handover.turns})
     stats.survey.points.update({work: Counter(each) for work, each in handover.points.items()})
+    stats.survey.focus = handover.focus
     stats.survey.amounts.update(handover.amounts)
     stats.crash_points.seen_earlier.update(handover.seen)

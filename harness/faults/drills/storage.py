@@ -3,7 +3,7 @@
 The first trial of a run is a survey. It writes, reads, calls the maintenance and perhaps waits, and
 notes which crash points each kind of work reaches. Every later trial picks the least tried pair of a
 fault and a point, and performs the work that leads there. In a search, a run may take over the survey of
-an earlier one.
+an earlier one, and may have a focus, whose targets then come first.
 """
 
 from collections.abc import Collection, Iterator, Mapping
@@ -18,6 +18,7 @@ from gong.harness.cluster.network.interface import Ability
 from gong.harness.faults.control import ClusterControl
 from gong.harness.faults.coverage.crashes import POINT_FAULTS
 from gong.harness.faults.coverage.housekeeping import CRASHES, READ_ERROR, Cause, Cell, least_tried
+from gong.harness.faults.drills.focus import next_target
 from gong.harness.faults.drills.storage_trial import StorageTrial
 from gong.harness.faults.drills.work import BATCH, BULK_WRITES, IDLE, READS, WRITES, WRITES_PER_STEP
 from gong.harness.faults.fault import Need
@@ -77,23 +78,7 @@ class SoleWitness(StorageTrial):
         may_cut = cluster.supports(Ability.CUT) and {*_FOR_CUTS}.isdisjoint(self.left_out)
         if may_cut and len(cluster.nodes) > 2:
             yield self._step("cut-off", resets="break" not in self.left_out)
-        causes = self._causes()
-        if cell := self._least_tried(causes, random):
-            # Maintenance reaches a point with fewer requests than other work, and more surely.
-            weights = [3 if each.work in survey.maintenance else 1 for each in causes[cell.point]]
-            [(work, amount)] = random.choices(causes[cell.point], weights)
-            reads = survey.points[work][cell.point] / survey.amounts[work]
-            amount = ceil(_PATIENCE * amount) + (BATCH if work in {WRITES, READS} else 0)
-            yield self._step(
-                "work",
-                work=work,
-                amount=amount if work in {WRITES, READS, IDLE} else 1,
-                drops_cache=cell.fault == READ_ERROR,
-                has_writes=work in survey.maintenance and random.random() < 0.5,
-            )
-            yield from self._strike(cell, random, reads, amount if work == IDLE else 0)
-        else:
-            yield self._step("work", work=WRITES, amount=BATCH)
+        yield from self._fault_during_work(random)
         yield self._step("restart")
         points = dict.fromkeys(point for point in coverage.known if point.endswith(IN_RECOVERY))
         while random.random() < _RECOVERY_SHARE and (cell := self._least_tried(points, random)):
@@ -102,6 +87,36 @@ class SoleWitness(StorageTrial):
             if cluster.event is None:
                 break
             yield self._step("restart")
+
+    def _fault_during_work(self, random: Random) -> Iterator[Step | Choice]:
+        survey, coverage = self._cluster.stats.survey, self._cluster.stats.crash_points
+        causes, faults = self._causes(), self.faults()
+        if target := next_target(survey, faults, causes, random):
+            faults, counts = target.faults, survey.points[target.work]
+            total = survey.amounts[target.work]
+            causes = {point: [Cause(target.work, total / counts[point])] for point in target.points}
+        cell = least_tried(coverage, survey.turns, faults, causes, random)
+        if cell is None:
+            yield self._step("work", work=WRITES, amount=BATCH)
+            return
+        # Maintenance reaches a point with fewer requests than other work, and more surely.
+        weights = [3 if each.work in survey.maintenance else 1 for each in causes[cell.point]]
+        [(work, amount)] = random.choices(causes[cell.point], weights)
+        reads = survey.points[work][cell.point] / survey.amounts[work]
+        amount = ceil(_PATIENCE * amount) + (BATCH if work in {WRITES, READS} else 0)
+        # Concurrent writes could reach the point first, and the fault would miss the maintenance.
+        may_write = work in survey.maintenance and target is None
+        yield self._step(
+            "work",
+            work=work,
+            amount=amount if work in {WRITES, READS, IDLE} else 1,
+            drops_cache=cell.fault == READ_ERROR,
+            has_writes=may_write and random.random() < 0.5,
+        )
+        struck_before = coverage.met.total()
+        yield from self._strike(cell, random, reads, amount if work == IDLE else 0)
+        if target and coverage.met.total() > struck_before:
+            survey.hits[target.name] += 1
 
     def _step(self, kind: str, **options: object) -> Step:
         return Step(

@@ -8,10 +8,13 @@ from collections.abc import Callable, Sequence
 from functools import partial
 from typing import Final
 
+from msgspec.structs import replace
+
+from gong.harness.faults.coverage.handover import Handover
 from gong.harness.faults.drills.catching_up import WRITES
 from gong.harness.faults.drills.quorums import RESETS, STEPS
 from gong.harness.faults.drills.storage import GROUPS, SoleWitness
-from gong.harness.faults.drills.work import BATCH
+from gong.harness.faults.drills.work import BATCH, BULK_WRITES
 from gong.harness.faults.fault import Kind
 from gong.harness.planning.episodes.plans import FAILOVER_S
 from gong.harness.planning.named_faults import nemesis_with
@@ -33,8 +36,11 @@ _OWN_WRITES_MAX: Final = 500
 """A longer history of a user's model might stay undecided."""
 _SIZES: Final = 8
 """After so many runs of growing size, a search begins with a small one again."""
+_BULK_ALLOWANCES: Final = 3
 _IDLE_MAX_S: Final = 330.0
 """PostgreSQL's checkpoints and Redis's snapshots are five minutes apart."""
+_WITH_SURVEY_MIN: Final = 6
+"""The first of these trials is the survey, which injects nothing. With fewer, it would not pay off."""
 _NEW_SURVEY_SHARE: Final = 1 / 3
 """The share of the runs that give up a survey in order to try other settings."""
 _before_trials: Final = partial(Profile, rate=(30, 50), length_s=10, clients=(4,), maintenance=0)
@@ -67,9 +73,9 @@ def _sized(
     drawn: PartialOptions, situation: Situation, trials: int, *, length_s: float, keys: int
 ) -> PartialOptions:
     """Replace the length and the number of new keys, unless they are fixed and so were not drawn."""
-    options, last = situation.options, situation.last_drill
+    last = situation.last_drill
     sizes = PartialOptions(time_limit_s=length_s, write_once_keys=keys)
-    common = PartialOptions(replicas=options.replicas, clients=options.clients, trials=trials)
+    common = PartialOptions(trials=trials)
     common["handover"] = last.handover.without_survey() if last else None
     return common | drawn | without(sizes, sizes.keys() - drawn.keys())
 
@@ -91,8 +97,7 @@ def of_quorums(situation: Situation) -> list[str] | None:
 
 
 def thin_quorums(faults: Sequence[str], situation: Situation) -> PartialOptions:
-    """Mostly take five nodes. Among three, one too few for a majority is the leader alone."""
-    situation = situation.with_nodes(3 if situation.turn % 4 == 2 else 5)
+    """Spend the allowance on trials."""
     # Many requests hang, and each occupies a client.
     profile = _before_trials(rate=(20, 30), clients=(12,), keys=(2, 3), fits_transactions=True)
     resets = situation.available([situation.registry[RESETS]])
@@ -129,13 +134,8 @@ def without_snapshots(situation: Situation) -> dict[str, str]:
 
 
 def catching_up(faults: Sequence[str], situation: Situation) -> PartialOptions:
-    """Take three nodes, and the settings with which they compact their logs."""
-    situation = situation.with_nodes(3)
-    if situation.draft.workloads and (workloads := with_keys(situation)):
-        situation = situation.with_workload(workloads[0])
+    """Take the settings with which the nodes compact their logs."""
     drawn = _before_trials(rate=(10, 20), clients=(6,), has_all_settings=True)(faults, situation)
-    if situation.draft.workloads:
-        drawn["workload"] = situation.options.workload
     trials = min(_trials(situation, WRITES + 6 * BATCH, _TRIAL_S), 10)  # two of each style
     return _sized(drawn, situation, trials, length_s=4 * _TRIAL_S * trials, keys=3 * BATCH * trials)
 
@@ -154,25 +154,23 @@ def of_storage(name: str, situation: Situation) -> list[str] | None:
 
 def sole_witness(faults: Sequence[str], situation: Situation) -> PartialOptions:
     """Spend the allowance on trials. Most runs take over a survey, and the settings that it had."""
-    has_named = situation.names_all_faults or situation.required
-    may_be_alone = not has_named and "network" not in situation.draft.given
-    # A trial tests one node, and is cheapest without the others.
-    situation = situation.with_nodes(1 if may_be_alone and situation.turn % 2 == 0 else 3)
     choices, last = situation.choices, situation.last_drill
-    drawn = _before_trials(has_main_workload=True)(faults, situation)
+    drawn = _before_trials()(faults, situation)
     # An average trial has two starts, about nine batches of requests, and a failover.
     trials = min(_trials(situation, 9 * BATCH * _LARGE, FAILOVER_S, starts=2), 60)
     if last and last.handover.amounts and choices.random.random() >= _NEW_SURVEY_SHARE:
         drawn |= situation.draft.repeat(last.choices) | {"handover": last.handover}
     else:
-        trials = max(3, round(trials * 3 / 4))  # the first is the survey
+        trials = max(_WITH_SURVEY_MIN, round(trials * 3 / 4))
     writes = min(2 * SoleWitness.writes, _writes(situation, 1 / 5) / _LARGE)
-    return _at_points(drawn, situation, max(2, trials), writes, idle_s=0)
+    drawn = _at_points(drawn, situation, max(2, trials), writes, idle_s=0)
+    drawn["handover"] = replace(drawn["handover"] or Handover(), focus=situation.assignment.focus)
+    return drawn
 
 
 def housekeeping(faults: Sequence[str], situation: Situation) -> PartialOptions:
     """Spend the allowance mostly on writes and on waiting, and more in each further run."""
-    situation, growth = _with_few_nodes(situation), 1 + situation.turn % _SIZES
+    growth = 1 + situation.turn % _SIZES
     costs, nodes = situation.choices.memory.costs, situation.options.replicas
     idle_s = min(_IDLE_MAX_S, growth / 4 * costs.allowance_s(nodes) / (nodes * costs.node_second_s))
     trials = min(growth * _trials(situation, 36 * BATCH * _LARGE, 4 * FAILOVER_S, starts=8), 60)
@@ -182,9 +180,10 @@ def housekeeping(faults: Sequence[str], situation: Situation) -> PartialOptions:
 
 
 def bulk_data(faults: Sequence[str], situation: Situation) -> PartialOptions:
-    """Spend the allowance on writes, and more in each further run."""
-    situation = _with_few_nodes(situation)
-    writes = min(_WRITES_MAX, round(_writes(situation, 1 + situation.turn % _SIZES)))
+    """Spend several allowances on writes, and more in each further run."""
+    affordable = round(_writes(situation, _BULK_ALLOWANCES + situation.turn % _SIZES))
+    # A run that is cut down reaches no deep compaction, and several of them do not add up.
+    writes = min(_WRITES_MAX, max(BULK_WRITES, affordable))
     drawn = _before_trials()(faults, situation) | {"drill_writes": writes}
     return _sized(drawn, situation, 1, length_s=_STORAGE_RUN_S, keys=writes)
 
@@ -207,9 +206,11 @@ def _at_points(
     return _sized(drawn, situation, trials, length_s=length_s, keys=writes + 3 * BATCH * trials)
 
 
-def _with_few_nodes(situation: Situation) -> Situation:
-    """Keep a single node, for which the recipe has its weight. A trial needs no more than three."""
-    return situation.with_nodes(min(situation.options.replicas, 3))
+def faults_at_points(situation: Situation) -> list[str]:
+    """Return the faults that the storage drills may inject."""
+    drill = situation.registry["sole-witness"]
+    assert isinstance(drill, type) and issubclass(drill, SoleWitness)  # noqa: PT018
+    return _named_at_points(situation) or drill.faults()
 
 
 def _named_at_points(situation: Situation) -> list[str]:

@@ -1,6 +1,5 @@
 """The load, the settings and the maintenance of a recipe, as ranges from which a run draws."""
 
-from collections import Counter
 from collections.abc import Collection, Sequence
 from dataclasses import dataclass, replace
 from random import Random
@@ -9,6 +8,7 @@ from typing import Final, TypeAlias
 from gong.harness.faults.fault import Kind, Need
 from gong.harness.planning.costs import Load
 from gong.harness.planning.episodes.plans import log_uniform
+from gong.harness.planning.memory import LENGTHENED
 from gong.harness.planning.options import PartialOptions, without
 from gong.harness.planning.situation import Situation
 from gong.harness.workloads.write_once import count_for
@@ -33,13 +33,10 @@ class Profile:
     read_all_share: float | None = None
     fits_transactions: bool = False
     """Whether transactions get a higher rate, because too few would overlap for a verdict."""
-    has_main_workload: bool = False
-    """Whether the run gets the workload that the adapter lists most often. A rare recipe has too few
-    runs to try each workload, and that one should reveal the most."""
     has_all_settings: bool = False
     """The declared settings make a server compact its log and work in many steps, even on little data."""
-    maintenance: float | str = 0.5
-    """The share of the adapter's methods that the run calls, or a subject under which they take turns."""
+    maintenance: float = 0.5
+    """The share of the adapter's methods that the run calls, unless a search has assigned some."""
     maintenance_interval_s: float | None = None
     is_length_fixed: bool = False
     """Whether the run keeps its length even if the system is costly."""
@@ -48,21 +45,18 @@ class Profile:
         """Return the options of a run with these faults, except for those that are already fixed."""
         draft, choices, methods = situation.draft, situation.choices, situation.maintenance
         kinds = [*situation.required, *(situation.registry[name] for name in faults)]
-        drawn, listed = PartialOptions(drawn_faults=tuple(faults)), Counter(draft.workloads)
+        drawn = PartialOptions(drawn_faults=tuple(faults))
         if not kinds and situation.mix:
             drawn["nemesis"] = ()
-        if self.has_main_workload and len(set(listed.values())) > 1:
-            # Among equally frequent workloads, the run keeps the one whose turn it is.
-            main = max((situation.options.workload, *listed), key=listed.__getitem__)
-            drawn["workload"], situation = main, situation.with_workload(main)
         if self.has_all_settings:
             drawn |= draft.settings_with(1.0)
         drawn |= self._load(kinds, situation)
         # Maintenance that began on a failing disk may rightly crash the server after that fault.
         if not methods or any(kind.excuses_crashes for kind in kinds):
             return drawn
-        if isinstance(self.maintenance, str):
-            methods = [choices.pick(self.maintenance, methods)]
+        if (assigned := situation.assignment.maintenance) is not None:
+            choices.note("maintenance", methods, *assigned)
+            methods = assigned
         else:
             methods = choices.some("maintenance", [[name] for name in methods], self.maintenance)
         drawn["maintenance_interval_s"] = self.maintenance_interval_s
@@ -92,7 +86,7 @@ class Profile:
 def _rate_and_length(
     profile: Profile, kinds: Sequence[Kind], situation: Situation, fixed: Collection[str]
 ) -> Load:
-    """Draw the rate and the length. For a costly system, a search then lowers them."""
+    """Draw the rate and the length. For a costly system, a search then adjusts them."""
     options, choices = situation.options, situation.choices
     has_transactions = situation.has_transactions
     rate = _between(profile.rate, choices.random)
@@ -105,14 +99,20 @@ def _rate_and_length(
         if "rate" not in fixed and not has_transactions:  # a long run cannot keep up a heavy load
             rate_min = max(1, round(rate_min * min(1, length_s / options.time_limit_s)))
         length_s = length_min_s = options.time_limit_s
-    if choices.memory.number is None:
+    if not choices.memory.is_search:
         return Load(rate, length_s)
-    return choices.memory.costs.fit(
-        Load(rate, length_s),
-        least=Load(float(rate_min), float(length_min_s)),
+    costs, wanted_s = choices.memory.costs, length_s
+    if "time_limit_s" not in fixed and not profile.is_length_fixed:
+        wanted_s = float(round(length_s * costs.stretch(options.replicas)))
+    load = costs.fit(
+        Load(rate, wanted_s),
+        least=Load(float(rate_min), float(min(length_min_s, length_s))),
         nodes=options.replicas,
         has_restarts=any(Need.KILL in kind.needs for kind in kinds),
     )
+    if load.length_s > length_s:
+        choices.made[LENGTHENED] = True
+    return load
 
 
 def _bounds(values: _Range) -> tuple[float, float]:

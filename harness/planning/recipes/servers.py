@@ -13,22 +13,19 @@ from gong.harness.planning.episodes.plans import FAILOVER_S, LONG
 from gong.harness.planning.groups import (
     hits_disks,
     hits_elections,
-    importance,
     is_basic,
     is_crash,
     is_ordinary,
     stops_a_node,
 )
-from gong.harness.planning.memory import DRAWN, FAULT, in_rotation
+from gong.harness.planning.memory import DRAWN, in_rotation
 from gong.harness.planning.named_faults import added, needs_own_run, only_required
 from gong.harness.planning.options import PartialOptions
-from gong.harness.planning.recipe import TIMING, Recipe, Repertoire, Weights, any_that, only
+from gong.harness.planning.recipe import TIMING, Recipe, Repertoire, any_that, only
 from gong.harness.planning.recipes import drills
 from gong.harness.planning.recipes.profile import Profile
 from gong.harness.planning.situation import Situation
 
-_FIRST: Final = f"first {DRAWN}"
-"""The kinds that were first in a run of untried faults, and so have had their chance."""
 _UNTRIED_MAX: Final = 8
 _FREQUENT_TURNS: Final = 5
 """How much more often a kind is drawn if it gets several turns in each round of `all`."""
@@ -43,9 +40,9 @@ _HEAVY: Final = Profile(
     keys=(2, 3, 3, 5),
     writes_per_key=(2, 2, 2, 4, 1000),
 )
-_plain: Final = partial(Profile, has_main_workload=True, maintenance=0)
+_plain: Final = partial(Profile, maintenance=0)
 _light: Final = partial(_plain, clients=(4,), keys=(2, 3), fits_transactions=True)
-_with_housekeeping: Final = partial(Profile, has_main_workload=True, has_all_settings=True)
+_with_housekeeping: Final = partial(Profile, has_all_settings=True)
 _for_stalls: Final = partial(
     Profile, clients=(4, 8, 8), keys=(3, 5, 8), writes_per_key=(None, None, 4), read_all_share=0.6
 )
@@ -65,6 +62,7 @@ def _a_few(most: int, names: Sequence[str], situation: Situation) -> list[str]:
     ranked.sort(key=lambda name: not choices.memory.is_left_over(DRAWN, name))
     if tries:  # a short search must not miss the frequent kinds
         ranked.sort(key=lambda name: name in frequent and name not in tries, reverse=True)
+    ranked.sort(key=lambda name: name not in situation.assignment.faults)
     drawn = ranked[: choices.random.randint((most + 1) // 2, most)]
     choices.note(DRAWN, drawn, *drawn)
     return drawn
@@ -116,17 +114,13 @@ def _first_load(faults: Sequence[str], situation: Situation) -> PartialOptions:
     return _light(rate=(20, 30), length_s=10 if has_failovers else 6)(faults, situation)
 
 
-def _untried(situation: Situation) -> list[str] | None:
-    """Return the next kinds. Those of disks get their own run, which needs gong's file system."""
-    memory = situation.choices.memory
-    had = memory.tries(FAULT) + memory.tries(_FIRST)
-    kinds = [kind for kind in situation.mix if not hits_elections(kind) and not had[kind.name]]
-    kinds.sort(key=lambda kind: (not memory.is_left_over(FAULT, kind.name), importance(kind.name)))
-    return [k.name for k in kinds if hits_disks(k) == hits_disks(kinds[0])][:_UNTRIED_MAX] or None
+def _untried(names: Sequence[str], situation: Situation) -> Sequence[str]:
+    """Pick the first of the kinds that the search still owes."""
+    owed = [name for name in situation.assignment.faults if name in names]
+    return (owed or names)[:_UNTRIED_MAX]
 
 
 def _load_for_untried(faults: Sequence[str], situation: Situation) -> PartialOptions:
-    situation.choices.note(_FIRST, faults[:1], *faults)
     length_s = FAILOVER_S + LONG[1] * FAILOVER_S * max(2, len(faults))
     return _light(rate=(10, 20), length_s=length_s)(faults, situation)
 
@@ -177,7 +171,7 @@ def _with_crashes_and_an_outage(faults: Sequence[str], situation: Situation) -> 
     return names
 
 
-def _around(name: str, weights: Weights, *, fault: str, **fields: Any) -> Recipe:  # noqa: ANN401
+def _around(name: str, *, fault: str, **fields: Any) -> Recipe:  # noqa: ANN401
     """Return the recipe for one kind of fault, which the test may allow or else name."""
 
     def named(run: Situation) -> list[Kind]:
@@ -186,118 +180,117 @@ def _around(name: str, weights: Weights, *, fault: str, **fields: Any) -> Recipe
     def faults(run: Situation) -> list[str] | None:
         return [fault] if run.allows(fault) or named(run) else None
 
-    return Recipe(name, weights, faults=faults, named=named, **fields)
+    return Recipe(name, faults=faults, named=named, **fields)
 
 
 _swarm: Final = partial(Recipe, conflicts=(), named=added)
 """Such a run injects a few kinds densely. A fault that the user has added to `all` joins them."""
 
-# The weights are for a cluster with a leader, one without, a single node, and transactions.
-# A weight of 0 means that the recipe runs only in the opening, if it is part of that.
 # fmt: off
 _OF_ALL_SERVERS: Final[Sequence[Recipe]] = (
     # Bugs that the user suspects. A run has time for about three faults and their failovers.
-    Recipe("named faults",            Weights(15, 15, 15, 15),
+    Recipe("named faults",
            faults=lambda run: [] if _without_recipe(run) else None, pick=_named_and_aimed,
            load=_load_for_named, conflicts=(), named=_without_recipe, named_max=3),
     # A stale read or a missing sync. This short run also shows what the system costs.
-    Recipe("kills and partitions",    Weights( 0,  0,  0,  0),
+    Recipe("kills and partitions",
            faults=_kill_and_partition, load=_first_load, conflicts=()),
-    # A bug that one kind of fault reveals at once. The recipe retires when it has tried each kind.
-    Recipe("one of each fault",       Weights(50, 20, 15,  8),
-           faults=_untried, load=_load_for_untried, schedule=schedules.in_their_order,
-           requires=lambda run: run.choices.memory.number is not None, conflicts=()),
+    # A bug that one kind of fault reveals at once.
+    Recipe("one of each fault",
+           faults=any_that(lambda kind: not hits_elections(kind)), pick=_untried,
+           load=_load_for_untried, schedule=schedules.in_their_order,
+           requires=lambda run: run.choices.memory.is_search, conflicts=()),
     # A forgotten vote. Few requests are sent, because each repairs the logs.
-    _swarm("elections",               Weights(16,  8,  1,  4),
+    _swarm("elections",
            faults=any_that(hits_elections), pick=partial(_a_few, 1), load=_FEW_REQUESTS),
     # A node that never catches up. It falls far behind, and there is time to confirm a stall.
-    _swarm("progress",                Weights(12,  8,  0,  3),
+    _swarm("progress",
            faults=any_that(lambda k: is_ordinary(k) and k.role is Role.NODE and k.is_confined),
            pick=partial(_a_few, 2), load=Profile(rate=(40, 80), length_s=(25, 30)),
            requires=lambda run: bool(run.options.progress_within_s) and run.options.replicas > 2),
     # Bugs in replication that need several elections among nodes with different logs.
-    Recipe("thin quorums",            Weights(10,  4,  1,  3),
+    Recipe("thin quorums",
            faults=drills.of_quorums, load=drills.thin_quorums, named=drills.named("thin-quorums")),
     # A snapshot that lacks something, has too much, or is installed wrongly.
-    Recipe("catching up",             Weights(14,  4,  1,  1),
+    Recipe("catching up",
            faults=drills.of_snapshots, load=drills.catching_up, named=drills.named("catching-up"),
            length_min_s=20, omitted=drills.without_snapshots),
     # Bugs in recovery and in the handling of disk errors, which other replicas would hide.
-    Recipe("sole witness",            Weights(10, 21, 30,  8),
+    Recipe("sole witness",
            faults=partial(drills.of_storage, "sole-witness"), load=drills.sole_witness,
            named=drills.named("sole-witness")),
     # Bugs that ordinary kills, pauses and network faults reveal together.
-    _swarm("mixed faults",            Weights( 7,  8,  4,  2),
+    _swarm("mixed faults",
            faults=_ordinary_or_none, pick=partial(_a_few, 4), load=_USUAL),
     # Bugs in recovery. The load makes a store roll its log.
-    _swarm("disk faults",             Weights( 4,  8,  4,  2),
+    _swarm("disk faults",
            faults=any_that(hits_disks), pick=partial(_a_few, 2), load=_MANY_REQUESTS),
     # A node that has just caught up, and must then lead a node that is still behind.
-    Recipe("staggered outages",       Weights( 6,  6,  0,  2),
+    Recipe("staggered outages",
            faults=_outages_and_election, schedule=schedules.staggered,
            load=_with_housekeeping(rate=(40, 80), length_s=(20, 25), is_length_fixed=True),
            requires=lambda run: run.options.replicas >= 5, length_min_s=10),
     # Bugs in the snapshots, compactions and checkpoints that only much data or a timer causes.
-    Recipe("housekeeping",            Weights( 3,  5, 10,  3),
+    Recipe("housekeeping",
            faults=partial(drills.of_storage, "housekeeping"), load=drills.housekeeping,
            named=drills.named("housekeeping"), requires=lambda run: run.options.virtual_time),
 )
 _OF_ADAPTERS: Final = (
     # A race that shows at once. Many clients write the same new keys for a second.
-    Recipe("racing writes",           Weights( 0,  0,  0,  0),
+    Recipe("racing writes",
            faults=_stalls_if_allowed, conflicts=(*TIMING, "rate"),
            load=_plain(rate=200, length_s=1, clients=(8,), keys=(2, 3), writes_per_key=(2,))),
     # A race that stores a wrong state. The next write repairs it, so only a crash reveals it.
-    Recipe("kills during stalls",     Weights(12,  8,  4,  2),
+    Recipe("kills during stalls",
            faults=lambda run: only("stall-threads", _kill_of_all_nodes(run))(run),
            load=_plain(rate=(80, 150), length_s=(12, 16)), schedule=schedules.first_before_each),
     # Maintenance that leaves a state from which a server cannot recover until the next write.
-    Recipe("kills after maintenance", Weights( 6,  6,  4,  2),
+    Recipe("kills after maintenance",
            faults=only("kill-after-maintenance"),
            load=_with_housekeeping(rate=(10, 30), length_s=(12, 16), fits_transactions=True,
-                                   maintenance="kill after"),
+                                   maintenance=1),
            requires=lambda run: run.allows(_kill_of_all_nodes(run))),
     # Maintenance that stores a part of what is in memory, or replaces a file in several steps.
-    Recipe("crashes in maintenance",  Weights( 9,  8,  4,  3),
+    Recipe("crashes in maintenance",
            faults=only("crash-points"), requires=lambda run: bool(run.maintenance),
            load=_plain(rate=(20, 40), length_s=12, fits_transactions=True,
                        maintenance=1, maintenance_interval_s=0.25)),
     # Maintenance that races with requests. Some of it finishes only under a light load.
-    Recipe("stalls in maintenance",   Weights( 3,  3,  5, 10),
+    Recipe("stalls in maintenance",
            faults=only("stall-threads"), requires=lambda run: bool(run.maintenance),
            load=_with_housekeeping(rate=(30, 50), length_s=10, clients=(4,), keys=(2, 3, 5),
-                                   maintenance="stalls in", maintenance_interval_s=0.1)),
+                                   maintenance=1, maintenance_interval_s=0.1)),
     # A race between two locks. Requests cost CPU time and stalls do not, so the rate is moderate.
-    _around("lock races",             Weights( 7,  7, 10, 23),
+    _around("lock races",
            fault="stall-locks", load=_for_stalls(rate=(80, 160), length_s=10)),
     # Races between requests, and anomalies of isolation. Many clients use few keys at once.
-    Recipe("contention",              Weights( 5,  5,  7, 26),
+    Recipe("contention",
            faults=_stalls_if_allowed, load=_contention, conflicts=(*TIMING, "rate")),
     # Code that presumes that a thread runs in time, such as one that renews a lease.
-    _around("starvation",             Weights( 3,  3,  5,  2),
+    _around("starvation",
            fault="starve-thread", load=replace(_USUAL, rate=(20, 60), length_s=(10, 20))),
     # State that other nodes let expire while one is down, such as the log that it needs.
-    _around("long outage",            Weights( 3,  3,  0,  2),
+    _around("long outage",
            fault="kill-for-minutes", load=replace(_USUAL, rate=(20, 60), length_s=8),
            requires=lambda run: run.options.replicas > 1),
     # A compaction that loses data or brings old values back, even without a fault.
-    Recipe("bulk data",               Weights( 3,  3, 12,  2),
+    Recipe("bulk data",
            faults=only("kill-after-bulk"), load=drills.bulk_data,
            requires=lambda run: run.options.workload in drills.with_keys(run), length_min_s=15),
     # Races in a driver or its cache, and between the statements of different transactions.
-    _around("slow clients",           Weights( 2,  2,  3, 14),
+    _around("slow clients",
            fault="stall-clients", load=_for_stalls(rate=(80, 160), length_s=6),
            requires=_has_several_calls),
     # A transaction or a session that stays open during maintenance, a crash or a failover.
-    Recipe("paused clients",          Weights( 2,  2,  3,  9),
+    Recipe("paused clients",
            faults=only("pause-client"), pick=_with_crashes_and_an_outage,
            load=Profile(rate=(20, 40), length_s=(25, 30), clients=(4, 8), keys=(4, 10),
                         maintenance=1, maintenance_interval_s=1.0, is_length_fixed=True),
            schedule=schedules.within_background, requires=_has_several_calls, length_min_s=10),
     # What a server does by the calendar, such as starting a new log. Transactions need more load.
-    Recipe("midnight",                Weights( 2,  2,  3,  0),
+    Recipe("midnight",
            faults=any_that(lambda kind: is_crash(kind) or stops_a_node(kind) or is_basic(kind)),
-           load=Profile(rate=(5, 15), length_s=55, has_main_workload=True, is_length_fixed=True),
+           load=Profile(rate=(5, 15), length_s=55, is_length_fixed=True),
            options=schedules.AT_MIDNIGHT, length_min_s=schedules.MIDNIGHT_MIN_S,
            requires=lambda run: run.options.virtual_time and not run.has_transactions),
 )
@@ -306,15 +299,6 @@ _OF_ADAPTERS: Final = (
 FOR_DATABASES: Final = Repertoire(
     steps=(draw_size, draw_mix, draw_workload, draw_settings, fit_size),
     table=(*_OF_ALL_SERVERS, *_OF_ADAPTERS),
-    opening=("kills and partitions", "racing writes"),
-    # A run of elections has one kind of fault, and new leaders must be both killed and partitioned.
-    opening_with_leader=(
-        "one of each fault",
-        "elections",
-        "thin quorums",
-        "catching up",
-        "elections",
-    ),
 )
 FOR_PROTOCOLS: Final = replace(
     FOR_DATABASES, steps=(draw_size, draw_mix, fit_size), table=_OF_ALL_SERVERS

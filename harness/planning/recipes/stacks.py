@@ -118,47 +118,41 @@ and a request that gets no response would be excused."""
 # fmt: off
 _TABLE: Final = (
     # Work that is lost or done twice. A stack takes long to start, so a run has every fault.
-    Recipe("all faults",            24, faults=lambda run: None if run.names_all_faults else [],
+    Recipe("all faults", faults=lambda run: None if run.names_all_faults else [],
            conflicts=(), named=added, named_max=6),
     # Bugs that the user suspects. The faults are short, so a run has more than one of a cluster.
-    Recipe("named faults",          24, faults=lambda run: [] if run.named else None,
+    Recipe("named faults", faults=lambda run: [] if run.named else None,
            pick=only_required, conflicts=(), named=lambda run: run.named, named_max=6),
     # A service that survives only most reconnections. The callers never restart, so their damage
     # adds up. If one outage in four breaks a worker, twelve break each of a few in most runs.
-    Recipe("repeated outage",       22, faults=_outages_of_called_roles,
+    Recipe("repeated outage", faults=_outages_of_called_roles,
            pick=_one_in_turn("repeated outage"), load=_load(rate=1.0, length_s=120.0),
            schedule=schedules.repeated, options={"fault_order": "repeated outage", "trials": 12},
            length_min_s=24),
     # A periodic job that runs twice, overlaps requests, or is interrupted. These runs also test the
     # first start, because the saved set-up is from a later time than theirs.
-    Recipe("midnight",              13, faults=only(), load=_across_midnight,
+    Recipe("midnight", faults=only(), load=_across_midnight,
            options={"start_from": "nothing"}, requires=lambda run: run.options.virtual_time,
            conflicts=(), named=lambda run: added(run) if run.names_all_faults else (), named_max=3),
     # A service that gives up on its database. The load is short, as the outage goes on after it.
-    Recipe("long outage",           12, faults=_long_outages,
+    Recipe("long outage", faults=_long_outages,
            pick=_one_in_turn(FAULT), options={"time_limit_s": 8.0}),
     # Races between the threads of a service. The run has the usual requests within a few seconds.
-    Recipe("lock races",            12, faults=only("stall-locks"),
+    Recipe("lock races", faults=only("stall-locks"),
            load=_load(rate=50.0, length_s=4.0)),
     # A client library that loses its place among the responses, or takes a part for the whole.
-    _alone("cut responses",          5, faults=partial(_of_connections, at_calls=True),
+    _alone("cut responses", faults=partial(_of_connections, at_calls=True),
            pick=_one_in_turn(FAULT), options={"time_limit_s": 20.0}),
     # A service that waits on a connection with neither a timeout nor keepalives.
-    _alone("half-open connections",  4, faults=partial(_of_connections, at_calls=False),
+    _alone("half-open connections", faults=partial(_of_connections, at_calls=False),
            pick=_one_in_turn(FAULT), options={"time_limit_s": 10.0}),
     # A service that drops or repeats the work in its hands when it is asked to shut down.
-    _alone("deploys",                4, faults=_deploys, options={"time_limit_s": 20.0}),
+    _alone("deploys", faults=_deploys, options={"time_limit_s": 20.0}),
     # Concurrent requests that hang. Only in virtual time does a busy machine delay none of them.
-    Recipe("no faults",              4, faults=only(), load=_load(rate=100.0, length_s=3.0),
+    Recipe("no faults", faults=only(), load=_load(rate=100.0, length_s=3.0),
            options={"nemesis": ()}, conflicts=(),
            requires=lambda run: run.options.virtual_time and run.options.mixes_faults),
 )
 # fmt: on
 
-FOR_STACKS: Final = Repertoire(
-    steps=(_draw_usual_load,),
-    table=_TABLE,
-    # One run with all faults reaches only some of the calls.
-    opening=("all faults", "repeated outage", "midnight", "all faults"),
-    mix=ALL,
-)
+FOR_STACKS: Final = Repertoire(steps=(_draw_usual_load,), table=_TABLE, mix=ALL)

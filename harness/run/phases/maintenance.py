@@ -54,6 +54,7 @@ async def maintaining(
         nursery.cancel_scope.cancel()
     observed.notes += [f"The maintenance {n} ran {times(count)}." for n, count in done.items()]
     stats = observed.fault_stats
+    stats.survey.maintained.update(done)
     if any(Need.MAINTENANCE in stats.traits[n].needs for n in stats.traits if stats.effects.get(n)):
         return  # a fault has called it with success, and has kept the nodes down for these calls
     observed.warnings += [

@@ -3,7 +3,7 @@
 The code under test usually changes between two nightly searches, so a record that was tied to one
 build would never add up. The names of points survive most changes. A record therefore ages piece by
 piece: old tries expire, and points that no longer occur are dropped. It only decides what a search
-tries first, and never a verdict, so an entry that is out of date costs no more than time.
+tries, and never the verdict on a run.
 """
 
 from collections.abc import Iterator
@@ -15,7 +15,7 @@ from msgspec import Meta, Struct
 
 from gong.harness.errors import InputError
 from gong.harness.files.stored_json import read_json
-from gong.harness.run.result import Outcome
+from gong.harness.run.result import Outcome, Owed
 
 RECORD_FILE: Final = "search.json"
 PAGE_FILE: Final = "search.html"
@@ -100,6 +100,27 @@ class SearchEntry(Struct, kw_only=True):
         return sum(self.outcomes.values())
 
 
+class AccountEntry(Struct, kw_only=True):
+    """One obligation. The page shows `owed`, and the other fields are those of its `Account`."""
+
+    owed: Owed
+    hits: dict[str, _Count] = {}
+    runs: _Count = 0
+    cpu_s: Annotated[float, Meta(ge=0, le=1e12)] = 0.0
+    misses: _Count = 0
+    has_failed: bool = False
+
+
+class RoundEntry(Struct, kw_only=True):
+    """The round in which the last search has ended."""
+
+    number: _Count
+    terms: str
+    """A hash of the options and the obligations."""
+    share: Annotated[float, Meta(ge=0, le=1)]
+    accounts: list[AccountEntry]
+
+
 class _Versioned(Struct, kw_only=True):
     version: int
 
@@ -115,6 +136,7 @@ class Record(_Versioned, kw_only=True):
     """The warnings of the last search, and the faults that it had to leave out, with the reasons."""
     ruled_out: dict[str, str] = {}
     """The kinds of run that its options have ruled out, each with the flags."""
+    round: RoundEntry | None = None
     runs: list[RunEntry] = []
     last_new: RunEntry | None = None
     tables: dict[Subject, dict[str, Row]] = {}

@@ -11,6 +11,7 @@ from markupsafe import Markup
 from gong.harness.formatting.plurals import count_of
 from gong.harness.planning.memory import FAULT, by_subject
 from gong.harness.report.assembly import asset, content_hash, script_of, template
+from gong.harness.run.round_lines import percent, rough_cost
 from gong.harness.search.record.contents import ROWS_MAX, Record, Row, Subject
 
 _MOODS: Final = {"passed": "good", "failed": "bad"}
@@ -62,6 +63,8 @@ def render_record(record: Record, folder: Path) -> str:
         },
         rows_max=ROWS_MAX,
         count_of=count_of,
+        percent=percent,
+        rough_cost=rough_cost,
         style=Markup(style),  # noqa: S704 - our own files
         style_hash=content_hash(style),
         script=script,

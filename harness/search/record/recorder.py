@@ -5,6 +5,7 @@ import time
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
 from datetime import UTC, datetime
+from hashlib import sha256
 from importlib.metadata import version
 from pathlib import Path
 from typing import Final
@@ -22,7 +23,6 @@ from gong.harness.report.assembly import is_foreign_page
 from gong.harness.run.result import RunResult
 from gong.harness.run.stored.directory import new_directory
 from gong.harness.run.untested import skipped_in_search
-from gong.harness.search.cpu_meter import CpuMeter
 from gong.harness.search.planning import Trial
 from gong.harness.search.record.contents import (
     PAGE_FILE,
@@ -35,6 +35,8 @@ from gong.harness.search.record.contents import (
 )
 from gong.harness.search.record.page import render_record
 from gong.harness.search.record.reached import points_of
+from gong.harness.search.record.remainder import continued, entry_of
+from gong.harness.search.tally import Tally
 from gong.history.files.atomic_file import written_whole
 
 _LENGTH_MAX: Final = 1000
@@ -46,8 +48,8 @@ _SAVE_EVERY_S: Final = 3.0
 class Recorder:
     """Adds one search to the record in a directory. All text is masked as it enters the record."""
 
-    def __init__(self, folder: Path, trial: Trial, meter: CpuMeter) -> None:
-        self._folder, self._meter = folder, meter
+    def __init__(self, folder: Path, trial: Trial, tally: Tally) -> None:
+        self._folder, self._meter, self._rounds = folder, tally.meter, tally.rounds
         self._secrets = Secrets(trial.origin.secrets)
         self._began = time.monotonic()
         self._changed = trio.Event()
@@ -66,9 +68,23 @@ class Recorder:
                 first_seed=max(trial.seed, self.record.next_seed),
             )
         )
+        terms = self._secrets.masked_text(f"{trial.terms} {trial.obligations}")
+        self._terms = sha256(terms.encode()).hexdigest()[:16]
+        self._continue_round()
         self.record.warnings = [*map(self._text, self.warnings)]
         self.record.ruled_out = trial.ruled_out
         self.record.faults_skipped |= trial.faults_skipped
+
+    def _continue_round(self) -> None:
+        stored, rounds = self.record.round, self._rounds
+        if stored is None or rounds is None:
+            return
+        if stored.terms == self._terms:
+            rounds.begin_with(continued(stored, rounds))
+        elif stored.share < 1:
+            self.warnings.append(
+                "the record's round had other options or obligations, so gong has begun a new round"
+            )
 
     def _read_or_set_aside(self, test: str) -> Record | None:
         file, page = self._folder / RECORD_FILE, self._folder / PAGE_FILE
@@ -175,6 +191,8 @@ class Recorder:
         search = self.record.latest
         search.seconds = round(time.monotonic() - self._began, 1)
         search.cpu_s = round(self._meter.total_s(), 1)
+        if self._rounds:
+            self.record.round = entry_of(self._rounds, self._terms, self._text)
         try:
             with written_whole(self._folder / RECORD_FILE) as file:
                 file.write(msgspec.json.encode(self.record) + b"\n")
@@ -186,7 +204,7 @@ class Recorder:
 
 
 @contextmanager
-def recording(folder: Path | None, out: Path, trial: Trial, meter: CpuMeter) -> Iterator[Recorder]:
+def recording(folder: Path | None, out: Path, trial: Trial, tally: Tally) -> Iterator[Recorder]:
     """Continue the record in `folder`, or begin one in a new directory of `out`. Raises InputError."""
     with ExitStack() as lock:
         with as_input_error(OSError, where="--record" if folder else "--out"):
@@ -194,7 +212,7 @@ def recording(folder: Path | None, out: Path, trial: Trial, meter: CpuMeter) -> 
             folder.mkdir(parents=True, exist_ok=True)
             if not lock.enter_context(used_alone(folder)):
                 raise InputError(f"--record: another search is using {folder}; give each its own")
-            recorder = Recorder(folder, trial, meter)
+            recorder = Recorder(folder, trial, tally)
         if problem := recorder.save():
             raise InputError(problem)
         try:

@@ -1,7 +1,6 @@
 """Searches whose runs are only planned. No server starts, and each run passes."""
 
 from collections import Counter
-from dataclasses import replace
 from typing import NamedTuple
 
 import gong
@@ -9,9 +8,12 @@ from gong.harness.faults.coverage.handover import Handover
 from gong.harness.planning import variation
 from gong.harness.planning.costs import Costs
 from gong.harness.planning.memory import RECIPE, recipe_of, with_injected
+from gong.harness.run.factories.from_options import load_system
 from gong.harness.run.job import Job
 from gong.harness.run.preparation import PreparedRun, prepare, prepare_job
 from gong.harness.run.result import RunResult
+from gong.harness.search.rounds.owed import obligations_of
+from gong.harness.search.rounds.schedule import Rounds
 from gong.harness.search.tally import Tally
 
 USUAL = Costs()
@@ -39,25 +41,30 @@ def _operations(options):
 
 
 def planned_search(
-    test, count, *, first_seed=0, jobs=1, cpu_s=usual_cpu_s, faults_max=None, **given
+    test, count, *, first_seed=0, jobs=1, cpu_s=usual_cpu_s, faults_max=None, rounds=None, **given
 ):
     """Plan `count` runs, of which `jobs` overlap. Each gets through the first faults of its plan."""
     test = test if isinstance(test, gong.Test) else gong.Test(test)
-    tally, runs, results = Tally(first_seed=first_seed, limit_s=1), [], []
+    given = {"vary": True, "virtual_time": True} | given
+    system, options = load_system(given, test)
+    rounds = Rounds(obligations_of(options, system), wanted=rounds)
+    tally, runs, running = Tally(first_seed=first_seed, limit_s=1, rounds=rounds), [], []
     for seed in range(first_seed, first_seed + count):
-        options = {"vary": True, "virtual_time": True, "already_tried": tuple(tally.tried)}
-        running = [recipe_of(each.choices) for each in results]
-        known = replace(tally.start_new_run(), in_progress=running)
-        job = Job(options=options | given | {"seed": seed}, experience=known)
+        if rounds.is_finished:
+            break
+        options = {"already_tried": tuple(tally.tried)} | given | {"seed": seed}
+        job = Job(options=options, experience=tally.start_new_run(seed))
         runs.append(run := prepare_job(job, test))
-        results.append(_result_of(run, cpu_s(run), faults_max))
-        if len(results) == jobs:
-            tally.add_cost(results[0])
-            tally.add(results.pop(0))
+        running.append(run)
+        while running and (len(running) == jobs or not rounds.needs_run):
+            run = running.pop(0)
+            result = result_of(run, cpu_s(run), faults_max)
+            tally.add_cost(result)
+            tally.add(result, seed=run.options.seed)
     return Planned(runs, tally)
 
 
-def _result_of(run, cpu_s, faults_max):
+def result_of(run, cpu_s, faults_max=None):
     options = run.options
     faults = dict(Counter(kinds_in_time(run)[:faults_max]))
     return RunResult(
@@ -65,10 +72,14 @@ def _result_of(run, cpu_s, faults_max):
         faults=faults,
         choices=with_injected(dict(options.choices), faults),
         operations=_operations(options),
+        ok=_operations(options),
+        maintained=[*options.maintenance],
         seconds=_length_s(options),
         cluster_size=options.replicas,
         cpu_s=cpu_s,
-        handover=Handover(amounts={"seed": options.seed}) if options.trials else None,
+        handover=Handover(amounts={"seed": options.seed}, hits={"crash": 3})
+        if options.trials
+        else None,
     )
 
 

@@ -62,10 +62,10 @@ def test_a_search_is_undecided_if_no_run_with_a_named_fault_has_passed(prepared,
 def test_the_summary_the_json_and_the_page_name_what_an_option_has_ruled_out(prepared, gong):
     words = *SEARCH, "--time=0.1", "--time-limit=20", "--rate=9", "--virtual-time"
     expected = {"contention": "--rate", "midnight": "--time-limit", "racing writes": "--rate"}
-    assert "ruled out    contention, racing writes (by --rate); midnight (by" in gong(*words).out
+    assert "ruled out    racing writes, contention (by --rate); midnight (by" in gong(*words).out
     search = json.loads(gong(*words, "--json").out)["search"]
     assert search["ruled_out"] == expected
-    assert "<b>--rate:</b> contention, racing writes" in Path(search["page"]).read_text()
+    assert "<b>--rate:</b> racing writes, contention" in Path(search["page"]).read_text()
 
 
 def test_a_time_limit_that_ends_a_survey_rules_out_the_storage_drills(prepared, gong):
@@ -107,9 +107,7 @@ def test_concurrent_runs_neither_repeat_nor_skip_a_recipe(prepared, gong):
 
 def test_runs_differ_even_if_the_search_cannot_load_the_system(prepared, gong, monkeypatch):
     def on_a_worker(job, stored):
-        trial = pickle.loads(pickle.dumps(try_out(job, stored)))
-        assert trial.recipe_for is None
-        return trial
+        return pickle.loads(pickle.dumps(try_out(job, stored)))
 
     monkeypatch.setattr("gong.harness.cli.search.try_out", on_a_worker)
     gong(*SEARCH, "--jobs=4", "--time=2.5", "--virtual-time")

@@ -1,7 +1,6 @@
-"""How a search spends its time: its first runs, the turns of its recipes and the sizes of its runs."""
+"""The first runs of a search, and the sizes of its runs."""
 
 import platform
-from collections import Counter
 from functools import partial
 
 import pytest
@@ -9,7 +8,8 @@ import pytest
 import gong
 from gong.harness.cluster.network.interface import Ability
 from gong.harness.planning.costs import Costs, Load, Usage, costs_of
-from gong.harness.planning.memory import Experience
+from gong.harness.planning.memory import Assignment, Experience
+from gong.harness.run.display import summary
 from gong.harness.run.job import Job
 from gong.harness.run.preparation import prepare, prepare_job
 from gong.harness.run.stored.replay import restated
@@ -18,7 +18,6 @@ from tests.support.harness.varied_systems import (
     Declaring,
     Server,
     capable_machine,
-    is_aimed_at_elections,
     needs,
 )
 
@@ -29,26 +28,12 @@ def search(system, count, **given):
     return planned_search(system or gong.Test(), count, **given).runs
 
 
-def recipes(run, *, chosen=(True,)):
-    choices = run.options.choices
-    return {name for name, was in choices if name.startswith("focus: ") and was in chosen}
-
-
 @pytest.mark.parametrize("seed", range(4))
 def test_the_first_run_of_the_own_store_kills_the_leader_and_cuts_it_off(seed):
     (run,) = search(None, 1, first_seed=seed)
     assert {fault.kind for fault in run.plan[:2]} == {"kill-leader", "partition-leader"}
     assert run.plan[1].start_s < run.options.time_limit_s
     assert run.options.replicas == 3
-
-
-@pytest.mark.slow
-def test_a_kind_of_run_that_costs_more_becomes_rarer():
-    def elections(cost_s):
-        runs = search(None, 40, cpu_s=lambda run: cost_s if is_aimed_at_elections(run) else 1)
-        return sum(map(is_aimed_at_elections, runs))
-
-    assert 0 < 2 * elections(10) < elections(1)
 
 
 @pytest.mark.parametrize("jobs", [1, 2])
@@ -65,15 +50,6 @@ def test_the_opening_respects_the_faults_of_the_test():
     assert {kind for run in search(Server, 2, nemesis=("pause",)) for kind in run.kinds} == {
         "pause"
     }
-
-
-@pytest.mark.slow
-@pytest.mark.parametrize("jobs", [1, 2, 8])
-@pytest.mark.parametrize("workload", ["kv", "txn-list-append"])
-def test_each_recipe_gets_an_early_run(jobs, workload):
-    runs = search(Declaring, 36, jobs=jobs, replicas=3, workload=workload)
-    possible = set().union(*(recipes(run, chosen=(True, False)) for run in runs))
-    assert set().union(*map(recipes, runs)) == possible
 
 
 class Store:
@@ -103,32 +79,6 @@ def test_runs_with_stalls_at_locks_or_in_clients_have_transactions_that_read_all
     assert {kind for run in reading_all for kind in run.kinds} == {"stall-locks", "stall-clients"}
 
 
-@pytest.mark.slow
-def test_large_clusters_get_no_more_than_their_share_of_the_cpu_time():
-    class Scalable(Server):
-        cluster_sizes = (3, 5)
-
-    def cpu_s(run):
-        return 10 if run.options.replicas == 5 else 1
-
-    runs = search(Scalable, 40, cpu_s=cpu_s)
-    large = [run for run in runs if run.options.replicas == 5]
-    assert sum(map(cpu_s, large)) / sum(map(cpu_s, runs)) == pytest.approx(1 / 2, abs=0.1)
-
-
-@pytest.mark.slow
-def test_runs_that_need_the_main_workload_do_not_take_it_away_from_the_others():
-    class Weighted(Declaring):
-        varied_workloads = ("kv", "set", "set", "counter")
-
-    def is_usual(run):
-        return not any("out of turn" in choice for choice, _ in run.options.choices)
-
-    runs = search(Weighted, 60, replicas=3, cpu_s=lambda run: 1)
-    workloads = Counter(run.options.workload for run in runs if is_usual(run))
-    assert workloads["set"] > max(workloads["kv"], workloads["counter"])
-
-
 def test_costly_operations_make_later_runs_smaller():
     def operations(runs):
         return sum(run.options.rate * run.options.time_limit_s for run in runs[2:])
@@ -139,7 +89,9 @@ def test_costly_operations_make_later_runs_smaller():
 
 def test_a_replay_keeps_the_size_that_the_costs_have_decided():
     options, test = {"vary": True, "seed": 1}, gong.Test(Server)
-    costly = Experience(number=0, costs=Costs(operation_s=1))
+    costly = Experience(
+        assignment=Assignment(recipe="kills and partitions"), costs=Costs(operation_s=1)
+    )
     run = prepare_job(Job(options=options, experience=costly), test)
     assert run.options.rate < 10
     assert prepare(restated(run.options, {}), test=test).options == run.options
@@ -165,7 +117,23 @@ def test_the_estimate_tells_costly_operations_from_costly_restarts(operation_s, 
         assert fitted.length_s > 12
     else:
         assert fitted.rate > 25
-        assert fitted.length_s == 8
+        assert costs.stretch(3) > 2
+
+
+@pytest.mark.slow
+def test_a_server_that_is_costly_to_start_gets_longer_runs_and_the_result_says_so():
+    def searched(start_s, **given):
+        def cpu_s(run):
+            return usual_cpu_s(run) + start_s * run.options.replicas
+
+        runs, tally = planned_search(Server, 14, cpu_s=cpu_s, **given)
+        length_s = sum(run.options.time_limit_s for run in runs if not run.options.trials)
+        return length_s, "costly start" in summary(tally.result(None))
+
+    (usual_s, is_usual_named), (costly_s, is_costly_named) = searched(0), searched(6)
+    assert costly_s > 1.5 * usual_s
+    assert (is_usual_named, is_costly_named) == (False, True)
+    assert not searched(6, time_limit_s=20.0)[1]
 
 
 def test_a_long_search_affords_full_runs_again():

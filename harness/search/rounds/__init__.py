@@ -1,0 +1,6 @@
+"""What a search owes, and how far it has come.
+
+`owed` derives the obligations of a round from the system, and `obligation` says what counts towards each.
+An `account` has the progress of one obligation, and `schedule` gives the next run to the least complete.
+All of that is plain data, so a search also decides for runs on machines that alone can load the system.
+"""

@@ -1,0 +1,141 @@
+"""The progress of one obligation in one round.
+
+Only what was observed in a run that passed counts. An obligation whose run has failed is therefore
+still owed when the next search continues the round.
+
+Every account closes after at most `_RUNS_MAX` runs of its own, so every round ends.
+"""
+
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+from math import ceil
+from typing import Final
+
+from gong.harness.planning.memory import recipe_of
+from gong.harness.run.result import Owed, RunResult
+from gong.harness.search.rounds.obligation import WHOLE, Measure, Obligation
+
+_MISSES_MAX: Final = 2
+"""An obligation is given up after so many runs in a row that have added nothing."""
+_RUNS_MAX: Final = 20
+"""It is also given up after so many runs that have each added too little."""
+
+
+@dataclass(slots=True, eq=False)
+class Account:
+    """An account is *open* until its obligation has been met or given up."""
+
+    obligation: Obligation
+    hits: dict[str, int] = field(default_factory=dict)
+    """What each known target has had, up to the obligation's amount."""
+    runs: int = 0
+    cpu_s: float = 0.0
+    """The obligation's own finished runs, and their CPU time."""
+    running: int = 0
+    misses: int = 0
+    has_failed: bool = False
+    reason: str | None = None
+    """Why it was given up. It is None again if another run meets the obligation after all."""
+
+    @property
+    def _targets(self) -> list[str]:
+        if self.obligation.measure is Measure.KINDS:
+            return list(self.obligation.kinds)
+        return list(self.hits) or [WHOLE]
+
+    @property
+    def missing(self) -> list[str]:
+        """The targets that need more."""
+        return [each for each in self._targets if self.hits.get(each, 0) < self.obligation.amount]
+
+    @property
+    def is_open(self) -> bool:
+        """Whether the obligation is still owed."""
+        return bool(self.missing) and self.reason is None
+
+    @property
+    def share(self) -> float:
+        """How much of the obligation is done, between 0 and 1."""
+        return sum(self.hits.values()) / (self.obligation.amount * len(self._targets))
+
+    @property
+    def runs_left(self) -> int:
+        """An estimate of the runs that it still needs, including those in progress."""
+        if not self.is_open:
+            return 0
+        total: float = self.obligation.usual_runs
+        if self.runs and self.share and self.obligation.measure is not Measure.RUNS:
+            total = min(self.runs / self.share, _RUNS_MAX)
+        # An error of rounding must not count as a further run.
+        return max(1, ceil(round((1 - self.share) * total, 6)))
+
+    @property
+    def rank(self) -> float:
+        """How complete an open account will be after the runs in progress. The lowest goes next."""
+        share = self.share
+        if self.obligation.measure is Measure.KINDS and not self.runs:
+            share = 0.0  # almost any run has one of its kinds, which must not cost it its turn
+        expected = (1 - share) * self.running / self.runs_left
+        # An obligation that may be impossible waits, so that it does not use up a short search.
+        return share + expected + self.misses / _MISSES_MAX
+
+    def credit(self, hits: Mapping[str, int]) -> bool:
+        """Add what a run has done, and return whether any of it was needed."""
+        if hits and self.obligation.measure is Measure.POINTS:
+            # The file operations depend on the run's settings, so the latest survey decides which are owed.
+            self.hits = {name: count for name, count in self.hits.items() if count or name in hits}
+        before = sum(self.hits.values())
+        for name, count in hits.items():
+            self.hits[name] = min(self.hits.get(name, 0) + count, self.obligation.amount)
+        if not self.missing:
+            self.reason = None
+        return sum(self.hits.values()) > before
+
+    def add_own(self, result: RunResult) -> None:
+        """Count a run that was for this obligation, and give up if further ones look useless."""
+        obligation = self.obligation
+        self.runs += 1
+        self.cpu_s += result.cpu_s
+        self.has_failed |= result.outcome == "failed"
+        wanted, followed = obligation.assignment.recipe, recipe_of(result.choices)
+        # That happens if the search has changed to real time, or has seen that the nodes never talk.
+        is_unsuitable = None not in {wanted, followed} and wanted != followed
+        counts = result.outcome == "passed" and not is_unsuitable
+        if counts and self.credit(obligation.met_by_own(result)):
+            self.misses = 0
+        else:
+            self.misses += 1
+
+        if not self.is_open:
+            return
+        if is_unsuitable:
+            self.reason = "its faults have turned out not to apply to this system"
+        elif self.misses >= _MISSES_MAX:
+            self.reason = self._why_missed(result)
+        elif self.runs >= max(_RUNS_MAX, obligation.usual_runs):
+            self.reason = f"{self.runs} runs were not enough"
+
+    def _why_missed(self, result: RunResult) -> str:
+        if result.outcome == "failed":
+            return "its last run failed"
+        if self.obligation.lacks_maintenance(result):
+            return "the maintenance did not succeed"
+        if result.outcome == "undecided":
+            first_line = (result.reason or "").partition("\n")[0]
+            return f"its last run was undecided ({first_line})"
+        if self.obligation.measure is Measure.POINTS and not self.hits:
+            return "gong saw no such file operation"
+        return f"its last {_MISSES_MAX} runs added nothing"
+
+    def as_owed(self, usual_run_s: float) -> Owed:
+        """Describe the account. `usual_run_s` is the CPU time of an average run, or 0 if unknown."""
+        run_s = self.cpu_s / self.runs if self.runs else usual_run_s
+        return Owed(
+            name=self.obligation.name,
+            unit=self.obligation.unit,
+            done=sum(self.hits.values()),
+            amount=self.obligation.amount * len(self._targets),
+            missing=[name for name in self.missing if name != WHOLE],
+            cpu_s=round(run_s * self.runs_left, 1) if run_s else None,
+            reason=self.reason,
+        )

@@ -1,0 +1,257 @@
+"""Derive from a system what one round of a search owes.
+
+Each obligation gets one run before any gets a second, so their order decides what a short search tests.
+The amounts are about what the published bugs of etcd and LevelDB need. Judge a change of either with
+`benchmarks/real_bugs/exposure.py`, and not by one search.
+"""
+
+from collections.abc import Iterable, Iterator
+from itertools import chain, zip_longest
+from typing import Final
+
+from gong.harness.faults.coverage.handover import Focus
+from gong.harness.faults.coverage.housekeeping import CRASHES
+from gong.harness.formatting.plurals import count_of
+from gong.harness.planning.groups import hits_disks, importance, is_ordinary
+from gong.harness.planning.memory import Assignment
+from gong.harness.planning.options import PartialOptions
+from gong.harness.planning.recipes.drills import faults_at_points, with_keys
+from gong.harness.planning.recipes.stacks import FOR_STACKS
+from gong.harness.planning.variation import VariedSystem
+from gong.harness.search.rounds.obligation import Measure, Obligation, Shape
+from gong.harness.search.rounds.possibilities import Possibilities, operations_of
+
+_REQUESTS: Final = 2000
+_FEW_REQUESTS: Final = 200
+"""A workload needs only these if a richer one has all of its operations."""
+_MAIN_KINDS: Final = 10
+"""The first run of a search injects two kinds of fault, and one further run has time for eight."""
+
+
+def obligations_of(given: PartialOptions, system: VariedSystem) -> list[Obligation]:
+    """Return the obligations of a round, in the order of their first turns. Raises InputError."""
+    test = Possibilities(given, system)
+    is_stack = system.repertoire.table is FOR_STACKS.table
+    listed = [*(_of_stacks(test) if is_stack else _of_servers(test))]
+    # No kind of run that the test allows is left out.
+    used = {each.assignment.recipe for each in listed}
+    for recipe in test.recipes:
+        if recipe not in used:
+            listed += test.owe(recipe, carries_workloads=True)
+    # An obligation that is listed twice has the earlier place.
+    by_name = {each.name: each for each in (*_of_named_faults(test), *listed)}
+    return list(by_name.values())
+
+
+def _of_named_faults(test: Possibilities) -> Iterator[Obligation]:
+    usual = test.usual
+    for kind in usual.named if usual.spreads_named else ():
+        recipes = [r for r in test.recipes.values() if r.suits(usual) and kind in r.named(usual)]
+        yield from test.owe(
+            recipes[0].name,
+            measure=Measure.NAMED,
+            name=f"the named fault {kind.name}",
+            kinds=[kind.name],
+            sizes=[test.usual_size],
+        )
+
+
+def _of_stacks(test: Possibilities) -> Iterator[Obligation]:
+    yield from test.owe("all faults", 2)
+    yield from test.owe("repeated outage", max(3, len(test.faults_of("repeated outage"))))
+    yield from test.owe("midnight", 4)  # it has four variants
+    # One run with all faults reaches only some of the calls.
+    yield from test.owe("all faults", 2, name="faults at further calls")
+    yield from test.owe("named faults", 4)
+    yield from test.owe("long outage", len(test.faults_of("long outage")))
+    yield from test.owe("lock races", 4)
+    for recipe in "cut responses", "half-open connections":
+        yield from test.owe(recipe, len(test.faults_of(recipe)))
+
+
+def _of_servers(test: Possibilities) -> Iterator[Obligation]:
+    yield from test.owe("kills and partitions")
+    yield from test.owe("racing writes")
+    # What is particular to this system alternates with the faults of its leader.
+    of_leader = _of_replication(test) if test.usual.has_leader else ()
+    yield from _in_turns(of_leader, _particular(test))
+    # On a single node, a recovery is all that a kill can test, and the storage drills do that better.
+    if test.usual_size > 1:
+        yield from _kills_during_stalls(test)
+    yield from _in_turns(_of_storage(test), _of_races(test), _of_failovers(test))
+
+
+def _in_turns(*groups: Iterable[Obligation]) -> Iterator[Obligation]:
+    return filter(None, chain.from_iterable(zip_longest(*groups)))
+
+
+def _particular(test: Possibilities) -> Iterator[Obligation]:
+    """Yield what follows from the declarations of the adapter and the test."""
+    usual = test.usual
+    # The bugs of isolation are races.
+    races = _of_races(test) if usual.has_transactions else ()
+    # A single node relies on its storage alone, and without a known leader there is little else to aim at.
+    is_storage_first = test.sizes[0] == 1 or not usual.has_leader
+    yield from _in_turns(
+        races,
+        _of_workloads(test, test.workloads[1:]),
+        _at_crash_points(test) if is_storage_first else (),
+        _kills_after_maintenance(test),
+    )
+    yield from test.owe("progress", 4)
+    yield from _of_recommended_faults(test)
+
+
+def _of_replication(test: Possibilities) -> Iterator[Obligation]:
+    elections = [*_of_elections(test)]
+    yield from _one_of_each(test, "the main kinds of fault", _ordinary_kinds(test)[:_MAIN_KINDS])
+    yield from elections[:1]
+    # Among three nodes, one too few for a majority is the leader alone. The drill has four styles.
+    yield from test.owe(
+        "thin quorums",
+        8,
+        Measure.FAULTS,
+        kinds=["thin-quorums"],
+        best_size=5,
+        carries_workloads=True,
+    )
+    yield from test.owe(
+        "catching up", 10, Measure.FAULTS, kinds=["catching-up"], workloads=with_keys(test.usual)
+    )
+    yield from elections[1:]
+
+
+def _of_elections(test: Possibilities) -> Iterator[Obligation]:
+    for kind in test.faults_of("elections"):
+        yield from test.owe(
+            "elections",
+            3,
+            name=f"elections with {kind}",
+            kinds=[kind],
+            sizes=_usual_and_larger(test),
+            carries_workloads=True,
+        )
+
+
+def _of_failovers(test: Possibilities) -> Iterator[Obligation]:
+    if not test.usual.has_leader:
+        yield from _of_replication(test)
+    yield from _one_of_each(test, "the other kinds of fault", _ordinary_kinds(test)[_MAIN_KINDS:])
+    if test.usual.allows("kill-voters"):
+        name, kinds, sizes = "kills of voters", ["kill-voters"], _usual_and_larger(test)
+        yield from test.owe(
+            "one of each fault", 2, Measure.FAULTS, name=name, kinds=kinds, sizes=sizes
+        )
+    for size in sorted(test.sizes, key=lambda size: size != test.usual_size):
+        name = f"mixed faults{_on(size, test)}"
+        yield from test.owe("mixed faults", name=name, sizes=[size], carries_workloads=True)
+    yield from test.owe("staggered outages")
+    yield from test.owe("named faults", max(3, len(test.usual.named)), carries_workloads=True)
+    yield from _of_workloads(test, test.workloads[:1])
+
+
+def _ordinary_kinds(test: Possibilities) -> list[str]:
+    return sorted(test.usual.in_mix(is_ordinary), key=importance)
+
+
+def _one_of_each(test: Possibilities, name: str, kinds: list[str]) -> list[Obligation]:
+    if not kinds:
+        return []
+    sizes = _usual_and_larger(test)
+    return test.owe("one of each fault", 1, Measure.KINDS, name=name, kinds=kinds, sizes=sizes)
+
+
+def _of_workloads(test: Possibilities, workloads: list[str]) -> Iterator[Obligation]:
+    for workload in workloads:
+        others = [each for each in test.workloads if each != workload]
+        is_included = any(operations_of(workload) < operations_of(each) for each in others)
+        # If the test allows no heavy load, many requests would take too many runs.
+        ways = [(each, _FEW_REQUESTS) for each in ("racing writes", "mixed faults", *test.recipes)]
+        if not is_included:
+            ways.insert(0, ("contention", _REQUESTS))
+        name = f"the workload {workload}" if others else "the workload"
+        for recipe, amount in ways:
+            if owed := test.owe(
+                recipe, amount, Measure.WORKLOAD, name=name, workloads=[workload], maintenance=()
+            ):
+                yield from owed
+                break
+
+
+def _of_races(test: Possibilities) -> Iterator[Obligation]:
+    yield from test.owe("contention", _REQUESTS, Measure.REQUESTS)
+    yield from test.owe("lock races", _REQUESTS, Measure.REQUESTS)
+    for method in test.usual.maintenance:
+        yield from test.owe(
+            "stalls in maintenance", name=f"stalls in {method}", maintenance=[method]
+        )
+    if methods := test.usual.maintenance:
+        name = "lock races in maintenance"
+        yield from test.owe("lock races", name=name, maintenance=methods)
+    if test.usual.has_transactions:
+        yield from test.owe("slow clients", _REQUESTS, Measure.REQUESTS)
+        yield from test.owe("paused clients", 2)
+
+
+def _kills_during_stalls(test: Possibilities) -> list[Obligation]:
+    return test.owe("kills during stalls", 20, Measure.FAULTS, kinds=["kill-all", "kill"])
+
+
+def _kills_after_maintenance(test: Possibilities) -> Iterator[Obligation]:
+    for method in test.usual.maintenance:
+        yield from test.owe(
+            "kills after maintenance",
+            10,
+            Measure.FAULTS,
+            name=f"kills after {method}",
+            kinds=["kill-after-maintenance"],
+            maintenance=[method],
+        )
+
+
+def _at_crash_points(test: Possibilities) -> list[Obligation]:
+    """A trial tests one node, and is cheapest without the others."""
+    name, kinds = "faults at crash points", ["sole-witness"]
+    return test.owe("sole witness", 12, Measure.FAULTS, name=name, kinds=kinds, best_size=1)
+
+
+def _of_storage(test: Possibilities) -> Iterator[Obligation]:
+    methods = test.usual.maintenance
+    yield from test.owe("crashes in maintenance", maintenance=methods)
+    yield from _at_crash_points(test)
+    kinds = sorted(test.usual.in_mix(hits_disks), key=importance)
+    yield from _one_of_each(test, "the kinds of disk fault", kinds)
+    for method in methods:
+        name, focus = f"crashes and disk errors in {method}", Focus(method=method)
+        yield from test.owe("sole witness", 5, Measure.POINTS, name=name, focus=focus, best_size=1)
+    yield from test.owe("housekeeping", kinds=["housekeeping"], best_size=1)
+    yield from test.owe("bulk data", kinds=["kill-after-bulk"], best_size=1)
+    for size in test.sizes if {*CRASHES} & {*faults_at_points(test.usual)} else ():
+        name = f"a crash after each file operation{_on(size, test)}"
+        yield from test.owe(
+            "sole witness", 1, Measure.POINTS, name=name, focus=Focus(), sizes=[size]
+        )
+    yield from _kills_during_stalls(test)
+
+
+def _of_recommended_faults(test: Possibilities) -> Iterator[Obligation]:
+    """An adapter may recommend some faults that are meant for one run."""
+    draft = test.usual.draft
+    is_replaced = "nemesis" in draft.chosen and "nemesis" not in draft.given
+    if is_replaced and "nemesis" in draft.recommended:
+        yield Obligation(
+            name="the recommended faults",
+            measure=Measure.RUNS,
+            amount=2,
+            assignment=Assignment(has_recommended_faults=True),
+            shapes=tuple(Shape(test.usual_size, workload) for workload in test.workloads),
+        )
+
+
+def _usual_and_larger(test: Possibilities) -> list[int]:
+    """Return the sizes that allow all faults of the usual one."""
+    return [size for size in test.sizes if size >= test.usual_size]
+
+
+def _on(size: int, test: Possibilities) -> str:
+    return f" on {count_of(size, 'node')}" if len(test.sizes) > 1 else ""

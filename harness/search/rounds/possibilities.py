@@ -1,0 +1,88 @@
+"""The runs that a test allows, and the obligations that they can meet."""
+
+from collections.abc import Sequence
+from typing import Final
+
+from gong.harness.faults.coverage.handover import Focus
+from gong.harness.planning.constraints import situations_of
+from gong.harness.planning.memory import Assignment
+from gong.harness.planning.options import PartialOptions
+from gong.harness.planning.situation import Situation
+from gong.harness.planning.variation import VariedSystem
+from gong.harness.search.rounds.obligation import Measure, Obligation, Shape
+from gong.harness.workloads.catalogue import find_workload
+from gong.harness.workloads.ranges import RangesLoad
+
+_SYNONYMS: Final = {"read": "get", "write": "put"}
+
+
+def operations_of(workload: str) -> set[str]:
+    """Return the kinds of request of a built-in workload, including the optional ones."""
+    found = find_workload(workload)
+    names = found.load.shares if isinstance(found.load, RangesLoad) else found.operations
+    return {_SYNONYMS.get(name, name) for name in names}
+
+
+class Possibilities:
+    """Knows which recipes suit each size and each workload of a test. Raises InputError."""
+
+    def __init__(self, given: PartialOptions, system: VariedSystem) -> None:
+        self.recipes: Final = {recipe.name: recipe for recipe in system.repertoire.table}
+        situations = situations_of(given, system)
+        self._situations = {Shape(s.options.replicas, s.options.workload): s for s in situations}
+        declared = situations[0].draft.workloads
+        ranked = sorted(declared, key=lambda w: (-len(operations_of(w)), -declared.count(w)))
+        self.workloads: Final = list(dict.fromkeys(ranked)) or [situations[0].options.workload]
+        """The workload with the most operations comes first, because it tests the most at no cost."""
+        self.sizes: Final = sorted({shape.nodes for shape in self._situations})
+        self.usual_size: Final = min((size for size in self.sizes if size > 1), default=1)
+        """Most bugs show in the smallest cluster that replicates, and five nodes can cost three times as much."""
+        self.usual: Final[Situation] = self._situations[Shape(self.usual_size, self.workloads[0])]
+
+    def faults_of(self, recipe: str) -> Sequence[str]:
+        """Return the kinds among which a recipe chooses in the usual run."""
+        return self.recipes[recipe].faults(self.usual) or ()
+
+    def owe(
+        self,
+        recipe: str,
+        amount: int = 1,
+        measure: Measure = Measure.RUNS,
+        *,
+        name: str = "",
+        kinds: Sequence[str] = (),
+        maintenance: Sequence[str] | None = None,
+        focus: Focus | None = None,
+        best_size: int | None = None,
+        sizes: Sequence[int] = (),
+        workloads: Sequence[str] = (),
+        carries_workloads: bool = False,
+    ) -> list[Obligation]:
+        """Return an obligation for a recipe, or none if the test allows no run that could meet it.
+
+        If `sizes` or `workloads` are given, the runs have only those.
+        """
+        if recipe not in self.recipes or not amount:
+            return []
+        suits, size = self.recipes[recipe].suits, best_size or self.usual_size
+        shapes = [
+            shape
+            for shape, run in self._situations.items()
+            if shape.nodes in (sizes or self.sizes)
+            if shape.workload in (workloads or self.workloads)
+            if suits(run)
+        ]
+        if not shapes:
+            return []
+        shapes.sort(key=lambda each: (abs(each.nodes - size), self.workloads.index(each.workload)))
+        methods = None if maintenance is None else tuple(maintenance)
+        obligation = Obligation(
+            name=name or recipe,
+            measure=measure,
+            amount=amount,
+            assignment=Assignment(recipe=recipe, maintenance=methods, focus=focus),
+            shapes=tuple(shapes),
+            kinds=tuple(kinds),
+            carries_workloads=carries_workloads,
+        )
+        return [obligation]

@@ -1,0 +1,179 @@
+"""Give each run of a search to the obligation that is least complete.
+
+All rounds owe the same, so a user can predict the cost of the next one. Later rounds differ in their
+seeds, and try more combinations of sizes and workloads.
+"""
+
+from collections.abc import Sequence
+from dataclasses import dataclass, replace
+from math import inf
+from typing import Final
+
+from msgspec import structs
+
+from gong.harness.planning.memory import Assignment
+from gong.harness.run.result import Owed, RunResult, Searched
+from gong.harness.search.rounds.account import Account
+from gong.harness.search.rounds.obligation import Measure, Obligation, Shape
+from gong.harness.streams import stream
+
+_OTHER_SHAPE_SHARE: Final = 0.5
+"""After the first round, this share of the runs draw their size and their workload."""
+
+
+@dataclass(frozen=True, slots=True)
+class Round:
+    """The accounts of one round, in the order in which they take their first turns."""
+
+    number: int
+    """It counts the rounds of all searches of a record, from 1."""
+    accounts: list[Account]
+
+    @property
+    def is_complete(self) -> bool:
+        """Whether each obligation has been met or given up."""
+        return not any(account.is_open for account in self.accounts)
+
+    @property
+    def share(self) -> float:
+        """How much of the round's work is no longer owed."""
+        total = sum(account.obligation.usual_runs for account in self.accounts)
+        owed = sum(a.obligation.usual_runs * (1 - a.share) for a in self.accounts if a.is_open)
+        return 1 - owed / total
+
+    @property
+    def waiting(self) -> list[Account]:
+        """The accounts that probably need more runs than they have in progress."""
+        return [account for account in self.accounts if account.running < account.runs_left]
+
+
+class Rounds:
+    """The rounds of one search. The next round begins while the last runs of one are in progress."""
+
+    def __init__(self, obligations: Sequence[Obligation], *, wanted: int | None = None) -> None:
+        assert obligations
+        self._obligations = obligations
+        self.wanted: Final = wanted
+        """The number of rounds after which the search ends."""
+        self._rounds = [self.new_round(1)]
+        self._earlier_share = 0.0
+        self._running: dict[int, tuple[Round, Account]] = {}
+        """What each run in progress is for, by its seed."""
+
+    def new_round(self, number: int) -> Round:
+        """Return a round of which nothing is done."""
+        return Round(number, [Account(each) for each in self._obligations])
+
+    def begin_with(self, first: Round) -> None:
+        """Continue the round of an earlier search. Call this before the first run."""
+        assert not first.is_complete
+        self._rounds = [first]
+        self._earlier_share = first.share
+
+    @property
+    def current(self) -> Round:
+        """The first round that is incomplete, or else the last."""
+        return next((each for each in self._rounds if not each.is_complete), self._rounds[-1])
+
+    @property
+    def completed(self) -> int:
+        """The number of rounds that this search has completed."""
+        return self.current.number - self._rounds[0].number + self.current.is_complete
+
+    @property
+    def is_finished(self) -> bool:
+        """Whether the wanted rounds are complete."""
+        return self.completed == self.wanted
+
+    @property
+    def needs_run(self) -> bool:
+        """Whether `start` may be called. Otherwise the runs in progress may finish the search."""
+        may_add = len(self._rounds) < (self.wanted or inf)
+        return may_add or any(each.waiting for each in self._rounds)
+
+    def start(self, seed: int) -> Assignment:
+        """Decide what the run with this seed is for."""
+        assert self.needs_run
+        if not any(each.waiting for each in self._rounds):
+            self._rounds.append(self.new_round(self._rounds[-1].number + 1))
+        round_ = next(each for each in self._rounds if each.waiting)
+        account = min(round_.waiting, key=lambda each: each.rank)
+        account.running += 1
+        self._running[seed] = round_, account
+        return _assignment(account, _shape(account.obligation, round_, seed))
+
+    def follows_miss(self, seed: int) -> bool:
+        """Return whether a run in progress is for an obligation whose last run has added nothing."""
+        _, account = self._running[seed]
+        return account.misses > 0
+
+    def finish(self, seed: int, result: RunResult | None) -> None:
+        """Count a run towards all that it has met. Without a result, the run was discarded."""
+        round_, own = self._running.pop(seed)
+        own.running -= 1
+        if result is None:
+            return
+        own.add_own(result)
+        if result.outcome == "passed":
+            for account in round_.accounts:
+                if account is not own:
+                    account.credit(account.obligation.met_by_any(result))
+
+    def described(self, accounts: Sequence[Account]) -> list[Owed]:
+        """Return these accounts with the estimated cost of their rest."""
+        first = self._rounds[0].accounts
+        runs = sum(account.runs for account in first)
+        usual_run_s = sum(account.cpu_s for account in first) / max(1, runs)
+        return [account.as_owed(usual_run_s) for account in accounts]
+
+    def owed(self) -> list[Owed]:
+        """Return what the current round still owes, with the least complete first."""
+        accounts = [account for account in self.current.accounts if account.is_open]
+        return self.described(sorted(accounts, key=lambda account: account.share))
+
+    def added_to(self, searched: Searched) -> Searched:
+        """Fill in the fields of a search's result that are about its rounds."""
+        unmet = []
+        for accounts in zip(*(each.accounts for each in self._rounds), strict=True):
+            if all(account.missing for account in accounts):
+                unmet += [account for account in accounts if account.reason][:1]
+        return structs.replace(
+            searched,
+            rounds=self.completed,
+            round_share=0.0 if self.current.is_complete else self.current.share,
+            earlier_share=self._earlier_share,
+            owed=[] if self.completed else self.owed(),
+            unmet=self.described(unmet),
+        )
+
+
+def _shape(obligation: Obligation, round_: Round, seed: int) -> Shape:
+    best, random = obligation.shapes[0], stream(seed, "shape")
+    if round_.number > 1 and random.random() < _OTHER_SHAPE_SHARE:
+        return random.choice(obligation.shapes)
+    if obligation.carries_workloads:
+        workloads = [a for a in round_.waiting if a.obligation.measure is Measure.WORKLOAD]
+        for account in sorted(workloads, key=lambda each: each.rank):
+            shape = Shape(best.nodes, account.obligation.shapes[0].workload)
+            if shape in obligation.shapes:
+                return shape
+    return best
+
+
+def _assignment(account: Account, shape: Shape) -> Assignment:
+    """Aim a run at the targets that an account still lacks."""
+    obligation, missing = account.obligation, account.missing
+    faults, focus = obligation.kinds, obligation.assignment.focus
+    if obligation.measure is Measure.KINDS:
+        # Kinds that never take effect must not keep the others from their turns.
+        faults = tuple(reversed(missing) if account.misses else missing)
+    if focus is not None:
+        met = tuple(target for target in account.hits if target not in missing)
+        focus = structs.replace(focus, met=met)
+    return replace(
+        obligation.assignment,
+        nodes=shape.nodes,
+        workload=shape.workload,
+        faults=faults,
+        focus=focus,
+    )

@@ -1,0 +1,199 @@
+"""What a round owes, when it ends, and what it carries to the next search. No server starts."""
+
+import json
+from pathlib import Path
+from random import Random
+
+import pytest
+import trio
+from msgspec.structs import replace
+
+from gong import Test as Definition, search
+from gong.harness.errors import InputError
+from gong.harness.faults.coverage.handover import Focus, Handover
+from gong.harness.planning.memory import Assignment
+from gong.harness.run.preparation import prepare_job
+from gong.harness.run.result import RunResult
+from gong.harness.search.rounds.obligation import Measure, Obligation, Shape
+from gong.harness.search.rounds.schedule import Rounds
+from tests.support.harness import varied_systems
+from tests.support.harness.planned_searches import planned_search, recipe, result_of
+from tests.support.harness.varied_systems import Declaring, Single, capable_machine
+
+__all__ = ["capable_machine"]  # an automatic fixture
+
+SEARCH = ("search", f"--system={varied_systems.__file__}:Cluster", "--seed=1", "--virtual-time")
+
+
+def obligation(name, amount, measure=Measure.FAULTS, **assigned):
+    return Obligation(
+        name=name,
+        measure=measure,
+        amount=amount,
+        assignment=Assignment(recipe=name, **assigned),
+        shapes=(Shape(3, "kv"),),
+        kinds=("kill",),
+    )
+
+
+def perform(rounds, outcome="passed", **fields):
+    assignment = rounds.start(0)
+    rounds.finish(0, RunResult(outcome=outcome, cpu_s=10, **fields))
+    return assignment
+
+
+def test_the_least_complete_obligation_gets_the_next_run_and_the_rest_has_a_cost():
+    rounds = Rounds([obligation("small", 2), obligation("large", 5)], wanted=1)
+    names = [perform(rounds, faults={"kill": 1}).recipe for _ in range(5)]
+    assert names == ["small", "large", "large", "large", "small"]
+    assert [(each.name, each.done, each.cpu_s) for each in rounds.owed()] == [("large", 3, 20)]
+
+
+@pytest.mark.parametrize(
+    ("changes", "done"),
+    [
+        ({}, 3),
+        ({"effects": {"kill": 1}}, 1),
+        ({"faults_without_effect": ["kill"]}, 0),
+        ({"maintained": ["another"]}, 0),
+        ({"outcome": "undecided"}, 0),
+        ({"outcome": "failed"}, 0),
+        ({"choices": {"focus: another": True}}, 0),
+    ],
+)
+def test_only_what_was_observed_in_a_passing_run_counts(changes, done):
+    rounds = Rounds([obligation("kills", 9, maintenance=("compact",))])
+    perform(rounds, **{"faults": {"kill": 3}, "maintained": ["compact"]} | changes)
+    assert rounds.described(rounds.current.accounts)[0].done == done
+
+
+def test_a_drill_owes_the_targets_that_it_has_observed():
+    rounds = Rounds([obligation("crashes", 1, Measure.POINTS, focus=Focus())], wanted=1)
+    perform(rounds, handover=Handover(hits={"write log": 4, "fsync log": 0}))
+    assert [each.missing for each in rounds.owed()] == [["fsync log"]]
+    second = perform(rounds, handover=Handover(hits={"write log": 0, "fsync log": 1}))
+    assert second.focus.met == ("write log",)
+    assert rounds.is_finished
+
+
+@pytest.mark.parametrize("seed", range(20))
+def test_any_round_ends_and_calls_met_exactly_what_its_runs_have_done(seed):
+    random = Random(seed)
+    amounts = {name: random.choice([1, 5, 100]) for name in "abcdef"}
+    rounds = Rounds([obligation(*each) for each in amounts.items()], wanted=1)
+    truth, running, jobs = dict.fromkeys(amounts, 0), {}, random.choice([1, 2, 9])
+    for number in range(1000):
+        if rounds.needs_run and len(running) < jobs:
+            running[number] = rounds.start(number).recipe
+        elif running:
+            ended, kills = random.choice([*running]), random.choice([0, 1, 1, 3])
+            outcome = random.choice(["passed"] * 4 + ["failed", "undecided"])
+            truth[running.pop(ended)] += kills if outcome == "passed" else 0
+            rounds.finish(ended, RunResult(outcome=outcome, faults={"kill": kills}))
+    assert rounds.is_finished
+    for each in rounds.described(rounds.current.accounts):
+        assert each.is_met == (each.reason is None) == (truth[each.name] >= amounts[each.name])
+
+
+@pytest.mark.slow
+def test_twelve_runs_have_each_workload_each_method_and_the_single_node():
+    class Versatile(Declaring):
+        varied_workloads = ("register", "register", "swap-register", "watch")
+        varied_maintenance = ("leads", "command")
+
+    options = [run.options for run in planned_search(Versatile, 12).runs]
+    assert options[0].workload == "watch"
+    assert {each.workload for each in options} == {*Versatile.varied_workloads}
+    assert {each.replicas for each in options} == {1, 3}
+    kills = [each for each in options if each.drawn_faults == ("kill-after-maintenance",)]
+    assert [each.maintenance for each in kills] == [("leads",), ("command",)]
+
+
+class Server:
+    """Each run takes ten seconds. `changes` replaces fields in the results of a recipe."""
+
+    def __init__(self):
+        self.recipes, self.changes = [], {}
+
+    async def __call__(self, job, out):
+        await trio.sleep(10)
+        run = prepare_job(job)
+        self.recipes.append(recipe(run))
+        (folder := out / f"run-{run.options.seed}").mkdir()
+        return replace(result_of(run, 10), run=str(folder), **self.changes.get(recipe(run), {}))
+
+
+@pytest.fixture
+def server(runs, monkeypatch):
+    monkeypatch.setattr("gong.harness.workers.placement.run_in_child", server := Server())
+    return server
+
+
+def searched(gong, *words):
+    return json.loads(gong(*SEARCH, "--jobs=1", "--json", *words).out)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("jobs", [1, 50])
+def test_a_search_ends_with_its_last_round_however_long_that_takes(server, gong, jobs):
+    result = searched(gong, "--rounds=2", f"--jobs={jobs}")
+    assert (result["outcome"], result["owed"]) == ("passed", [])
+    assert (result["search"]["rounds"], result["search"]["unfinished"]) == (2, 0)
+    assert server.recipes.count("kills and partitions") == 2
+
+
+@pytest.mark.slow
+def test_a_search_that_runs_out_of_time_says_what_it_owes(server, gong):
+    result = searched(gong, "--rounds=1", "--time=25")
+    assert "ran out of time before it had completed 1 round" in result["warnings"][0]
+    assert "kills after leads" in [each["name"] for each in result["owed"]]
+    assert "which will take about" in Path(result["search"]["page"]).read_text()
+    assert "% of a round; the rest takes about" in gong(*SEARCH, "--time=25").out
+
+
+@pytest.mark.slow
+def test_an_obligation_that_cannot_be_met_is_reported(server, gong):
+    server.changes["catching up"] = {"outcome": "undecided", "reason": "no <b>follower"}
+    done = gong(*SEARCH, "--rounds=1", "--jobs=1", "--record=record", "--verbose")
+    assert (done.code, server.recipes.count("catching up")) == (0, 2)
+    assert "catching up: 0 of 10 faults; its last run was undecided (no <b>" in done.out
+    assert "undecided (no &lt;b&gt;follower)" in Path("record/search.html").read_text()
+
+
+@pytest.mark.slow
+def test_a_record_carries_the_remainder_and_then_begins_a_whole_round(server, gong):
+    first = searched(gong, "--time=105", "--record=record")["search"]
+    second = searched(gong, "--rounds=1", "--record=record")["search"]
+    assert second["earlier_share"] == first["round_share"] > 0
+    assert server.recipes.count("racing writes") == 1
+    third = searched(gong, "--rounds=1", "--record=record")["search"]
+    assert (third["earlier_share"], server.recipes.count("racing writes")) == (0, 2)
+
+
+@pytest.mark.slow
+def test_the_next_search_still_owes_the_obligation_whose_run_has_failed(server, gong):
+    server.changes["racing writes"] = {"outcome": "failed"}
+    for _ in range(4):
+        assert searched(gong, "--rounds=1", "--record=record")["outcome"] == "failed"
+
+
+@pytest.mark.slow
+def test_what_was_done_under_other_options_is_not_carried(server, gong):
+    searched(gong, "--time=25", "--record=record", "--clients=2")
+    result = searched(gong, "--time=25", "--record=record")
+    assert result["search"]["earlier_share"] == 0
+    assert "has begun a new round" in result["warnings"][0]
+
+
+@pytest.mark.slow
+def test_python_needs_no_time_limit_for_a_round(server):
+    assert search(Definition(Single), rounds=1, virtual_time=True).result["search"]["rounds"] == 1
+    with pytest.raises(InputError, match="rounds is 0"):
+        search(Definition(Single), rounds=0)
+
+
+@pytest.mark.parametrize("words", [["--no-vary"], ["--replay=."], ["--rounds=0"]])
+def test_rounds_are_refused_where_there_are_none(runs, gong, words):
+    done = gong(*SEARCH, "--rounds=1", *words)
+    assert done.code == 254
+    assert "--rounds" in done.err
