@@ -75,9 +75,12 @@ def _measure(
         return 0.0
     print(f"{release}, search {number}", file=sys.stderr)
     record = Record(release.install(options.releases), cpu_s)
+    arguments = [*TESTS[bugs[0].test], "--keep-going"]
+    if options.rounds:
+        arguments.append(f"--rounds={options.rounds}")
     search(
         record,
-        [*TESTS[bugs[0].test], "--keep-going"],
+        arguments,
         environment=release.environment(options.releases),
         seed=options.seed + number * _SEEDS_APART,
         out=out,
@@ -95,6 +98,7 @@ def _options() -> argparse.Namespace:
     usual = [bug.name for bug in BUGS if bug.name not in ONLY_BY_NAME]
     parser.add_argument("names", nargs="*", default=usual, metavar="NAME", help=", ".join(names))
     parser.add_argument("--cpu", type=float, default=600, help="CPU seconds for each search")
+    parser.add_argument("--rounds", type=int, help="also end each search after so many rounds")
     parser.add_argument("--fixed-cpu", type=float, help="replaces --cpu for the fixed versions")
     parser.add_argument(
         "--total", type=float, default=4 * 3600, help="CPU seconds for this command"

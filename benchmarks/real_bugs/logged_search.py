@@ -20,7 +20,10 @@ from gong.harness.cli import main
 from gong.harness.run.result import RunResult
 from gong.harness.search.tally import Tally
 
-_LOGGED: Final = ("outcome", "anomaly", "reason", "ok", "operations", "faults", "warnings")
+_LOGGED: Final = (
+    *("outcome", "anomaly", "reason", "ok", "operations", "faults", "warnings"),
+    *("cluster_size", "restarts", "seconds", "healing_s"),
+)
 
 
 def cpu_seconds(pid: int) -> float:

@@ -70,14 +70,17 @@ class Account:
         return max(1, ceil(round((1 - self.share) * total, 6)))
 
     @property
-    def rank(self) -> float:
-        """How complete an open account will be after the runs in progress. The lowest goes next."""
-        share = self.share
+    def standing(self) -> float:
+        """The share by which the obligation takes its turns. The lowest goes next."""
         if self.obligation.measure is Measure.KINDS and not self.runs:
-            share = 0.0  # almost any run has one of its kinds, which must not cost it its turn
-        expected = (1 - share) * self.running / self.runs_left
+            return 0.0  # almost any run has one of its kinds, which must not cost it its turn
         # An obligation that may be impossible waits, so that it does not use up a short search.
-        return share + expected + self.misses / _MISSES_MAX
+        return self.share + self.misses / _MISSES_MAX
+
+    @property
+    def rank(self) -> float:
+        """The `standing` that an open account will probably have after its runs in progress."""
+        return self.standing + (1 - self.share) * self.running / self.runs_left
 
     def credit(self, hits: Mapping[str, int]) -> bool:
         """Add what a run has done, and return whether any of it was needed."""

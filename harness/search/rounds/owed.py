@@ -146,6 +146,9 @@ def _of_failovers(test: Possibilities) -> Iterator[Obligation]:
         name = f"mixed faults{_on(size, test)}"
         yield from test.owe("mixed faults", name=name, sizes=[size], carries_workloads=True)
     yield from test.owe("staggered outages")
+    if test.sizes[-1] > 3:
+        name, kinds = "thin quorums on 3 nodes", ["thin-quorums"]
+        yield from test.owe("thin quorums", name=name, kinds=kinds, sizes=[3])
     yield from test.owe("named faults", max(3, len(test.usual.named)), carries_workloads=True)
     yield from _of_workloads(test, test.workloads[:1])
 

@@ -41,6 +41,8 @@ class Possibilities:
 
     def faults_of(self, recipe: str) -> Sequence[str]:
         """Return the kinds among which a recipe chooses in the usual run."""
+        if recipe not in self.recipes:
+            return ()
         return self.recipes[recipe].faults(self.usual) or ()
 
     def owe(

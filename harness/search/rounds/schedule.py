@@ -127,9 +127,9 @@ class Rounds:
         return [account.as_owed(usual_run_s) for account in accounts]
 
     def owed(self) -> list[Owed]:
-        """Return what the current round still owes, with the least complete first."""
+        """Return what the current round still owes, in the order of the next turns."""
         accounts = [account for account in self.current.accounts if account.is_open]
-        return self.described(sorted(accounts, key=lambda account: account.share))
+        return self.described(sorted(accounts, key=lambda account: account.standing))
 
     def added_to(self, searched: Searched) -> Searched:
         """Fill in the fields of a search's result that are about its rounds."""

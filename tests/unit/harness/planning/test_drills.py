@@ -18,7 +18,7 @@ pytestmark = pytest.mark.slow
 
 @pytest.mark.parametrize(
     ("drill", "trial_s"),
-    [("sole-witness", 0.4), ("sole-witness", 3), ("catching-up", 5), ("thin-quorums", 5)],
+    [("sole-witness", 0.4), ("sole-witness", 2), ("catching-up", 5), ("thin-quorums", 5)],
 )
 def test_the_trials_fill_the_allowance_of_a_run_whatever_they_cost(drill, trial_s):
     def cpu_s(run):
@@ -52,7 +52,7 @@ def test_the_next_run_continues_the_turns_but_gets_no_survey_that_has_led_nowher
 @pytest.mark.parametrize("seed", [0, 100, 200])
 def test_the_drill_for_snapshots_does_not_wait_for_the_turn_of_its_workload(seed):
     class Versatile(Cluster):
-        varied_workloads = ("kv", *["set", "counter"] * 4)
+        varied_workloads = ("kv", *["watch", "counter"] * 4)
 
-    *_, last = planned_search(Versatile, 6, first_seed=seed).runs
-    assert (recipe(last), last.options.workload) == ("catching up", "kv")
+    runs = planned_search(Versatile, 10, first_seed=seed).runs
+    assert [run.options.workload for run in runs if recipe(run) == "catching up"] == ["kv"]

@@ -74,7 +74,7 @@ def test_an_embedded_store_gets_no_fault_of_the_connection_to_gong(given):
 @pytest.mark.slow
 @pytest.mark.skipif(platform.machine() != "x86_64", reason="only x86-64 has breakpoints")
 def test_runs_with_stalls_at_locks_or_in_clients_have_transactions_that_read_all_keys():
-    runs = search(Declaring, 9, workload="txn-list-append")
+    runs = search(Declaring, 9, replicas=1, workload="txn-list-append")
     reading_all = [run for run in runs if run.options.read_all_share]
     assert {kind for run in reading_all for kind in run.kinds} == {"stall-locks", "stall-clients"}
 

@@ -17,7 +17,7 @@ def drills(sizes=(3, 3, 5), **given):
 
 
 def test_most_drills_of_a_default_search_have_five_nodes():
-    assert [run.options.replicas for run in drills()][:3] == [5, 5, 3]
+    assert [run.options.replicas for run in drills()][:3] == [5, 3, 5]
 
 
 @pytest.mark.parametrize("given", [{"replicas": 3}, {"sizes": (1, 3, 3)}, {"sizes": ()}])

@@ -153,7 +153,7 @@ def kinds_of(prepared):
 
 def test_a_search_tries_what_an_adapter_declares_and_names_the_rest():
     assert "\n    workload: " in searched(Declaring, 2)[1].notes[0]
-    assert "\n    workload: " not in searched(Declaring, 3)[1].notes[0]
+    assert "\n    workload: " not in searched(Declaring, 5)[1].notes[0]
     prepared = runs(Declaring)
     assert values(prepared, "settings") == {(), ("limit=1",), ("limit=2",)}
     assert values(prepared, "maintenance") == {(), ("leads",)}
@@ -185,24 +185,21 @@ def test_the_first_run_with_faults_of_disks_crashes_nodes_at_file_operations(fir
 
 
 def test_a_search_soon_performs_both_storage_drills():
-    prepared, _ = searched(Declaring, 18, virtual_time=True)
+    prepared, _ = searched(Declaring, 18, replicas=1, virtual_time=True)
     assert {("sole-witness",), ("housekeeping",)} <= values(prepared, "drawn_faults")
 
 
 @pytest.mark.slow
 def test_a_search_kills_all_nodes_during_stalls_and_after_maintenance():
-    class Weighted(Declaring):
-        varied_workloads = ("kv", "set", "set")
-
-    prepared, _ = searched(Weighted, 25, replicas=3)
+    prepared, _ = searched(Declaring, 25, replicas=3)
     by_kinds = {run.options.drawn_faults: run for run in prepared}
     stalled = by_kinds["stall-threads", "kill-all"]
     for stall, kill in zip(stalled.plan[::2], stalled.plan[1::2], strict=True):
         assert stall.start_s < kill.start_s < stall.end_s < kill.end_s
-    assert stalled.options.workload == "set"
+    assert stalled.options.workload == "kv"
     assert by_kinds["kill-after-maintenance",].options.settings
 
-    spared, _ = searched(Weighted, 25, replicas=3, nemesis="all,-kill-all")
+    spared, _ = searched(Declaring, 25, replicas=3, nemesis="all,-kill-all")
     assert not {"kill-all", "kill-after-maintenance"} & kinds_of(spared)
 
 
@@ -215,7 +212,7 @@ def test_a_search_stops_partitioning_nodes_that_never_talk(traffic, virtual_time
     for count in traffic:
         stats = FaultStats(effects={"partition-one": count}, traits=KINDS)
         tried += with_injected({"nodes: 3": True}, [], nodes_talk=do_nodes_talk(options, stats))
-    kinds = kinds_of(runs(already_tried=tuple(tried)))
+    kinds = kinds_of(planned_search(Server, 4, already_tried=tuple(tried)).runs)
     assert bool(kinds & {"partition-one", "partition-new-leaders"}) == goes_on
 
 
