@@ -1,6 +1,6 @@
 """Estimate what the parts of a run cost, and fit the load of a later run to that.
 
-A run's CPU time is taken to be a sum over its operations, the starts of its nodes, and the seconds
+A run's CPU time is taken to be a sum over its operations, the set-ups and starts of its nodes, and the seconds
 for which its nodes are up. Systems differ by two orders of magnitude in each: a transaction may take
 a hundred system calls, a JVM takes seconds to start, and heartbeats cost CPU time without any load.
 
@@ -20,6 +20,8 @@ _ALLOWANCE_SHARE: Final = 0.05
 """A run may also take this share of the search so far, so that a long search has full-sized runs."""
 _LOAD_PER_START: Final = 2
 """A run may take this multiple of the start of its nodes, which tests nothing."""
+_RUNS_TO_TELL: Final = 3
+"""Fewer runs cannot tell a costly start from costly requests."""
 _FITTING_ROUNDS: Final = 10
 """More rounds would fit the noise of a few runs, and forget the typical costs from which they start."""
 
@@ -47,11 +49,19 @@ class Costs:
 
     operation_s: float = 0.003
     start_s: float = 0.3
+    set_up_s: float = 0.3
+    """What the first start of a node takes in addition, for example to create its database."""
     node_second_s: float = 0.03
     restarts_per_s: float = 0.5
     """How often the nodes restart in a run that kills them."""
+    runs: int = 0
     spent_s: float = 0.0
-    """The CPU time of the finished runs."""
+    """The number of finished runs, and their CPU time."""
+
+    @property
+    def first_start_s(self) -> float:
+        """The CPU time for each node before the load can begin."""
+        return self.set_up_s + self.start_s
 
     def of(self, *, operations: float, starts: float, node_seconds: float) -> float:
         """Return the CPU time of this much work."""
@@ -64,7 +74,9 @@ class Costs:
 
     def stretch(self, nodes: int) -> float:
         """Return how many times longer than usual a run should be, because its start is costly."""
-        return max(1.0, _LOAD_PER_START * nodes * self.start_s / _ALLOWANCE_MIN_S)
+        if self.runs < _RUNS_TO_TELL:
+            return 1.0
+        return max(1.0, _LOAD_PER_START * nodes * self.first_start_s / _ALLOWANCE_MIN_S)
 
     def fit(self, wanted: Load, *, least: Load, nodes: int, has_restarts: bool) -> Load:
         """Return as much of the `wanted` load as a run can afford, but no less than `least`.
@@ -96,7 +108,7 @@ def costs_of(runs: Sequence[Usage]) -> Costs:
     runs = [run for run in runs if run.cpu_s and run.operations and run.nodes and run.seconds]
     if not runs:
         return Costs()
-    costs = Costs(spent_s=sum(run.cpu_s for run in runs))
+    costs = Costs(runs=len(runs), spent_s=sum(run.cpu_s for run in runs))
     for _ in range(_FITTING_ROUNDS):
         costs = _refined(costs, runs)
     if killing := [run for run in runs if run.restarts]:
@@ -115,12 +127,14 @@ def _refined(costs: Costs, runs: Sequence[Usage]) -> Costs:
     starts = [run.nodes + run.restarts for run in runs]
     node_seconds = [run.nodes * run.seconds for run in runs]
     errors = [
-        run.cpu_s / costs.of(operations=ops, starts=ups, node_seconds=up_s)
+        run.cpu_s
+        / (run.nodes * costs.set_up_s + costs.of(operations=ops, starts=ups, node_seconds=up_s))
         for run, ops, ups, up_s in zip(runs, operations, starts, node_seconds, strict=True)
     ]
     return replace(
         costs,
         operation_s=costs.operation_s * fmean(errors, operations),
         start_s=costs.start_s * fmean(errors, starts),
+        set_up_s=costs.set_up_s * fmean(errors, [run.nodes for run in runs]),
         node_second_s=costs.node_second_s * fmean(errors, node_seconds),
     )

@@ -45,6 +45,10 @@ class Assignment:
     """The kinds that the recipe takes first, if it has a choice."""
     focus: Focus | None = None
     has_recommended_faults: bool = False
+    stretch: int = 1
+    """The run should do the work of this many usual ones, if it can afford that."""
+    trials_max: int | None = None
+    """More trials of a drill would exceed what is owed."""
 
 
 class LastDrill(NamedTuple):

@@ -68,22 +68,19 @@ def search(
     _validate(test, seconds, cpu, jobs, rounds)
     meter = CpuMeter()
     changed = replace(test, **changes)
-    job = job_for(test, changed, changes).with_options(vary=changed.vary is not False)
-    if job.options["test"] is None:  # the test has no objects, so its options describe it
-        job = job.with_options(**changed.options)
+    job = _varied_job(test, changed, changes)
     folder = None if failures is None else Path(failures)
     with reusing_workers():
         trial = try_out(job, read_failures(folder) if folder else {}, changed)
         if trial.why_real_time:
             trial.warnings.append(f"this search ran in real time: {trial.why_real_time}")
-        job = _with_code(job, changed)
         cores = _default_jobs(is_virtual=trial.is_virtual)
         perform, jobs = place_runs(
             None, jobs, shares_servers=trial.shares_servers, local_jobs=cores
         )
         searching = Search(
             perform=perform,
-            job=job,
+            job=_with_code(job, changed),
             trial=trial,
             tally=Tally(
                 first_seed=trial.seed,
@@ -113,6 +110,13 @@ def _finished(searching: Search, result: RunResult) -> FinishedRun:
         warnings.warn(warning, stacklevel=3)
     directory = RunDirectory(Path(result.run or searching.out))
     return FinishedRun(directory, result.as_json(), CODES[result.outcome])
+
+
+def _varied_job(test: Test, changed: Test, changes: dict[str, Any]) -> Job:
+    job = job_for(test, changed, changes).with_options(vary=changed.vary is not False)
+    if job.options["test"] is None:  # the test has no objects, so its options describe it
+        return job.with_options(**changed.options)
+    return job
 
 
 def _with_code(job: Job, test: Test) -> Job:

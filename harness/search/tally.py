@@ -367,8 +367,10 @@ class Tally:
             cpu_s=self._cpu_parts(),
             kept=[*places.values()],
         )
-        if self._choices.get(LENGTHENED):
-            searched = replace(searched, costly_start_s=round(costs_of(self._usages).start_s, 1))
+        costs = costs_of(self._usages)
+        # An early estimate may have blamed the start by mistake.
+        if self._choices.get(LENGTHENED) and costs.stretch(max(self._sizes, default=1)) > 1:
+            searched = replace(searched, costly_start_s=round(costs.first_start_s, 1))
         return self.rounds.added_to(searched) if self.rounds else searched
 
     def result(

@@ -65,8 +65,10 @@ def _trials(situation: Situation, operations: int, seconds: float, *, starts: in
     trial_s = costs.of(operations=operations, starts=starts, node_seconds=nodes * seconds)
     if last := situation.last_drill:
         trial_s = last.trial_s or trial_s
+    affordable = round(costs.allowance_s(nodes) / trial_s)
+    useful = min(affordable, situation.assignment.trials_max or affordable)
     # A trial may miss its aim, and the search is undecided if a named drill has had no effect.
-    return max(2 if situation.required else 1, round(costs.allowance_s(nodes) / trial_s))
+    return max(2 if situation.required else 1, useful)
 
 
 def _sized(

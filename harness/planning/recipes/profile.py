@@ -102,15 +102,16 @@ def _rate_and_length(
     if not choices.memory.is_search:
         return Load(rate, length_s)
     costs, wanted_s = choices.memory.costs, length_s
+    for_start = costs.stretch(options.replicas)
     if "time_limit_s" not in fixed and not profile.is_length_fixed:
-        wanted_s = float(round(length_s * costs.stretch(options.replicas)))
+        wanted_s = float(round(length_s * max(for_start, situation.assignment.stretch)))
     load = costs.fit(
         Load(rate, wanted_s),
         least=Load(float(rate_min), float(min(length_min_s, length_s))),
         nodes=options.replicas,
         has_restarts=any(Need.KILL in kind.needs for kind in kinds),
     )
-    if load.length_s > length_s:
+    if for_start > 1 and load.length_s > length_s:
         choices.made[LENGTHENED] = True
     return load
 

@@ -44,6 +44,16 @@ class Account:
         return list(self.hits) or [WHOLE]
 
     @property
+    def amount(self) -> int:
+        """What all known targets need together."""
+        return self.obligation.amount * len(self._targets)
+
+    @property
+    def done(self) -> int:
+        """How much of that they have had."""
+        return sum(self.hits.values())
+
+    @property
     def missing(self) -> list[str]:
         """The targets that need more."""
         return [each for each in self._targets if self.hits.get(each, 0) < self.obligation.amount]
@@ -56,7 +66,7 @@ class Account:
     @property
     def share(self) -> float:
         """How much of the obligation is done, between 0 and 1."""
-        return sum(self.hits.values()) / (self.obligation.amount * len(self._targets))
+        return self.done / self.amount
 
     @property
     def runs_left(self) -> int:
@@ -87,12 +97,12 @@ class Account:
         if hits and self.obligation.measure is Measure.POINTS:
             # The file operations depend on the run's settings, so the latest survey decides which are owed.
             self.hits = {name: count for name, count in self.hits.items() if count or name in hits}
-        before = sum(self.hits.values())
+        before = self.done
         for name, count in hits.items():
             self.hits[name] = min(self.hits.get(name, 0) + count, self.obligation.amount)
         if not self.missing:
             self.reason = None
-        return sum(self.hits.values()) > before
+        return self.done > before
 
     def add_own(self, result: RunResult) -> None:
         """Count a run that was for this obligation, and give up if further ones look useless."""
@@ -136,8 +146,8 @@ class Account:
         return Owed(
             name=self.obligation.name,
             unit=self.obligation.unit,
-            done=sum(self.hits.values()),
-            amount=self.obligation.amount * len(self._targets),
+            done=self.done,
+            amount=self.amount,
             missing=[name for name in self.missing if name != WHOLE],
             cpu_s=round(run_s * self.runs_left, 1) if run_s else None,
             reason=self.reason,

@@ -19,6 +19,10 @@ from gong.harness.streams import stream
 
 _OTHER_SHAPE_SHARE: Final = 0.5
 """After the first round, this share of the runs draw their size and their workload."""
+_STRETCH_MAX: Final = 4
+"""The runs of one obligation should still differ in their settings and their loads."""
+_SPARE_TRIALS: Final = 2
+"""A trial may miss its aim, and another run would cost more than these."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -170,8 +174,16 @@ def _assignment(account: Account, shape: Shape) -> Assignment:
     if focus is not None:
         met = tuple(target for target in account.hits if target not in missing)
         focus = structs.replace(focus, met=met)
+    stretch, trials_max = 1, None
+    # The first run has the usual size, so that a short search stays broad. Later ones fit the rest.
+    if account.runs and obligation.measure in {Measure.REQUESTS, Measure.WORKLOAD}:
+        stretch = min(account.runs_left, _STRETCH_MAX)
+    elif account.runs and obligation.measure in {Measure.FAULTS, Measure.POINTS}:
+        trials_max = account.amount - account.done + _SPARE_TRIALS
     return replace(
         obligation.assignment,
+        stretch=stretch,
+        trials_max=trials_max,
         nodes=shape.nodes,
         workload=shape.workload,
         faults=faults,

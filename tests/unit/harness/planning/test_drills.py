@@ -20,7 +20,9 @@ pytestmark = pytest.mark.slow
     ("drill", "trial_s"),
     [("sole-witness", 0.4), ("sole-witness", 2), ("catching-up", 5), ("thin-quorums", 5)],
 )
-def test_the_trials_fill_the_allowance_of_a_run_whatever_they_cost(drill, trial_s):
+def test_the_trials_fill_the_allowance_of_a_run_whatever_they_cost(drill, trial_s, monkeypatch):
+    monkeypatch.setattr("gong.harness.search.rounds.schedule._SPARE_TRIALS", 99)  # all are owed
+
     def cpu_s(run):
         return 2 + trial_s * run.options.trials
 

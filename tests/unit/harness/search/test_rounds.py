@@ -67,6 +67,17 @@ def test_only_what_was_observed_in_a_passing_run_counts(changes, done):
     assert rounds.described(rounds.current.accounts)[0].done == done
 
 
+def test_a_further_run_is_as_large_as_the_rest_of_its_obligation():
+    rounds = Rounds([obligation("requests", 400, Measure.REQUESTS), obligation("trials", 9)])
+    runs = [perform(rounds, ok=100, faults={"kill": 3}) for _ in range(4)]
+    assert [(run.stretch, run.trials_max) for run in runs] == [
+        (1, None),
+        (1, None),
+        (3, None),
+        (1, 8),
+    ]
+
+
 def test_a_drill_owes_the_targets_that_it_has_observed():
     rounds = Rounds([obligation("crashes", 1, Measure.POINTS, focus=Focus())], wanted=1)
     perform(rounds, handover=Handover(hits={"write log": 4, "fsync log": 0}))
