@@ -6,7 +6,7 @@ import msgspec
 import pytest
 
 from gong.harness.faults.coverage.crashes import POINT_FAULTS
-from gong.harness.faults.coverage.handover import Handover
+from gong.harness.faults.coverage.handover import Focus, Handover
 from gong.harness.run.launch import launch
 from gong.harness.run.preparation import prepare, prepare_replay
 from gong.harness.virtual.supervisor import why_not
@@ -113,3 +113,20 @@ def test_a_run_that_takes_over_a_survey_strikes_at_once_and_repeats(tmp_path):
     assert '"survey"' not in (second.path / "plan.json").read_text()
     assert injected(second.result) - injected(first.result)
     assert launch(prepare_replay(second.path, {})).result["replay"] == "identical"
+
+
+def test_a_focus_on_maintenance_brings_each_open_kind_of_error_to_it(tmp_path):
+    handover = Handover(focus=Focus(method="compact", met=("crash",)))
+    finished = run(tmp_path, "Maintained", "sole-witness", trials=4, handover=handover)
+    finished.assert_passed()
+    errors = dict.fromkeys(["disk-read-error", "disk-write-error", "disk-sync-error"], 1)
+    assert finished.result["handover"]["hits"] == {"crash": 0, **errors}
+    assert launch(prepare_replay(finished.path, {})).result["replay"] == "identical"
+
+
+def test_a_focus_on_writes_crashes_the_node_after_each_of_their_file_operations(tmp_path):
+    result = run(
+        tmp_path, "Plain", "sole-witness", trials=3, handover=Handover(focus=Focus())
+    ).result
+    hits = result["handover"]["hits"]
+    assert {name.split()[0]: count for name, count in hits.items()} == {"write": 1, "fsync": 1}

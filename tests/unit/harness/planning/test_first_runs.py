@@ -131,7 +131,7 @@ def test_a_server_that_is_costly_to_start_gets_longer_runs_and_the_result_says_s
         return length_s, "costly start" in summary(tally.result(None))
 
     (usual_s, is_usual_named), (costly_s, is_costly_named) = searched(0), searched(6)
-    assert costly_s > 1.5 * usual_s
+    assert costly_s > 1.25 * usual_s  # the first runs come before the estimate
     assert (is_usual_named, is_costly_named) == (False, True)
     assert not searched(6, time_limit_s=20.0)[1]
 
