@@ -107,6 +107,7 @@ def _passed(run: PreparedRun, cost_factor: float) -> RunResult:
         choices=with_injected(dict(options.choices), injected),
         operations=operations,
         ok=operations,
+        effects={"kill-after-bulk": options.drill_writes or 0},
         maintained=[*options.maintenance],
         restarts=restarts,
         seconds=seconds,

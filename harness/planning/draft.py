@@ -52,26 +52,28 @@ class Draft:
         """Return those of the options that have no value yet."""
         return without(options, self.chosen.keys())
 
-    def settings_with(self, share: float) -> PartialOptions:
-        """Draw this share of the declared settings."""
+    @property
+    def settings(self) -> list[list[str]]:
+        """For each declared setting that the test leaves open, its values as `NAME=VALUE`."""
         fixed_names = {setting.partition("=")[0] for setting in self._fixed_settings()}
-        groups = [
+        return [
             [f"{name}={value}" for value in values]
             for name, values in (self.declared or Declared()).settings.items()
             if name not in fixed_names
         ]
-        drawn = self.choices.some("setting", groups, share)
+
+    def settings_with(self, share: float) -> PartialOptions:
+        """Draw this share of the declared settings."""
+        assigned = self.choices.memory.assignment.settings
+        drawn = self.choices.some("setting", self.settings, share, assigned)
         return {"settings": (*drawn, *self._fixed_settings())} if drawn else {}
 
     def repeat(self, choices: Mapping[str, bool]) -> PartialOptions:
-        """Replace the drawn workload and settings with those that an earlier run has chosen."""
+        """Replace the drawn settings with those that an earlier run has chosen."""
         options, earlier = PartialOptions(), by_subject(choices)
         if settings := earlier.get("setting"):
             self.choices.note("setting", settings, *filter(settings.get, settings))
             options["settings"] = (*filter(settings.get, settings), *self._fixed_settings())
-        if workloads := earlier.get("workload"):
-            options["workload"] = next(filter(workloads.get, workloads))
-            self.choices.note("workload", self.workloads, options["workload"])
         return options
 
     def _fixed_settings(self) -> tuple[str, ...]:

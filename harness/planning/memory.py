@@ -41,8 +41,13 @@ class Assignment:
     nodes: int | None = None
     workload: str | None = None
     maintenance: tuple[str, ...] | None = None
+    settings: tuple[str, ...] = ()
+    """Declared settings as `NAME=VALUE`. The run takes the first value of each name."""
     faults: tuple[str, ...] = ()
     """The kinds that the recipe takes first, if it has a choice."""
+    variant: int | None = None
+    """Which of its variants the recipe takes, if it has several."""
+    earlier_rounds: int = 0
     focus: Focus | None = None
     has_recommended_faults: bool = False
     stretch: int = 1
@@ -132,25 +137,32 @@ class Choices:
         """Record the possible values of a subject, and the chosen ones."""
         self.made |= {f"{subject}: {value}": value in chosen for value in possible}
 
-    def pick(self, subject: str, values: Sequence[str]) -> str:
-        """Choose a value that no run has tried, or else one whose turn has come.
+    def pick(self, subject: str, values: Sequence[str], assigned: Sequence[str] = ()) -> str:
+        """Choose the first assigned value, or one that no run has tried, or one whose turn has come.
 
         A value that is listed twice gets twice as many turns.
         """
         tries = self.memory.tries(subject)
         untried = self.memory.untried(subject, values)
-        weights = in_rotation(Counter(untried or values), tries)
+        owed = [value for value in assigned if value in values]
+        weights = in_rotation(Counter(owed[:1] or untried or values), tries)
         (chosen,) = self.random.choices(list(weights), list(weights.values()))
         self.note(subject, values, chosen)
         return chosen
 
-    def some(self, subject: str, groups: Iterable[Sequence[str]], share: float) -> list[str]:
-        """Choose one value from each of about this share of the groups."""
+    def some(
+        self,
+        subject: str,
+        groups: Iterable[Sequence[str]],
+        share: float,
+        assigned: Sequence[str] = (),
+    ) -> list[str]:
+        """Choose one value from about this share of the groups, and from each with an assigned one."""
         chosen = []
         for values in groups:
             self.note(subject, values)
-            if self.random.random() < share:
-                chosen.append(self.pick(subject, values))
+            if self.random.random() < share or any(value in assigned for value in values):
+                chosen.append(self.pick(subject, values, assigned))
         return chosen
 
 

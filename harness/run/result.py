@@ -251,7 +251,7 @@ class Owed(Struct, frozen=True, kw_only=True):
     done: int
     amount: int
     missing: list[str] = []
-    """The kinds of fault or the file operations that it still lacks, if it counts those."""
+    """The kinds of fault, the settings or the file operations that it still lacks, if it counts those."""
     cpu_s: float | None = None
     """Roughly what the rest will cost. That is unknown before the first run has ended."""
     reason: str | None = None
@@ -309,7 +309,7 @@ class Searched(Struct, frozen=True, kw_only=True):
     came from the record. `round_share` is null if the search has no rounds."""
     owed: list[Owed] = []
     unmet: list[Owed] = []
-    """The obligations that keep the first round from being complete, and those that were given up. Each has
+    """The obligations that keep the first round, or the requested ones, from being complete, and those that were given up. Each has
     a `name`, what is `done` of its `amount` in some `unit`, the `missing` targets, the estimated `cpu_s` of the
     rest, and the `reason` for giving up. `owed` is also at the top level."""
     costly_start_s: float | None = None

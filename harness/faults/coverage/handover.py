@@ -25,10 +25,11 @@ class Handover(Struct, frozen=True, kw_only=True, omit_defaults=True):
     turns: tuple[tuple[str, bool, int], ...] = ()
     points: dict[str, dict[str, int]] = {}
     amounts: dict[str, float] = {}
+    early: tuple[str, ...] = ()
     seen: dict[str, int] = {}
     focus: Focus | None = None
     hits: dict[str, int] = {}
 
     def without_survey(self) -> "Handover":
         """Leave out the crash points, which depend on the workload and the settings."""
-        return replace(self, points={}, amounts={}, seen={}, hits={})
+        return replace(self, points={}, amounts={}, early=(), seen={}, hits={})

@@ -19,6 +19,7 @@ class KillAfterBulk(Drill):
 
     needs = (Need.KILL, Need.REQUESTS)
     variant_of, family = "kill", "crash"
+    affects = "acknowledged write"
 
     @property
     def actions(self) -> Actions:
@@ -39,6 +40,7 @@ class KillAfterBulk(Drill):
         if await work.find_server(random):
             await work.write(count, random)
             await work.read(count // 2, random)
+        cluster.count_effect(work.served_writes)
 
     async def _restart(self, cluster: ClusterControl, random: Random) -> None:
         work = Work(cluster, self.ledger, (cluster.targets or cluster.nodes)[0])

@@ -54,6 +54,7 @@ def handover_of(stats: FaultStats) -> Handover | None:
         turns=tuple((*turn, count) for turn, count in survey.turns.items()),
         points={work: dict(counts) for work, counts in survey.points.items()},
         amounts=dict(survey.amounts),
+        early=tuple(sorted(survey.early)),
         seen=dict(stats.crash_points.known),
         hits=dict(survey.hits),
     )
@@ -69,5 +70,6 @@ def take_over(handover: Handover, stats: FaultStats) -> None:
     stats.survey.turns.update({(fault, when): count for fault, when, count in handover.turns})
     stats.survey.points.update({work: Counter(each) for work, each in handover.points.items()})
     stats.survey.focus = handover.focus
+    stats.survey.early.update(handover.early)
     stats.survey.amounts.update(handover.amounts)
     stats.crash_points.seen_earlier.update(handover.seen)

@@ -50,11 +50,14 @@ def _targets(focus: Focus, survey: Survey, faults: Sequence[str]) -> list[Target
     for point, count in points.items():
         occurrences[operations_at(point)[0]] += count
 
+    late = survey.operations(WRITES) - survey.early
+
     targets: dict[str, Target] = {}
     for point in points:
         previous, _ = operations_at(point)
-        # An operation that has come up only once may belong to the first use of the data directory.
-        if previous in probes or (occurrences[previous] < 2 and not focus.method):
+        # What only the first writes have caused belongs to the first use of the data directory.
+        is_first_use = not focus.method and occurrences[previous] < 2 and previous not in late
+        if previous in probes or is_first_use:
             continue
         for fault in faults_at(point):
             if fault in faults and (name := _name_of(focus, fault, previous)):

@@ -36,6 +36,7 @@ class Work:
     def __init__(self, cluster: ClusterControl, ledger: Ledger, victim: int) -> None:
         self._cluster, self._ledger = cluster, ledger
         self.victim = self.server = victim
+        self.served_writes = 0
 
     async def find_server(
         self, random: Random, *, outside: Collection[int] = (), is_read: bool = False
@@ -81,6 +82,7 @@ class Work:
                     is_served = await ledger.write(self.server, random, size=size)
                 else:
                     is_served = await ledger.overwrite(self.server, random, size=size)
+                self.served_writes += is_served
                 failures = 0 if is_served else failures + 1
                 # After a restart, each client may fail once on its old connection.
                 if failures > 2 * _CLIENTS or (failures and not self._cluster.running(self.server)):

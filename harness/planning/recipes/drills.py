@@ -17,6 +17,7 @@ from gong.harness.faults.drills.storage import GROUPS, SoleWitness
 from gong.harness.faults.drills.work import BATCH, BULK_WRITES
 from gong.harness.faults.fault import Kind
 from gong.harness.planning.episodes.plans import FAILOVER_S
+from gong.harness.planning.memory import LastDrill, by_subject
 from gong.harness.planning.named_faults import nemesis_with
 from gong.harness.planning.options import PartialOptions, without
 from gong.harness.planning.recipes.profile import Profile
@@ -160,7 +161,11 @@ def sole_witness(faults: Sequence[str], situation: Situation) -> PartialOptions:
     drawn = _before_trials()(faults, situation)
     # An average trial has two starts, about nine batches of requests, and a failover.
     trials = min(_trials(situation, 9 * BATCH * _LARGE, FAILOVER_S, starts=2), 60)
-    if last and last.handover.amounts and choices.random.random() >= _NEW_SURVEY_SHARE:
+    if (
+        last
+        and _has_suitable_survey(last, situation)
+        and choices.random.random() >= _NEW_SURVEY_SHARE
+    ):
         drawn |= situation.draft.repeat(last.choices) | {"handover": last.handover}
     else:
         trials = max(_WITH_SURVEY_MIN, round(trials * 3 / 4))
@@ -168,6 +173,13 @@ def sole_witness(faults: Sequence[str], situation: Situation) -> PartialOptions:
     drawn = _at_points(drawn, situation, max(2, trials), writes, idle_s=0)
     drawn["handover"] = replace(drawn["handover"] or Handover(), focus=situation.assignment.focus)
     return drawn
+
+
+def _has_suitable_survey(last: LastDrill, situation: Situation) -> bool:
+    """The crash points depend on the workload and the settings, which the search may have assigned."""
+    workloads = by_subject(last.choices).get("workload", {})
+    is_alike = workloads.get(situation.options.workload, True) and not situation.assignment.settings
+    return bool(last.handover.amounts) and is_alike
 
 
 def housekeeping(faults: Sequence[str], situation: Situation) -> PartialOptions:

@@ -17,6 +17,9 @@ from gong.harness.planning.options import PartialOptions, without
 from gong.harness.planning.recipe import TIMING, DrawLoad, Pick, Recipe, Repertoire, only
 from gong.harness.planning.situation import Situation
 
+MIDNIGHTS: Final = ("crashes", "no faults", "all faults", "outages")
+"""The variants of a run across midnight."""
+
 
 def _draw_usual_load(draft: Draft) -> PartialOptions:
     """Requests take much of a run's CPU time, and a fault at a call needs only one of them."""
@@ -36,7 +39,7 @@ def _load(*, rate: float, length_s: float) -> DrawLoad:
 
 
 def _one_in_turn(subject: str) -> Pick:
-    return lambda names, situation: [situation.choices.pick(subject, names)]
+    return lambda names, run: [run.choices.pick(subject, names, run.assignment.faults)]
 
 
 def _hits_dependency(kind: Kind, situation: Situation) -> bool:
@@ -88,14 +91,22 @@ def _deploys(situation: Situation) -> list[str] | None:
     return [*names, *slow] if names else None
 
 
-def _across_midnight(_: Sequence[str], situation: Situation) -> PartialOptions:
-    """Take crashes, no faults, all faults and outages in turn. Each third run is long."""
+def has_midnight_variants(situation: Situation) -> bool:
+    """Return whether the options let a run across midnight choose its faults and their times."""
     has_timing = any(getattr(situation.options, name) for name in TIMING)
     is_short = situation.length_max_s < schedules.MIDNIGHT_MIN_S
-    if situation.names_all_faults or has_timing or is_short:
+    return not (situation.names_all_faults or has_timing or is_short)
+
+
+def _across_midnight(_: Sequence[str], situation: Situation) -> PartialOptions:
+    """Take the `MIDNIGHTS` in turn. Each third run is long."""
+    if not has_midnight_variants(situation):
         return without(schedules.AT_MIDNIGHT, ["fault_order"])
     drawn = schedules.AT_MIDNIGHT | {"time_limit_s": 55.0, "rate": 2.0}
-    if situation.turn % 3 == 2 and "time_limit_s" not in situation.draft.given:
+    assigned, turn = situation.assignment, situation.turn
+    if assigned.variant is not None:
+        turn = assigned.earlier_rounds * len(MIDNIGHTS) + assigned.variant
+    if turn % 3 == 2 and "time_limit_s" not in situation.draft.given:
         # This run is almost idle. It also reaches midnight if the services need over 30 s to start.
         drawn |= {"start_time": "23:58:30", "time_limit_s": 165.0, "rate": 0.5}
     stops = [kind for kind in situation.mix if kind.among and stops_a_node(kind)]
@@ -108,7 +119,7 @@ def _across_midnight(_: Sequence[str], situation: Situation) -> PartialOptions:
         {},
         {"drawn_faults": outages},
     ]
-    return drawn | variants[situation.turn % len(variants)]
+    return drawn | variants[turn % len(variants)]
 
 
 _alone: Final = partial(Recipe, conflicts=("max_unavailable_s",))

@@ -40,9 +40,10 @@ def continued(stored: RoundEntry, rounds: Rounds) -> Round:
         # Each search must test the named faults itself, and a failure calls for a change of the code.
         if account.obligation.measure is Measure.NAMED or entry.has_failed:
             continue
-        account.reason = entry.owed.reason
         account.credit(entry.hits)
         account.runs, account.cpu_s, account.misses = entry.runs, entry.cpu_s, entry.misses
+        if entry.owed.reason:  # the cause may have been fixed, so it gets one more chance
+            account.misses = 1
         # A search that had only the obligations whose runs have missed would probably test nothing.
         is_worth_it |= account.is_open and not account.misses
     if is_worth_it and stored.share < 1:

@@ -11,6 +11,7 @@ from dataclasses import dataclass, field
 from math import ceil
 from typing import Final
 
+from gong.harness.formatting.plurals import count_of
 from gong.harness.planning.memory import recipe_of
 from gong.harness.run.result import Owed, RunResult
 from gong.harness.search.rounds.obligation import WHOLE, Measure, Obligation
@@ -41,6 +42,8 @@ class Account:
     def _targets(self) -> list[str]:
         if self.obligation.measure is Measure.KINDS:
             return list(self.obligation.kinds)
+        if self.obligation.measure is Measure.SETTINGS:
+            return list(self.obligation.assignment.settings)
         return list(self.hits) or [WHOLE]
 
     @property
@@ -138,6 +141,9 @@ class Account:
             return f"its last run was undecided ({first_line})"
         if self.obligation.measure is Measure.POINTS and not self.hits:
             return "gong saw no such file operation"
+        if needed := self.obligation.effects_min:
+            noun = result.affects.get(self.obligation.kinds[0], "effect")
+            return f"no run had {count_of(needed, noun)}"
         return f"its last {_MISSES_MAX} runs added nothing"
 
     def as_owed(self, usual_run_s: float) -> Owed:

@@ -16,6 +16,7 @@ class Measure(Enum):
     """What an obligation counts."""
 
     RUNS = auto()
+    """Its own runs in which each of its `kinds` took effect."""
     REQUESTS = auto()
     """The successful requests of its own runs."""
     FAULTS = auto()
@@ -26,6 +27,8 @@ class Measure(Enum):
     """The faults of each of its `kinds` that took effect in any run."""
     WORKLOAD = auto()
     """The successful requests of any run with its workload."""
+    SETTINGS = auto()
+    """Any run with each of the settings of its assignment."""
     NAMED = auto()
     """The runs that were required to inject its fault."""
 
@@ -37,6 +40,7 @@ _UNITS: Final = {
     Measure.POINTS: ("fault", 1),
     Measure.KINDS: ("kind", 1),
     Measure.WORKLOAD: ("request", 1500),
+    Measure.SETTINGS: ("value", 1),
     Measure.NAMED: ("run", 1),
 }
 """The noun of each measure, and how much of the amount a run of etcd does. Only estimates use that."""
@@ -62,6 +66,8 @@ class Obligation:
     shapes: tuple[Shape, ...]
     """The runs that can meet it, with the most promising first."""
     kinds: tuple[str, ...] = ()
+    effects_min: int = 0
+    """A run counts only if those kinds have had so many effects in it."""
     carries_workloads: bool = False
     """Whether any workload is as good, so that its runs take the one that is least complete."""
 
@@ -79,7 +85,7 @@ class Obligation:
         """Return what a run that was for another obligation has done for each target of this one."""
         if self.measure is Measure.WORKLOAD and result.maintained:
             return {}  # under an adapter's own compactions, etcd refuses most watches
-        if self.measure in {Measure.KINDS, Measure.WORKLOAD, Measure.NAMED}:
+        if self.measure in {Measure.KINDS, Measure.WORKLOAD, Measure.SETTINGS, Measure.NAMED}:
             return self.met_by_own(result)
         return {}
 
@@ -92,8 +98,12 @@ class Obligation:
                 return dict(result.handover.hits) if result.handover else {}
             case Measure.KINDS:
                 return effective
+            case Measure.SETTINGS:
+                had = choices.get("setting", {})
+                return {each: int(had.get(each, False)) for each in self.assignment.settings}
             case Measure.RUNS:
-                count = int(all(effective.values()))
+                effects = sum(result.effects.get(kind, 0) for kind in self.kinds)
+                count = int(all(effective.values()) and effects >= self.effects_min)
             case Measure.REQUESTS:
                 count = result.ok
             case Measure.FAULTS:

@@ -11,12 +11,13 @@ from typing import Final
 
 from gong.harness.faults.coverage.handover import Focus
 from gong.harness.faults.coverage.housekeeping import CRASHES
+from gong.harness.faults.drills.work import BULK_WRITES
 from gong.harness.formatting.plurals import count_of
 from gong.harness.planning.groups import hits_disks, importance, is_ordinary
 from gong.harness.planning.memory import Assignment
 from gong.harness.planning.options import PartialOptions
 from gong.harness.planning.recipes.drills import faults_at_points, with_keys
-from gong.harness.planning.recipes.stacks import FOR_STACKS
+from gong.harness.planning.recipes.stacks import FOR_STACKS, MIDNIGHTS, has_midnight_variants
 from gong.harness.planning.variation import VariedSystem
 from gong.harness.search.rounds.obligation import Measure, Obligation, Shape
 from gong.harness.search.rounds.possibilities import Possibilities, operations_of
@@ -24,6 +25,8 @@ from gong.harness.search.rounds.possibilities import Possibilities, operations_o
 _REQUESTS: Final = 2000
 _FEW_REQUESTS: Final = 200
 """A workload needs only these if a richer one has all of its operations."""
+_BULK_SERVED: Final = BULK_WRITES * 9 // 10
+"""A healthy server may refuse a few of the writes."""
 _MAIN_KINDS: Final = 10
 """The first run of a search injects two kinds of fault, and one further run has time for eight."""
 
@@ -38,8 +41,10 @@ def obligations_of(given: PartialOptions, system: VariedSystem) -> list[Obligati
     for recipe in test.recipes:
         if recipe not in used:
             listed += test.owe(recipe, carries_workloads=True)
-    # An obligation that is listed twice has the earlier place.
-    by_name = {each.name: each for each in (*_of_named_faults(test), *listed)}
+    # If an obligation is listed twice, its first entry counts.
+    by_name: dict[str, Obligation] = {}
+    for each in (*_of_named_faults(test), *listed):
+        by_name.setdefault(each.name, each)
     return list(by_name.values())
 
 
@@ -57,16 +62,41 @@ def _of_named_faults(test: Possibilities) -> Iterator[Obligation]:
 
 
 def _of_stacks(test: Possibilities) -> Iterator[Obligation]:
+    outages, midnights = [*_with_each_kind(test, "repeated outage", 2)], [*_of_midnight(test)]
     yield from test.owe("all faults", 2)
-    yield from test.owe("repeated outage", max(3, len(test.faults_of("repeated outage"))))
-    yield from test.owe("midnight", 4)  # it has four variants
+    yield from outages[:1]
+    yield from midnights[:1]
     # One run with all faults reaches only some of the calls.
     yield from test.owe("all faults", 2, name="faults at further calls")
     yield from test.owe("named faults", 4)
-    yield from test.owe("long outage", len(test.faults_of("long outage")))
-    yield from test.owe("lock races", 4)
-    for recipe in "cut responses", "half-open connections":
-        yield from test.owe(recipe, len(test.faults_of(recipe)))
+    yield from _in_turns(
+        _with_each_kind(test, "long outage"),
+        test.owe("lock races", 4),
+        outages[1:],
+        _with_each_kind(test, "cut responses"),
+        _with_each_kind(test, "half-open connections"),
+        test.owe("deploys"),
+        test.owe("no faults"),
+        midnights[1:],
+    )
+
+
+def _with_each_kind(test: Possibilities, recipe: str, runs: int = 1) -> Iterator[Obligation]:
+    kinds = test.faults_of(recipe)
+    for kind in kinds:
+        name = f"{recipe} with {kind}" if len(kinds) > 1 else recipe
+        sizes = _usual_and_larger(test)
+        yield from test.owe(
+            recipe, runs, name=name, kinds=[kind], sizes=sizes, carries_workloads=True
+        )
+
+
+def _of_midnight(test: Possibilities) -> Iterator[Obligation]:
+    if not has_midnight_variants(test.usual):
+        yield from test.owe("midnight")
+        return
+    for variant, faults in enumerate(MIDNIGHTS):
+        yield from test.owe("midnight", name=f"midnight with {faults}", variant=variant)
 
 
 def _of_servers(test: Possibilities) -> Iterator[Obligation]:
@@ -103,7 +133,7 @@ def _particular(test: Possibilities) -> Iterator[Obligation]:
 
 
 def _of_replication(test: Possibilities) -> Iterator[Obligation]:
-    elections = [*_of_elections(test)]
+    elections = [*_with_each_kind(test, "elections", 3)]
     yield from _one_of_each(test, "the main kinds of fault", _ordinary_kinds(test)[:_MAIN_KINDS])
     yield from elections[:1]
     # Among three nodes, one too few for a majority is the leader alone. The drill has four styles.
@@ -121,18 +151,6 @@ def _of_replication(test: Possibilities) -> Iterator[Obligation]:
     yield from elections[1:]
 
 
-def _of_elections(test: Possibilities) -> Iterator[Obligation]:
-    for kind in test.faults_of("elections"):
-        yield from test.owe(
-            "elections",
-            3,
-            name=f"elections with {kind}",
-            kinds=[kind],
-            sizes=_usual_and_larger(test),
-            carries_workloads=True,
-        )
-
-
 def _of_failovers(test: Possibilities) -> Iterator[Obligation]:
     if not test.usual.has_leader:
         yield from _of_replication(test)
@@ -142,15 +160,19 @@ def _of_failovers(test: Possibilities) -> Iterator[Obligation]:
         yield from test.owe(
             "one of each fault", 2, Measure.FAULTS, name=name, kinds=kinds, sizes=sizes
         )
+    yield from test.owe("named faults", max(3, len(test.usual.named)), carries_workloads=True)
     for size in sorted(test.sizes, key=lambda size: size != test.usual_size):
-        name = f"mixed faults{_on(size, test)}"
-        yield from test.owe("mixed faults", name=name, sizes=[size], carries_workloads=True)
+        recipe = test.plain_recipe(size)
+        name = f"{recipe}{_on(size, test)}"
+        yield from test.owe(recipe, name=name, sizes=[size], carries_workloads=True)
     yield from test.owe("staggered outages")
     if test.sizes[-1] > 3:
         name, kinds = "thin quorums on 3 nodes", ["thin-quorums"]
         yield from test.owe("thin quorums", name=name, kinds=kinds, sizes=[3])
-    yield from test.owe("named faults", max(3, len(test.usual.named)), carries_workloads=True)
     yield from _of_workloads(test, test.workloads[:1])
+    if settings := [*dict.fromkeys(chain.from_iterable(test.usual.draft.settings))]:
+        recipe, name = test.plain_recipe(test.usual_size), "the declared settings"
+        yield from test.owe(recipe, 1, Measure.SETTINGS, name=name, settings=settings)
 
 
 def _ordinary_kinds(test: Possibilities) -> list[str]:
@@ -227,8 +249,15 @@ def _of_storage(test: Possibilities) -> Iterator[Obligation]:
     for method in methods:
         name, focus = f"crashes and disk errors in {method}", Focus(method=method)
         yield from test.owe("sole witness", 5, Measure.POINTS, name=name, focus=focus, best_size=1)
+    if test.faults_of("catching up") and test.usual.allows("crash-points"):
+        # With all declared settings, a node that restarts is soon sent a snapshot, and crashes again.
+        settings = [values[0] for values in test.usual.draft.settings]
+        name, kinds, sizes = "crashes while catching up", ["crash-points"], _usual_and_larger(test)
+        yield from test.owe("disk faults", name=name, kinds=kinds, settings=settings, sizes=sizes)
     yield from test.owe("housekeeping", kinds=["housekeeping"], best_size=1)
-    yield from test.owe("bulk data", kinds=["kill-after-bulk"], best_size=1)
+    yield from test.owe(
+        "bulk data", kinds=["kill-after-bulk"], effects_min=_BULK_SERVED, best_size=1
+    )
     for size in test.sizes if {*CRASHES} & {*faults_at_points(test.usual)} else ():
         name = f"a crash after each file operation{_on(size, test)}"
         yield from test.owe(

@@ -45,6 +45,12 @@ class Possibilities:
             return ()
         return self.recipes[recipe].faults(self.usual) or ()
 
+    def plain_recipe(self, size: int) -> str:
+        """Return a recipe with ordinary faults for this size, or else any that suits it."""
+        run = self._situations[Shape(size, self.workloads[0])]
+        names = [name for name, recipe in self.recipes.items() if recipe.suits(run)]
+        return "mixed faults" if "mixed faults" in names else next(iter(names), "")
+
     def owe(
         self,
         recipe: str,
@@ -54,7 +60,10 @@ class Possibilities:
         name: str = "",
         kinds: Sequence[str] = (),
         maintenance: Sequence[str] | None = None,
+        settings: Sequence[str] = (),
+        variant: int | None = None,
         focus: Focus | None = None,
+        effects_min: int = 0,
         best_size: int | None = None,
         sizes: Sequence[int] = (),
         workloads: Sequence[str] = (),
@@ -82,9 +91,16 @@ class Possibilities:
             name=name or recipe,
             measure=measure,
             amount=amount,
-            assignment=Assignment(recipe=recipe, maintenance=methods, focus=focus),
+            assignment=Assignment(
+                recipe=recipe,
+                maintenance=methods,
+                settings=tuple(settings),
+                variant=variant,
+                focus=focus,
+            ),
             shapes=tuple(shapes),
             kinds=tuple(kinds),
+            effects_min=effects_min,
             carries_workloads=carries_workloads,
         )
         return [obligation]

@@ -104,7 +104,8 @@ class Rounds:
         account = min(round_.waiting, key=lambda each: each.rank)
         account.running += 1
         self._running[seed] = round_, account
-        return _assignment(account, _shape(account.obligation, round_, seed))
+        assignment = _assignment(account, _shape(account.obligation, round_, seed))
+        return replace(assignment, earlier_rounds=round_.number - 1)
 
     def follows_miss(self, seed: int) -> bool:
         """Return whether a run in progress is for an obligation whose last run has added nothing."""
@@ -146,7 +147,7 @@ class Rounds:
             rounds=self.completed,
             round_share=0.0 if self.current.is_complete else self.current.share,
             earlier_share=self._earlier_share,
-            owed=[] if self.completed else self.owed(),
+            owed=[] if self.completed >= (self.wanted or 1) else self.owed(),
             unmet=self.described(unmet),
         )
 
@@ -168,9 +169,13 @@ def _assignment(account: Account, shape: Shape) -> Assignment:
     """Aim a run at the targets that an account still lacks."""
     obligation, missing = account.obligation, account.missing
     faults, focus = obligation.kinds, obligation.assignment.focus
+    settings = obligation.assignment.settings
+    if account.misses:  # a target that cannot be met must not keep the others from their turns
+        missing.reverse()
     if obligation.measure is Measure.KINDS:
-        # Kinds that never take effect must not keep the others from their turns.
-        faults = tuple(reversed(missing) if account.misses else missing)
+        faults = tuple(missing)
+    elif obligation.measure is Measure.SETTINGS:
+        settings = tuple(missing)
     if focus is not None:
         met = tuple(target for target in account.hits if target not in missing)
         focus = structs.replace(focus, met=met)
@@ -186,6 +191,7 @@ def _assignment(account: Account, shape: Shape) -> Assignment:
         trials_max=trials_max,
         nodes=shape.nodes,
         workload=shape.workload,
+        settings=settings,
         faults=faults,
         focus=focus,
     )

@@ -130,3 +130,9 @@ def test_a_focus_on_writes_crashes_the_node_after_each_of_their_file_operations(
     ).result
     hits = result["handover"]["hits"]
     assert {name.split()[0]: count for name, count in hits.items()} == {"write": 1, "fsync": 1}
+
+
+def test_a_focus_on_writes_also_owes_a_compaction_that_the_survey_has_seen_once(tmp_path):
+    changes = {"trials": 2, "drill_writes": 150, "handover": Handover(focus=Focus())}
+    result = run(tmp_path, "Plain", "sole-witness", "trigger=size", **changes).result
+    assert [name for name in result["handover"]["hits"] if name.startswith("rename ")]

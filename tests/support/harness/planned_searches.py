@@ -73,6 +73,7 @@ def result_of(run, cpu_s, faults_max=None):
         choices=with_injected(dict(options.choices), faults),
         operations=_operations(options),
         ok=_operations(options),
+        effects={"kill-after-bulk": options.drill_writes or 0},
         maintained=[*options.maintenance],
         seconds=_length_s(options),
         cluster_size=options.replicas,

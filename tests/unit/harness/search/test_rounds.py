@@ -18,7 +18,7 @@ from gong.harness.search.rounds.obligation import Measure, Obligation, Shape
 from gong.harness.search.rounds.schedule import Rounds
 from tests.support.harness import varied_systems
 from tests.support.harness.planned_searches import planned_search, recipe, result_of
-from tests.support.harness.varied_systems import Declaring, Single, capable_machine
+from tests.support.harness.varied_systems import STACK, Declaring, Single, capable_machine
 
 __all__ = ["capable_machine"]  # an automatic fixture
 
@@ -120,6 +120,29 @@ def test_twelve_runs_have_each_workload_each_method_and_the_single_node():
     assert [each.maintenance for each in kills] == [("leads",), ("command",)]
 
 
+@pytest.mark.slow
+@pytest.mark.parametrize("jobs", [1, 8])
+@pytest.mark.parametrize("faults", ["all", "kill", "sole-witness", "partition,stall-locks"])
+def test_a_round_has_each_declared_size_workload_and_setting_with_any_faults(faults, jobs):
+    class Versatile(Declaring):
+        cluster_sizes = (3, 5, 7)
+        varied_settings = {"mode": tuple("abcdefghij")}  # noqa: RUF012
+
+    runs, _ = planned_search(Versatile, 500, rounds=1, jobs=jobs, nemesis=faults)
+    assert {run.options.replicas for run in runs} == {3, 5, 7}
+    assert {run.options.workload for run in runs} == {*Versatile.varied_workloads}
+    assert len({each for run in runs for each in run.options.settings}) == 10
+
+
+@pytest.mark.slow
+def test_the_concurrent_runs_of_a_stack_try_all_that_a_single_job_would():
+    def tried(jobs):
+        runs, _ = planned_search(STACK, 500, rounds=1, jobs=jobs, workload="kv")
+        return {(recipe(run), run.options.drawn_faults, run.options.nemesis) for run in runs}
+
+    assert tried(30) == tried(1)
+
+
 class Server:
     """Each run takes ten seconds. `changes` replaces fields in the results of a recipe."""
 
@@ -169,6 +192,22 @@ def test_an_obligation_that_cannot_be_met_is_reported(server, gong):
     assert (done.code, server.recipes.count("catching up")) == (0, 2)
     assert "catching up: 0 of 10 faults; its last run was undecided (no <b>" in done.out
     assert "undecided (no &lt;b&gt;follower)" in Path("record/search.html").read_text()
+
+
+@pytest.mark.slow
+def test_bulk_data_is_not_met_if_the_server_has_refused_most_writes(server, gong):
+    server.changes["bulk data"] = {"effects": {"kill-after-bulk": 841}}
+    assert [each["name"] for each in searched(gong, "--rounds=1")["search"]["unmet"]] == [
+        "bulk data"
+    ]
+
+
+@pytest.mark.slow
+def test_the_next_search_tries_again_what_was_given_up(server, gong):
+    server.changes["racing writes"] = {"choices": {"focus: another": True}}
+    assert searched(gong, "--time=45", "--record=record")["search"]["unmet"]
+    server.changes.clear()
+    assert searched(gong, "--rounds=1", "--record=record")["search"]["unmet"] == []
 
 
 @pytest.mark.slow
