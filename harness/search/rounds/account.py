@@ -83,6 +83,14 @@ class Account:
         return max(1, ceil(round((1 - self.share) * total, 6)))
 
     @property
+    def needs_run(self) -> bool:
+        """Whether the runs in progress will probably not suffice."""
+        has_targets = self.obligation.measure in {Measure.KINDS, Measure.SETTINGS, Measure.POINTS}
+        if has_targets and self.running:
+            return False  # a concurrent run would aim at the same targets
+        return self.running < self.runs_left
+
+    @property
     def standing(self) -> float:
         """The share by which the obligation takes its turns. The lowest goes next."""
         if self.obligation.measure is Measure.KINDS and not self.runs:
@@ -105,6 +113,8 @@ class Account:
             self.hits[name] = min(self.hits.get(name, 0) + count, self.obligation.amount)
         if not self.missing:
             self.reason = None
+        if self.done > before:
+            self.misses = 0
         return self.done > before
 
     def add_own(self, result: RunResult) -> None:
@@ -117,9 +127,8 @@ class Account:
         # That happens if the search has changed to real time, or has seen that the nodes never talk.
         is_unsuitable = None not in {wanted, followed} and wanted != followed
         counts = result.outcome == "passed" and not is_unsuitable
-        if counts and self.credit(obligation.met_by_own(result)):
-            self.misses = 0
-        else:
+        has_added = counts and self.credit(obligation.met_by_own(result))
+        if not has_added:
             self.misses += 1
 
         if not self.is_open:

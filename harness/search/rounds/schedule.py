@@ -48,7 +48,7 @@ class Round:
     @property
     def waiting(self) -> list[Account]:
         """The accounts that probably need more runs than they have in progress."""
-        return [account for account in self.accounts if account.running < account.runs_left]
+        return [account for account in self.accounts if account.needs_run]
 
 
 class Rounds:
