@@ -39,7 +39,7 @@ from gong.harness.cluster.network.interface import CLIENTS, Network
 from gong.harness.cluster.network.namespaces import Namespaces
 from gong.harness.cluster.network.ports import free_ports
 from gong.harness.cluster.network.proxies import Proxies
-from gong.harness.cluster.network.routed import RoutedProxies
+from gong.harness.cluster.network.routed import READ_TIMEOUTS_S, RoutedProxies
 from gong.harness.cluster.network.traffic import traffic_of
 from gong.harness.cluster.polling import polling
 from gong.harness.cluster.processes import ChangeRefused, Member, Supervisor
@@ -546,12 +546,27 @@ class SystemCluster(Supervisor):
 
     async def _wait_ready(self, node: int, grace_s: float = 0.0) -> None:
         try:
-            await super()._wait_ready(node, grace_s)
+            await self._wait_ready_and_noticed(node, grace_s)
         except StartError:
             if node not in self._with_orphans or self._members[node].server.exit_status() is None:
                 raise
             self._end_orphans(node)  # they may hold a lock that the server needs
             await self.start(node, grace_s=grace_s)
+
+    async def _wait_ready_and_noticed(self, node: int, grace_s: float) -> None:
+        """Wait once more if a peer did not know of the node's power cut when the node started.
+
+        etcd's leader, for example, sends no new snapshot until a keepalive probe has ended the last one.
+        """
+        network = self.network
+        if isinstance(network, RoutedProxies) and network.half_open_calls_to(node):
+            try:
+                return await super()._wait_ready(node, grace_s)
+            except NeverHealthy:
+                if any(end.left_s == inf for end in network.half_open_calls_to(node)):
+                    grace_s += READ_TIMEOUTS_S
+                network.probe_half_open()  # by default, Linux would wait for two hours
+        return await super()._wait_ready(node, grace_s)
 
     async def _is_ready(self, node: int) -> bool:
         if await self.is_healthy(node) and await ask(self._is_in_reach, self.places[node - 1]):

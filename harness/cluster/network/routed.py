@@ -51,6 +51,8 @@ _CATCH_UP_MAX: Final = 300
 _COUNTED: Final = (Ability.CUT, Ability.SLOW, Ability.BREAK)
 _HITS: Final = struct.Struct("3Q")
 _HALF_OPEN_END: Final = struct.Struct("2q")
+READ_TIMEOUTS_S: Final = 330.0
+"""This outlasts the usual read timeouts and heartbeats of client libraries, which reach 300 s."""
 
 
 class HalfOpenEnd(NamedTuple):
@@ -196,6 +198,10 @@ class RoutedProxies(AddressedProxies):
         self._order(_Order.LIST_HALF_OPEN)
         self._catch_up()
         return self._half_open
+
+    def half_open_calls_to(self, node: int) -> list[HalfOpenEnd]:
+        """Return those of the `half_open_ends` whose nodes have opened the connection to this one."""
+        return [end for end in self.half_open_ends() if end.is_caller and end.peer == node]
 
     def heal(self) -> None:
         """Restore all links, and deliver the data that was held back."""

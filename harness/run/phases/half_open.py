@@ -11,12 +11,10 @@ from collections.abc import Iterable, Iterator
 from math import inf
 from typing import Final
 
-from gong.harness.cluster.network.routed import HalfOpenEnd, RoutedProxies
+from gong.harness.cluster.network.routed import READ_TIMEOUTS_S, HalfOpenEnd, RoutedProxies
 from gong.harness.cluster.nodes import SystemCluster
 from gong.harness.run.observations import Observed
 
-_TIMEOUTS_S: Final = 330.0
-"""This outlasts the usual read timeouts and heartbeats of client libraries, which reach 300 s."""
 _REMARKABLE_S: Final = 120.0
 """A run does not mention the keepalive probes that were due within this time anyway."""
 
@@ -32,7 +30,7 @@ def hasten_keepalives(cluster: SystemCluster, observed: Observed, *, has_backlog
     ends = network.half_open_ends()
     network.probe_half_open()
     if any(end.left_s == inf and (end.is_caller or has_backlog) for end in ends):
-        observed.fault_stats.backoff_s = max(observed.fault_stats.backoff_s, _TIMEOUTS_S)
+        observed.fault_stats.backoff_s = max(observed.fault_stats.backoff_s, READ_TIMEOUTS_S)
     if slow := [end for end in ends if _REMARKABLE_S < end.left_s < inf and end.is_caller]:
         minutes = max(end.left_s for end in slow) / 60
         observed.notes.append(
