@@ -81,9 +81,12 @@ def _measure(python: str, name: str, number: int, options: argparse.Namespace) -
         return
     # The applications' packages are installed next to this interpreter.
     path = f"{Path(sys.executable).parent}{os.pathsep}{os.environ['PATH']}"
+    arguments = [*(CORRECT | BUGS)[name], *options.passed_on]
+    if options.rounds:
+        arguments.append(f"--rounds={options.rounds}")
     search(
         record := Record(name, options.cpu),
-        [*(CORRECT | BUGS)[name], *options.passed_on],
+        arguments,
         environment={**os.environ, "PATH": path},
         seed=number * _SEEDS_APART,
         out=out,
@@ -140,6 +143,7 @@ def _options() -> argparse.Namespace:
     parser.add_argument("--compare", metavar="PYTHON", help="the interpreter of another gong")
     parser.add_argument("--searches", type=int, default=10, help="searches for each name")
     parser.add_argument("--cpu", type=float, default=240, help="CPU seconds for each search")
+    parser.add_argument("--rounds", type=int, help="also end each search after so many rounds")
     parser.add_argument("--out", type=Path, default=Path("runs/scoreboard"))
     add_write_option(parser, *(columns[0] for columns in _TABLES))
     options, passed_on = parser.parse_known_args()
