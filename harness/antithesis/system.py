@@ -94,7 +94,7 @@ class Templated(Stacked):
         super().__init__(test, adapter)
         self._commands, self._ignored = adapter.commands, adapter.ignored
         self.topology, self.run_class = _Peers(adapter), TemplateRun
-        self.repertoire = replace(FOR_STACKS, steps=(self._draw_commands,))
+        self.repertoire = replace(FOR_STACKS, steps=(self._draw_commands,), commands=self._drawable)
         self.checks = (
             partial(check_commands, commands=adapter.commands),
             check_services,
@@ -102,13 +102,26 @@ class Templated(Stacked):
             self._remark_on_images,
         )
 
+    def _drawable(self, draft: Draft) -> list[str]:
+        """Return the commands of the templates that the test allows, unless it names its commands."""
+        templates = [each.template for each in self._commands]
+        wanted = draft.given.get("commands") or templates
+        if not all(name in templates for name in wanted):
+            return []
+        return [each.name for each in self._commands if each.template in wanted]
+
     def _draw_commands(self, draft: Draft) -> PartialOptions:
         """Draw the template, its commands and the number of drivers."""
         choices, wanted = draft.choices, draft.given.get("commands")
+        owed = [each for each in self._commands if each.name == choices.memory.assignment.command]
+        of_owed = [each.template for each in owed]
         if not wanted:
             templates = dict.fromkeys(each.template for each in self._commands)
-            wanted = [choices.pick("template", [*templates])]
-        commands = select(self._commands, wanted, choices.random, varies=True)
+            wanted = [choices.pick("template", [*templates], of_owed)]
+        draw = partial(select, self._commands, of_owed or wanted, choices.random, varies=True)
+        commands = draw()
+        while owed and owed[0] not in commands:  # each command of a template has a fair chance
+            commands = draw()
         names = tuple(each.name for each in commands)
         if not draft.given.get("commands"):
             choices.note("command", (each.name for each in self._commands), *names)

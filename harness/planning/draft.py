@@ -8,6 +8,7 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Final, TypeAlias, Unpack
 
+from gong.harness.formatting.secret_values import secrets_among
 from gong.harness.planning.declarations import Declared
 from gong.harness.planning.memory import Choices, by_subject
 from gong.harness.planning.options import PartialOptions, without
@@ -53,11 +54,11 @@ class Draft:
         return without(options, self.chosen.keys())
 
     @property
-    def settings(self) -> list[list[str]]:
-        """For each declared setting that the test leaves open, its values as `NAME=VALUE`."""
+    def settings(self) -> list[dict[str, str]]:
+        """For each declared setting that the test leaves open, each `NAME=VALUE` by its label."""
         fixed_names = {setting.partition("=")[0] for setting in self._fixed_settings()}
         return [
-            [f"{name}={value}" for value in values]
+            {_label(name, str(value), n): f"{name}={value}" for n, value in enumerate(values, 1)}
             for name, values in (self.declared or Declared()).settings.items()
             if name not in fixed_names
         ]
@@ -65,19 +66,29 @@ class Draft:
     def settings_with(self, share: float) -> PartialOptions:
         """Draw this share of the declared settings."""
         assigned = self.choices.memory.assignment.settings
-        drawn = self.choices.some("setting", self.settings, share, assigned)
-        return {"settings": (*drawn, *self._fixed_settings())} if drawn else {}
+        drawn = self.choices.some("setting", [[*each] for each in self.settings], share, assigned)
+        return self._with_labels(drawn) if drawn else {}
 
     def repeat(self, choices: Mapping[str, bool]) -> PartialOptions:
         """Replace the drawn settings with those that an earlier run has chosen."""
-        options, earlier = PartialOptions(), by_subject(choices)
-        if settings := earlier.get("setting"):
-            self.choices.note("setting", settings, *filter(settings.get, settings))
-            options["settings"] = (*filter(settings.get, settings), *self._fixed_settings())
-        return options
+        if not (possible := by_subject(choices).get("setting")):
+            return {}
+        chosen = [label for label, was_chosen in possible.items() if was_chosen]
+        self.choices.note("setting", possible, *chosen)
+        return self._with_labels(chosen)
+
+    def _with_labels(self, labels: Sequence[str]) -> PartialOptions:
+        drawn = [group[label] for group in self.settings for label in labels if label in group]
+        return {"settings": (*drawn, *self._fixed_settings())}
 
     def _fixed_settings(self) -> tuple[str, ...]:
         return self.given.get("settings", self.recommended.get("settings", ()))
+
+
+def _label(name: str, value: str, number: int) -> str:
+    """Name a value in results and records. A mask would make all secret values look alike."""
+    is_secret = secrets_among([(name, value)])
+    return f"{name} (value {number})" if is_secret else f"{name}={value}"
 
 
 Step: TypeAlias = Callable[[Draft], PartialOptions]

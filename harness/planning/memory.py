@@ -42,12 +42,14 @@ class Assignment:
     workload: str | None = None
     maintenance: tuple[str, ...] | None = None
     settings: tuple[str, ...] = ()
-    """Declared settings as `NAME=VALUE`. The run takes the first value of each name."""
+    """The labels of declared settings. The run takes the first value of each name."""
     faults: tuple[str, ...] = ()
     """The kinds that the recipe takes first, if it has a choice."""
     variant: int | None = None
     """Which of its variants the recipe takes, if it has several."""
     earlier_rounds: int = 0
+    command: str | None = None
+    """A command of a test template that the run must have."""
     focus: Focus | None = None
     has_recommended_faults: bool = False
     stretch: int = 1

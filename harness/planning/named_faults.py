@@ -34,7 +34,8 @@ def take_in_turn(kinds: Sequence[Kind], most: int, situation: Situation) -> Sequ
         return kinds
     choices = situation.choices
     tries, ranked = choices.memory.tries(NAMED), list(kinds)
-    if len(ranked) > most:  # the runs should not always combine the same ones
+    # The runs should not always combine the same ones, or begin with the same one.
+    if len(ranked) > most or tries:
         choices.random.shuffle(ranked)
     ranked.sort(key=lambda kind: (kind.name not in situation.assignment.faults, tries[kind.name]))
     if ranked and needs_own_run(ranked[0]):

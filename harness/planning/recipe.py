@@ -6,7 +6,7 @@ from typing import Final, TypeAlias
 
 from gong.harness.faults.fault import Kind
 from gong.harness.faults.selection import SWARM
-from gong.harness.planning.draft import Step
+from gong.harness.planning.draft import Draft, Step
 from gong.harness.planning.episodes.plans import Planner
 from gong.harness.planning.memory import recipe_of
 from gong.harness.planning.options import PartialOptions, RunOptions
@@ -72,6 +72,8 @@ class Repertoire:
     """In every situation, some recipe must suit."""
     mix: str = SWARM
     """The mix from which the recipes take their faults."""
+    commands: Callable[[Draft], Sequence[str]] = lambda _: ()
+    """Returns the commands of test templates among which the steps draw."""
 
     def schedule_of(self, options: RunOptions) -> Planner | None:
         """Return the schedule of the recipe that has drawn the faults of a run, if it has one."""

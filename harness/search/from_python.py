@@ -98,14 +98,19 @@ def search(
         result = searching.run()
     if searching.signal is not None:
         raise_signal(searching.signal)  # Ctrl-C must also stop the caller, such as pytest
-    return _finished(searching, result)
+    return _finished(searching, result, is_for_rounds=rounds is not None)
 
 
-def _finished(searching: Search, result: RunResult) -> FinishedRun:
+def _finished(searching: Search, result: RunResult, *, is_for_rounds: bool) -> FinishedRun:
     """Also issue warnings, because pytest shows nothing else of a test that passes."""
     for retry in searching.trial.retries if result.outcome == "passed" else ():
         if not retry.times_reached:
             warnings.warn(f"{retry.source} was not tested: {retry.why_untested()}", stacklevel=3)
+    if result.outcome == "passed" and result.search:
+        if short := searching.tally.why_too_few_rounds():
+            warnings.warn(short, stacklevel=3)
+        for each in result.search.unmet if is_for_rounds else ():
+            warnings.warn(f"the search has not met {each.name}: {each.reason}", stacklevel=3)
     for warning in searching.recorder.warnings:
         warnings.warn(warning, stacklevel=3)
     directory = RunDirectory(Path(result.run or searching.out))

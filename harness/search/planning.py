@@ -34,7 +34,7 @@ from gong.harness.virtual.supervisor import environment
 
 _OF_THE_STEPS: Final = ("seed", "time_limit_s", "nemesis")
 """A stored failure keeps these options even if the search was given others."""
-_NO_TERMS: Final = ("seed", "out", "test", "system")
+_NO_TERMS: Final = ("seed", "out", "test")
 """These options may differ between the searches of a round. The record itself knows its test."""
 
 

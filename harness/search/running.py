@@ -269,10 +269,8 @@ class Search:
             notes += self.checked.replacements()
         elif result.outcome == "passed" and (few := self.tally.why_too_few_runs()):
             first.insert(0, few)
-        rounds = self.tally.rounds
-        if rounds and rounds.wanted and not rounds.is_finished and result.outcome == "passed":
-            wanted = count_of(rounds.wanted, "round")
-            first.insert(0, f"the search ran out of time before it had completed {wanted}")
+        if result.outcome == "passed" and (short := self.tally.why_too_few_rounds()):
+            first.insert(0, short)
         if self._why_real_time:
             last.append(f"the search changed to real time, because {self._why_real_time}")
         searched = replace(

@@ -329,6 +329,15 @@ class Tally:
             return None
         return f"this pass rests on only {count_of(passed, 'run')}; search for longer"
 
+    def why_too_few_rounds(self) -> str | None:
+        """Return the warning for a pass that lacks some of the requested rounds."""
+        rounds = self.rounds
+        if rounds is None or not rounds.wanted or rounds.is_finished:
+            return None
+        return (
+            f"the search ran out of time before it had completed {count_of(rounds.wanted, 'round')}"
+        )
+
     def _remarks(self, places: Mapping[str | None, str]) -> Iterator[Found]:
         """Yield the warnings of a search that no single run has decided."""
         if self.runs and not self.faults:

@@ -153,7 +153,7 @@ def test_a_round_ends_and_has_a_run_of_each_recipe_that_the_options_allow(case):
     result = tally.result(None)
     assert (result.outcome, result.search.rounds, result.search.owed) == ("passed", 1, [])
     assert {*map(recipe, runs)} == case.possible()
-    assert not [each for each in result.search.unmet if "not to apply" in each.reason]
+    assert not [each for each in result.search.unmet if "needs virtual time" in each.reason]
 
 
 @pytest.mark.parametrize("seed", [0, 100, 200])

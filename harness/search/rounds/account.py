@@ -124,7 +124,7 @@ class Account:
         self.cpu_s += result.cpu_s
         self.has_failed |= result.outcome == "failed"
         wanted, followed = obligation.assignment.recipe, recipe_of(result.choices)
-        # That happens if the search has changed to real time, or has seen that the nodes never talk.
+        # A recipe may stop suiting because of what the search has learned since it began.
         is_unsuitable = None not in {wanted, followed} and wanted != followed
         counts = result.outcome == "passed" and not is_unsuitable
         has_added = counts and self.credit(obligation.met_by_own(result))
@@ -134,7 +134,7 @@ class Account:
         if not self.is_open:
             return
         if is_unsuitable:
-            self.reason = "its faults have turned out not to apply to this system"
+            self.reason = "it needs virtual time, or nodes that talk to each other"
         elif self.misses >= _MISSES_MAX:
             self.reason = self._why_missed(result)
         elif self.runs >= max(_RUNS_MAX, obligation.usual_runs):

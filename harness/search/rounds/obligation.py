@@ -6,6 +6,7 @@ from math import ceil
 from typing import Final, NamedTuple, assert_never
 
 from gong.harness.planning.memory import NAMED, Assignment, by_subject
+from gong.harness.run.checks.evidence import operation_check
 from gong.harness.run.result import RunResult
 
 WHOLE: Final = ""
@@ -29,10 +30,13 @@ class Measure(Enum):
     """The successful requests of any run with its workload."""
     SETTINGS = auto()
     """Any run with each of the settings of its assignment."""
+    COMMAND = auto()
+    """Any run in which its command of a test template has succeeded."""
     NAMED = auto()
     """The runs that were required to inject its fault."""
 
 
+_OF_OWN_RUNS: Final = (Measure.RUNS, Measure.REQUESTS, Measure.FAULTS, Measure.POINTS)
 _UNITS: Final = {
     Measure.RUNS: ("run", 1),
     Measure.REQUESTS: ("request", 800),
@@ -41,6 +45,7 @@ _UNITS: Final = {
     Measure.KINDS: ("kind", 1),
     Measure.WORKLOAD: ("request", 1500),
     Measure.SETTINGS: ("value", 1),
+    Measure.COMMAND: ("run", 1),
     Measure.NAMED: ("run", 1),
 }
 """The noun of each measure, and how much of the amount a run of etcd does. Only estimates use that."""
@@ -85,9 +90,9 @@ class Obligation:
         """Return what a run that was for another obligation has done for each target of this one."""
         if self.measure is Measure.WORKLOAD and result.maintained:
             return {}  # under an adapter's own compactions, etcd refuses most watches
-        if self.measure in {Measure.KINDS, Measure.WORKLOAD, Measure.SETTINGS, Measure.NAMED}:
-            return self.met_by_own(result)
-        return {}
+        if self.measure in _OF_OWN_RUNS:
+            return {}
+        return self.met_by_own(result)
 
     def met_by_own(self, result: RunResult) -> dict[str, int]:
         """Return what one of its own runs has done for each target."""
@@ -112,6 +117,9 @@ class Obligation:
                 # A run makes no such choice if the test has only one workload.
                 has_it = choices.get("workload", {}).get(self.shapes[0].workload, True)
                 count = result.ok if has_it else 0
+            case Measure.COMMAND:
+                check = operation_check(str(self.assignment.command))
+                count = int(result.checks.get(check) == "passed")
             case Measure.NAMED:
                 count = int(choices.get(NAMED, {}).get(self.kinds[0], False))
             case _:

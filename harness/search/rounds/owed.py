@@ -70,6 +70,7 @@ def _of_stacks(test: Possibilities) -> Iterator[Obligation]:
     yield from test.owe("all faults", 2, name="faults at further calls")
     yield from test.owe("named faults", 4)
     yield from _in_turns(
+        _of_commands(test),
         _with_each_kind(test, "long outage"),
         test.owe("lock races", 4),
         outages[1:],
@@ -88,6 +89,14 @@ def _with_each_kind(test: Possibilities, recipe: str, runs: int = 1) -> Iterator
         sizes = _usual_and_larger(test)
         yield from test.owe(
             recipe, runs, name=name, kinds=[kind], sizes=sizes, carries_workloads=True
+        )
+
+
+def _of_commands(test: Possibilities) -> Iterator[Obligation]:
+    recipe = test.plain_recipe(test.usual_size)
+    for command in test.commands:
+        yield from test.owe(
+            recipe, 1, Measure.COMMAND, name=f"the command {command}", command=command
         )
 
 
@@ -251,7 +260,7 @@ def _of_storage(test: Possibilities) -> Iterator[Obligation]:
         yield from test.owe("sole witness", 5, Measure.POINTS, name=name, focus=focus, best_size=1)
     if test.faults_of("catching up") and test.usual.allows("crash-points"):
         # With all declared settings, a node that restarts is soon sent a snapshot, and crashes again.
-        settings = [values[0] for values in test.usual.draft.settings]
+        settings = [next(iter(values)) for values in test.usual.draft.settings]
         name, kinds, sizes = "crashes while catching up", ["crash-points"], _usual_and_larger(test)
         yield from test.owe("disk faults", name=name, kinds=kinds, settings=settings, sizes=sizes)
     yield from test.owe("housekeeping", kinds=["housekeeping"], best_size=1)

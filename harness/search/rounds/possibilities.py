@@ -38,6 +38,7 @@ class Possibilities:
         self.usual_size: Final = min((size for size in self.sizes if size > 1), default=1)
         """Most bugs show in the smallest cluster that replicates, and five nodes can cost three times as much."""
         self.usual: Final[Situation] = self._situations[Shape(self.usual_size, self.workloads[0])]
+        self.commands: Final = system.repertoire.commands(self.usual.draft)
 
     def faults_of(self, recipe: str) -> Sequence[str]:
         """Return the kinds among which a recipe chooses in the usual run."""
@@ -61,6 +62,7 @@ class Possibilities:
         kinds: Sequence[str] = (),
         maintenance: Sequence[str] | None = None,
         settings: Sequence[str] = (),
+        command: str | None = None,
         variant: int | None = None,
         focus: Focus | None = None,
         effects_min: int = 0,
@@ -95,6 +97,7 @@ class Possibilities:
                 recipe=recipe,
                 maintenance=methods,
                 settings=tuple(settings),
+                command=command,
                 variant=variant,
                 focus=focus,
             ),

@@ -224,6 +224,17 @@ def test_a_search_takes_the_templates_in_turn(load):
         assert ("focus: all faults", True) in options.choices
 
 
+@pytest.mark.slow
+@pytest.mark.skipif(bool(why_no_sandbox()), reason="containers need namespaces of their own")
+def test_a_round_tries_each_command_and_reports_those_that_never_succeeded(load):
+    names = [f"one/singleton_driver_{number}" for number in range(12)]
+    test = load(*(entry(f"{V1}/{name}", SCRIPT) for name in names))
+    runs, tally = planned_search(test, 99, rounds=1, virtual_time=False)
+    assert {name for run in runs for name in run.options.commands} == {*names}
+    unmet = {each.name for each in tally.result(None).search.unmet}
+    assert unmet >= {f"the command {name}" for name in names}  # these runs were only planned
+
+
 def test_the_library_for_the_sdks_ignores_a_file_that_gong_does_not_read(tmp_path, monkeypatch):
     if (library := path_of("voidstar")) is None:
         pytest.skip(why_missing("voidstar"))

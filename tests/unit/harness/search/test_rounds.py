@@ -143,6 +143,16 @@ def test_the_concurrent_runs_of_a_stack_try_all_that_a_single_job_would():
     assert tried(30) == tried(1)
 
 
+def test_each_secret_value_of_a_setting_is_tried_and_none_is_named():
+    class Guarded(Single, Declaring):
+        varied_workloads = ()
+        varied_settings = {"password": ("opensesame1", "opensesame2")}  # noqa: RUF012
+
+    runs, tally = planned_search(Guarded, 50, rounds=1, nemesis="kill")
+    assert len({each for run in runs for each in run.options.settings}) == 2
+    assert "opensesame" not in f"{tally.result(None)} {tally.rounds.current}"
+
+
 class Server:
     """Each run takes ten seconds. `changes` replaces fields in the results of a recipe."""
 
@@ -238,6 +248,8 @@ def test_what_was_done_under_other_options_is_not_carried(server, gong):
 @pytest.mark.slow
 def test_python_needs_no_time_limit_for_a_round(server):
     assert search(Definition(Single), rounds=1, virtual_time=True).result["search"]["rounds"] == 1
+    with pytest.warns(UserWarning, match="ran out of time"):
+        search(Definition(Single), 15, rounds=1, virtual_time=True)
     with pytest.raises(InputError, match="rounds is 0"):
         search(Definition(Single), rounds=0)
 
