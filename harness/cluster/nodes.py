@@ -134,6 +134,8 @@ class SystemCluster(Supervisor):
         self._after_start = AfterStart(system, nursery, self.defects)
         self.ignored_health_checks: list[str] = []
         """A warning for each container that has never passed its health check."""
+        self.late_starts: list[str] = []
+        """A warning for each restart whose time limit gong has had to extend."""
         self._last_errors: dict[int, str] = {}
         """The error that the adapter raised when it was last asked about each node, if any."""
         self._with_orphans: set[int] = set()
@@ -559,14 +561,23 @@ class SystemCluster(Supervisor):
         etcd's leader, for example, sends no new snapshot until a keepalive probe has ended the last one.
         """
         network = self.network
-        if isinstance(network, RoutedProxies) and network.half_open_calls_to(node):
-            try:
-                return await super()._wait_ready(node, grace_s)
-            except NeverHealthy:
-                if any(end.left_s == inf for end in network.half_open_calls_to(node)):
-                    grace_s += READ_TIMEOUTS_S
-                network.probe_half_open()  # by default, Linux would wait for two hours
-        return await super()._wait_ready(node, grace_s)
+        if not (isinstance(network, RoutedProxies) and network.half_open_calls_to(node)):
+            await super()._wait_ready(node, grace_s)
+            return
+        began = trio.current_time()
+        try:
+            await super()._wait_ready(node, grace_s)
+        except NeverHealthy:
+            if any(end.left_s == inf for end in network.half_open_calls_to(node)):
+                grace_s += READ_TIMEOUTS_S
+            network.probe_half_open()  # by default, Linux would wait for two hours
+            await super()._wait_ready(node, grace_s)
+            # gong cannot know whether the peer was the cause.
+            self.late_starts.append(
+                f"{self._members[node].name} took {trio.current_time() - began:.0f} s to restart, "
+                "which exceeds `start_timeout_s`. gong waited, because a peer had not yet noticed "
+                "that its connection to that node was dead"
+            )
 
     async def _is_ready(self, node: int) -> bool:
         if await self.is_healthy(node) and await ask(self._is_in_reach, self.places[node - 1]):

@@ -6,12 +6,13 @@ would suit it without each option.
 
 from dataclasses import replace
 from itertools import product
-from typing import Final
+from typing import Any, Final
 
 from gong.harness.errors import InputError
-from gong.harness.planning.draft import fit_size
+from gong.harness.planning.draft import FOR_ONE_WORKLOAD, fit_size
 from gong.harness.planning.memory import Experience
 from gong.harness.planning.options import PartialOptions, flags_of, without
+from gong.harness.planning.recipe import TIMING
 from gong.harness.planning.situation import Situation, situation_of
 from gong.harness.planning.variation import VariedSystem, drafted
 
@@ -23,11 +24,49 @@ _CONSTRAINTS: Final = (
 
 
 def ruled_out(given: PartialOptions, system: VariedSystem, *, is_virtual: bool) -> dict[str, str]:
-    """Return the recipes that no run of the search can have, each with the flags that are the cause.
+    """Return the recipes and workloads that no run of the search can have, each with the cause.
 
     `is_virtual` says whether the search is in virtual time. Raises InputError.
     """
     search = given | {"virtual_time": is_virtual}
+    situations = situations_of(search, system)
+    return (
+        _workloads_by_flags(situations[0])
+        | _by_recommendations(situations, system)
+        | _by_flags(given, search, system)
+    )
+
+
+def _workloads_by_flags(situation: Situation) -> dict[str, str]:
+    """Return the declared workloads that are lost although the user has not named a workload."""
+    draft = situation.draft
+    flags = ", ".join(flags_of(name)[0] for name in FOR_ONE_WORKLOAD if name in draft.given)
+    if not flags or draft.declared is None or "workload" in draft.given:
+        return {}
+    lost = [name for name in draft.declared.workloads if name != situation.options.workload]
+    return {f"the workload {name}": flags for name in lost}
+
+
+def _by_recommendations(situations: list[Situation], system: VariedSystem) -> dict[str, str]:
+    """Return the recipes that would suit if the adapter recommended neither a timing nor a rate."""
+    draft = situations[0].draft
+    advised = draft.recommended.keys() - draft.given.keys()
+    unset: dict[str, Any] = {name: None for name in (*TIMING, "rate") if name in advised}
+    free = []
+    for each in situations:
+        chosen = without(each.draft.chosen, advised & {"time_limit_s"})
+        options = replace(each.options, **unset)
+        free.append(replace(each, options=options, draft=replace(each.draft, chosen=chosen)))
+    return {
+        recipe.name: "the adapter's recommended options"
+        for recipe in system.repertoire.table
+        if any(map(recipe.suits, free)) and not any(map(recipe.suits, situations))
+    }
+
+
+def _by_flags(
+    given: PartialOptions, search: PartialOptions, system: VariedSystem
+) -> dict[str, str]:
     flags: dict[str, str] = {
         name: flags_of(name)[0]
         for name in _CONSTRAINTS

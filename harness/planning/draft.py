@@ -14,6 +14,8 @@ from gong.harness.planning.memory import Choices, by_subject
 from gong.harness.planning.options import PartialOptions, without
 from gong.harness.planning.system import PlannedSystem
 
+FOR_ONE_WORKLOAD: Final = ("consistency", "keys")
+"""The user has chosen these options with one workload in mind."""
 _SETTING_SHARES: Final = (0.0, 0.5, 0.5)
 """The shares of the declared settings that a run may change. A setting that reveals one bug can hide
 another, so a third of the runs keep all defaults, and the others keep half of them."""
@@ -44,8 +46,7 @@ class Draft:
     @property
     def workloads(self) -> Sequence[str]:
         """The workloads among which the run may choose."""
-        # A guarantee or a number of keys was chosen with one workload in mind.
-        if self.declared is None or self.given.keys() & {"workload", "consistency", "keys"}:
+        if self.declared is None or self.given.keys() & {"workload", *FOR_ONE_WORKLOAD}:
             return ()
         return self.declared.workloads
 

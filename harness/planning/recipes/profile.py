@@ -105,6 +105,8 @@ def _rate_and_length(
     for_start = costs.stretch(options.replicas)
     if "time_limit_s" not in fixed and not profile.is_length_fixed:
         wanted_s = float(round(length_s * max(for_start, situation.assignment.stretch)))
+    if for_start > 1:  # a run that is cut down would mostly pay for its start
+        length_min_s = length_s
     load = costs.fit(
         Load(rate, wanted_s),
         least=Load(float(rate_min), float(min(length_min_s, length_s))),

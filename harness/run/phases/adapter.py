@@ -612,6 +612,7 @@ class AdapterRun(Loading):
         observed.warnings += (
             *self.cluster.forced_stops.values(),
             *self.cluster.ignored_health_checks,
+            *self.cluster.late_starts,
             *self.cluster.unread_assertions(),
         )
         found = [*self.cluster.defects, *(d for client in self._clients for d in client.defects)]

@@ -147,3 +147,21 @@ def test_a_fault_that_has_only_missed_a_run_is_untried_and_gets_no_advice(runs, 
     out = gong(*SEARCH, "--time=0.05", "--json").out
     assert "raise --time-limit" not in out + Path(json.loads(out)["search"]["page"]).read_text()
     assert "fault: lag" in "".join(json.loads(out)["notes"])
+
+
+@pytest.mark.parametrize(
+    ("recommended", "given", "lost", "cause"),
+    [
+        ({"rate": 400}, {}, "contention", "recommended"),
+        ({"max_unavailable_s": 9}, {}, "thin quorums", "recommended"),
+        ({"nemesis": ("all",), "time_limit_s": 10}, {}, "bulk data", "recommended"),
+        ({}, {"keys": 5}, "the workload set", "--keys"),
+        ({}, {"consistency": "sequential"}, "the workload set", "--consistency"),
+    ],
+)
+def test_recommendations_and_options_for_one_workload_name_what_they_rule_out(
+    recommended, given, lost, cause
+):
+    fields = {"recommended": recommended, "varied_workloads": ("kv", "set")}
+    test = Definition(type("Advised", (varied_systems.Server,), fields))
+    assert cause in try_out(Job(options={"vary": True, **given}), {}, test).ruled_out[lost]
