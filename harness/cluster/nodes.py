@@ -132,10 +132,8 @@ class SystemCluster(Supervisor):
         self.defects: list[str] = []
         """Adapter bugs that `is_healthy`, `leads` or `after_start` raised."""
         self._after_start = AfterStart(system, nursery, self.defects)
-        self.ignored_health_checks: list[str] = []
-        """A warning for each container that has never passed its health check."""
-        self.late_starts: list[str] = []
-        """A warning for each restart whose time limit gong has had to extend."""
+        self.start_warnings: list[str] = []
+        """They name the health checks that gong has ignored, and the restarts that needed more time."""
         self._last_errors: dict[int, str] = {}
         """The error that the adapter raised when it was last asked about each node, if any."""
         self._with_orphans: set[int] = set()
@@ -256,7 +254,7 @@ class SystemCluster(Supervisor):
             container = self._container(node)
             if not (container and container.health_problem) or container.container.must_be_healthy:
                 raise
-            self.ignored_health_checks.append(
+            self.start_warnings.append(
                 f"{self._members[node].name} was not healthy within "
                 f"{self.system.start_timeout_s:.0f} s ({container.health_problem}). No service "
                 "waits for its health, so gong went on without that check, as Compose does."
@@ -573,7 +571,7 @@ class SystemCluster(Supervisor):
             network.probe_half_open()  # by default, Linux would wait for two hours
             await super()._wait_ready(node, grace_s)
             # gong cannot know whether the peer was the cause.
-            self.late_starts.append(
+            self.start_warnings.append(
                 f"{self._members[node].name} took {trio.current_time() - began:.0f} s to restart, "
                 "which exceeds `start_timeout_s`. gong waited, because a peer had not yet noticed "
                 "that its connection to that node was dead"

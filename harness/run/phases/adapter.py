@@ -611,8 +611,7 @@ class AdapterRun(Loading):
         observed.half_open = half_open.unnoticed(self.cluster)
         observed.warnings += (
             *self.cluster.forced_stops.values(),
-            *self.cluster.ignored_health_checks,
-            *self.cluster.late_starts,
+            *self.cluster.start_warnings,
             *self.cluster.unread_assertions(),
         )
         found = [*self.cluster.defects, *(d for client in self._clients for d in client.defects)]
