@@ -2,7 +2,7 @@
 
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
-from typing import Final, TypeAlias
+from typing import Final, Literal, TypeAlias
 
 from gong.harness.faults.fault import Kind
 from gong.harness.faults.selection import SWARM
@@ -70,6 +70,8 @@ class Repertoire:
     """They draw the options that do not depend on the recipe."""
     table: Sequence[Recipe]
     """In every situation, some recipe must suit."""
+    round: Literal["servers", "stacks"] = "servers"
+    """The list of obligations in `gong.harness.search.rounds` that is written for this table."""
     mix: str = SWARM
     """The mix from which the recipes take their faults."""
     commands: Callable[[Draft], Sequence[str]] = lambda _: ()

@@ -6,7 +6,7 @@ follows one *recipe*, which decides its faults, its rate and its length. It then
 proxies or for gong's file system only if its own faults need them.
 
 To add a kind of run, add a row to the table in `servers` or `stacks`. A round then owes one such run,
-unless `gong.harness.search.rounds.owed` asks for more. Rewrite the golden files with
+unless `gong.harness.search.rounds` asks for more. Rewrite the golden files with
 `pytest -m "" tests/golden/test_searches.py --rewrite`. They show the first twenty runs of typical searches.
 `run.json` stores what a run has drawn, so a replay draws nothing again.
 """

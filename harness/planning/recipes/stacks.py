@@ -166,4 +166,4 @@ _TABLE: Final = (
 )
 # fmt: on
 
-FOR_STACKS: Final = Repertoire(steps=(_draw_usual_load,), table=_TABLE, mix=ALL)
+FOR_STACKS: Final = Repertoire(steps=(_draw_usual_load,), table=_TABLE, round="stacks", mix=ALL)

@@ -1,6 +1,7 @@
 """The runs that a test allows, and the obligations that they can meet."""
 
-from collections.abc import Sequence
+from collections.abc import Iterable, Iterator, Sequence
+from itertools import chain, zip_longest
 from typing import Final
 
 from gong.harness.faults.coverage.handover import Focus
@@ -23,6 +24,11 @@ def operations_of(workload: str) -> set[str]:
     return {_SYNONYMS.get(name, name) for name in names}
 
 
+def in_turns(*groups: Iterable[Obligation]) -> Iterator[Obligation]:
+    """Return the first obligation of each group, then the second of each, and so on."""
+    return filter(None, chain.from_iterable(zip_longest(*groups)))
+
+
 class Possibilities:
     """Knows which recipes suit each size and each workload of a test. Raises InputError."""
 
@@ -37,6 +43,8 @@ class Possibilities:
         self.sizes: Final = sorted({shape.nodes for shape in self._situations})
         self.usual_size: Final = min((size for size in self.sizes if size > 1), default=1)
         """Most bugs show in the smallest cluster that replicates, and five nodes can cost three times as much."""
+        self.full_sizes: Final = [size for size in self.sizes if size >= self.usual_size]
+        """The sizes that allow all faults of the usual one."""
         self.usual: Final[Situation] = self._situations[Shape(self.usual_size, self.workloads[0])]
         self.commands: Final = system.repertoire.commands(self.usual.draft)
 
@@ -107,3 +115,12 @@ class Possibilities:
             carries_workloads=carries_workloads,
         )
         return [obligation]
+
+    def owe_each_kind(self, recipe: str, runs: int = 1) -> Iterator[Obligation]:
+        """Yield an obligation for each kind of fault of a recipe whose runs take only one."""
+        kinds = self.faults_of(recipe)
+        for kind in kinds:
+            name = f"{recipe} with {kind}" if len(kinds) > 1 else recipe
+            yield from self.owe(
+                recipe, runs, name=name, kinds=[kind], sizes=self.full_sizes, carries_workloads=True
+            )
