@@ -31,7 +31,7 @@ from gong.harness.timeline.recoveries import (
     requests_met,
 )
 from gong.harness.timeline.responses import Responses
-from gong.harness.timeline.steps import OF_STEPS, steps_of
+from gong.harness.timeline.steps import OF_STEPS
 from gong.harness.timeline.successes import column_of
 from gong.harness.timeline.suspects import Requests, Suspect, suspects_in
 from gong.harness.timeline.timeline import Timeline
@@ -219,7 +219,7 @@ class Service:
         faults = self.timeline.faults
         found = suspects_in(requests, faults, under_faults_s=under_faults_s)
         if TXN in self.timeline.names:
-            steps = steps_of(requests, self.timeline.history, self._parts.find_shard)
+            steps = self._parts.steps.as_requests(requests)
             found += suspects_in(steps, faults, under_faults_s=under_faults_s, parts=OF_STEPS)
         return found
 

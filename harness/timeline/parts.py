@@ -10,8 +10,8 @@ from gong.harness.timeline.access import TXN
 from gong.harness.timeline.lone_failures import Sources, clients_of
 from gong.harness.timeline.responses import Responses
 from gong.harness.timeline.shards import recorded_shards, shards_of
-from gong.harness.timeline.steps import writes_by_shard
-from gong.harness.timeline.successes import column_of
+from gong.harness.timeline.steps import Steps, steps_of
+from gong.harness.timeline.successes import arguments_at, column_of
 from gong.harness.timeline.suspects import Part
 from gong.harness.timeline.timeline import Timeline
 from gong.history import Outcome
@@ -40,7 +40,7 @@ class Parts:
         return [None if key is None else repr(key) for key in keys]
 
     @cached_property
-    def find_shard(self) -> Callable[[object], str | None]:
+    def _find_shard(self) -> Callable[[object], str | None]:
         """The function that returns a key's shard, or None if that is unknown."""
         shard_of = self._shard_of
         if shard_of is None:
@@ -48,6 +48,14 @@ class Parts:
             return lambda key: recorded.get(repr(key))
         find = shard_of.get if isinstance(shard_of, Mapping) else shard_of
         return lambda key: None if key is None or (shard := find(key)) is None else str(shard)
+
+    @cached_property
+    def steps(self) -> Steps:
+        """The steps of the transactions among the requests."""
+        places = [*compress(count(), map(TXN.__eq__, self._responses.names))]
+        positions = map(self._responses.timings.positions.__getitem__, places)
+        transactions = arguments_at(self._timeline.history.operations, positions)
+        return steps_of(zip(places, transactions, strict=True), self._find_shard)
 
     @cached_property
     def shard_places(self) -> dict[str, list[int]]:
@@ -95,7 +103,7 @@ class Parts:
         if shard_of is None:
             shards = shards_of(history)
             return None if shards is None else self._responses.in_order(shards)
-        return [*map(self.find_shard, self._responses.in_order(column_of(history, "key")))]
+        return [*map(self._find_shard, self._responses.in_order(column_of(history, "key")))]
 
     @cached_property
     def _transactions(self) -> dict[int, dict[str | None, bool]]:
@@ -105,14 +113,11 @@ class Parts:
         """
         if TXN not in self._timeline.names or self._shards is None:
             return {}
-        operations, found = self._responses.in_order([*self._timeline.history.operations]), {}
-        for place in compress(count(), map(TXN.__eq__, self._responses.names)):
-            shards = writes_by_shard(operations[place].value, self.find_shard)
-            if self._responses.proven.outcomes[place] and any(
-                shards.values()
-            ):  # OK has the index 0
-                shards = {shard: True for shard, writes in shards.items() if writes}
-            found[place] = shards
+        found = self.steps.writes_by_shard()
+        for place in compress(count(), self._responses.proven.outcomes):  # OK has the index 0
+            written = {shard: True for shard, writes in found.get(place, {}).items() if writes}
+            if written:
+                found[place] = written
         return found
 
 

@@ -4,45 +4,64 @@ A step has been served if its transaction has. A key that works therefore fails 
 that does not, but its other transactions keep it from being a suspect.
 """
 
-from collections.abc import Callable, Hashable, Iterator, Sequence
-from typing import Final
+from collections.abc import Callable, Hashable, Iterable, Iterator, Sequence
+from typing import Final, NamedTuple
 
 from msgspec import structs
 
 from gong.harness.timeline.access import READ_STEPS, TXN, Access, Accesses
 from gong.harness.timeline.suspects import Part, Requests
-from gong.history import History
 
 OF_STEPS: Final[tuple[Part, ...]] = ("shard", "key")
 """The parts about which whole transactions say nothing."""
+_KEY: Final = (int, str)
+_WITH_PREDICATE: Final = ("rp", ":rp")
+"""The steps that have a predicate in place of a key."""
 _READ: Final = Accesses.kind_of(TXN, Access.READ)
 _WRITE: Final = Accesses.kind_of(TXN, Access.WRITE)
 
 
+class Steps(NamedTuple):
+    """The steps of some transactions, as columns. Equal accesses of one transaction count once."""
+
+    places: list[int]
+    """The place of each step's transaction, in ascending order."""
+    kinds: list[str]
+    keys: list[str | int]
+    shards: list[str | None]
+
+    def as_requests(self, whole: Requests) -> Requests:
+        """Return the steps with the times and the outcomes of their transactions."""
+        labels: dict[Part, Sequence[Hashable]] = {"key": self.keys, "shard": self.shards}
+        failures = {
+            step: structs.replace(whole.failures[place], key=self.keys[step])
+            for step, place in enumerate(self.places)
+            if place in whole.failures
+        }
+        timings = whole.timings.at(self.places)
+        return Requests(timings=timings, kinds=self.kinds, labels=labels.get, failures=failures)
+
+    def writes_by_shard(self) -> dict[int, dict[str | None, bool]]:
+        """Return for each transaction the shards that it uses, and whether it writes there."""
+        found: dict[int, dict[str | None, bool]] = {}
+        for place, kind, shard in zip(self.places, self.kinds, self.shards, strict=True):
+            own = found.setdefault(place, {})
+            own[shard] = kind == _WRITE or own.get(shard, False)
+        return found
+
+
 def steps_of(
-    requests: Requests, history: History, shard_of: Callable[[object], str | None]
-) -> Requests:
-    """Return the steps of the transactions among the requests."""
-    values = [operation.value for operation in history.operations]
-    places, kinds, keys = list[int](), list[str](), list[Hashable]()
-    for place, position in enumerate(requests.timings.positions):
-        if requests.kinds[place] in (_READ, _WRITE):
-            for kind, key in dict.fromkeys(_accesses_in(values[position])):
-                places.append(place)
-                kinds.append(kind)
-                keys.append(key)
+    transactions: Iterable[tuple[int, object]], shard_of: Callable[[object], str | None]
+) -> Steps:
+    """Return the steps of transactions, each of which comes with its place."""
+    places, kinds, keys = list[int](), list[str](), list[str | int]()
+    for place, transaction in transactions:
+        for kind, key in _accesses_in(transaction):
+            places.append(place)
+            kinds.append(kind)
+            keys.append(key)
     shards = {key: shard_of(key) for key in dict.fromkeys(keys)}
-    labels: dict[Part, Sequence[Hashable]] = {
-        "key": keys,
-        "shard": [*map(shards.__getitem__, keys)],
-    }
-    failures = {
-        step: structs.replace(requests.failures[place], key=keys[step])
-        for step, place in enumerate(places)
-        if place in requests.failures
-    }
-    timings = requests.timings.at(places)
-    return Requests(timings=timings, kinds=kinds, labels=labels.get, failures=failures)
+    return Steps(places, kinds, keys, [*map(shards.__getitem__, keys)])
 
 
 def keys_in(transaction: object) -> Iterator[str | int]:
@@ -50,23 +69,13 @@ def keys_in(transaction: object) -> Iterator[str | int]:
     return (key for _, key in _accesses_in(transaction))
 
 
-def writes_by_shard(
-    transaction: object, shard_of: Callable[[object], str | None]
-) -> dict[str | None, bool]:
-    """Return for each shard that a transaction uses whether it writes there."""
-    found: dict[str | None, bool] = {}
-    for kind, key in _accesses_in(transaction):
-        shard = shard_of(key)
-        found[shard] = found.get(shard, False) or kind == _WRITE
-    return found
-
-
-def _accesses_in(transaction: object) -> Iterator[tuple[str, str | int]]:
+def _accesses_in(transaction: object) -> Iterable[tuple[str, str | int]]:
+    """Return the distinct kinds and keys. The model's check reports a malformed step."""
+    found: dict[tuple[str, str | int], None] = {}
     for step in transaction if isinstance(transaction, list | tuple) else ():
         match step:
-            case ["rp" | ":rp", *_]:
-                pass  # it has a predicate in place of a key
-            case [f, str() | int() as key, *_]:
-                yield (_READ if f in READ_STEPS else _WRITE), key
+            case [f, key, *_] if isinstance(key, _KEY) and f not in _WITH_PREDICATE:
+                found[_READ if f in READ_STEPS else _WRITE, key] = None
             case _:
-                pass  # the model's check reports a malformed step
+                pass
+    return found

@@ -1,7 +1,7 @@
 """The times at which the reads or the writes of a history succeeded."""
 
 from bisect import bisect_left, bisect_right
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from itertools import compress, groupby
 from math import inf
 from operator import and_
@@ -46,6 +46,14 @@ def column_of(history: History, field: Literal["key", "node", "process", "sessio
         return [None] * len(operations)
     values = {word: operations.columns.value(word) for word in set(words)}
     return list(map(values.__getitem__, words))
+
+
+def arguments_at(operations: Sequence[Operation], indices: Iterable[int]) -> Iterator[object]:
+    """Yield the arguments of the operations at these indices, without decoding their results."""
+    if not isinstance(operations, OperationsView):
+        return (operations[index].value for index in indices)
+    words = map(operations.columns.native.value.__getitem__, indices)
+    return map(operations.columns.uncached_value, words)
 
 
 def operations_at(operations: Sequence[Operation], indices: Iterable[int]) -> list[Operation]:
