@@ -160,7 +160,7 @@ def test_a_round_ends_and_has_a_run_of_each_recipe_that_the_options_allow(case):
 @pytest.mark.parametrize("system", [Cluster, Leaderless, Single, gong.Test()])
 def test_a_round_plans_every_plain_kind(system, seed):
     runs, _ = planned_search(system, 500, rounds=1, first_seed=seed)
-    mix = by_subject(dict(runs[0].options.choices))["fault"]
+    mix = {name for run in runs for name in by_subject(dict(run.options.choices))["fault"]}
     plain = {name for name in mix if not hits_elections(KINDS[name])}
     assert plain <= {name for run in runs for name in kinds_in_time(run)}
 

@@ -45,8 +45,12 @@ class Possibilities:
         """Most bugs show in the smallest cluster that replicates, and five nodes can cost three times as much."""
         self.full_sizes: Final = [size for size in self.sizes if size >= self.usual_size]
         """The sizes that allow all faults of the usual one."""
-        self.usual: Final[Situation] = self._situations[Shape(self.usual_size, self.workloads[0])]
+        self.usual: Final[Situation] = self.with_size(self.usual_size)
         self.commands: Final = system.repertoire.commands(self.usual.draft)
+
+    def with_size(self, size: int) -> Situation:
+        """Return a run with the richest workload."""
+        return self._situations[Shape(size, self.workloads[0])]
 
     def faults_of(self, recipe: str) -> Sequence[str]:
         """Return the kinds among which a recipe chooses in the usual run."""
@@ -56,7 +60,7 @@ class Possibilities:
 
     def plain_recipe(self, size: int) -> str:
         """Return a recipe with ordinary faults for this size, or else any that suits it."""
-        run = self._situations[Shape(size, self.workloads[0])]
+        run = self.with_size(size)
         names = [name for name, recipe in self.recipes.items() if recipe.suits(run)]
         return "mixed faults" if "mixed faults" in names else next(iter(names), "")
 

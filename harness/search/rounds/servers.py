@@ -87,6 +87,7 @@ def _of_failovers(test: Possibilities) -> Iterator[Obligation]:
         name = f"{recipe}{_on(size, test)}"
         yield from test.owe(recipe, name=name, sizes=[size], carries_workloads=True)
     yield from test.owe("staggered outages")
+    yield from _of_largest_size(test)
     if test.sizes[-1] > 3:
         name, kinds = "thin quorums on 3 nodes", ["thin-quorums"]
         yield from test.owe("thin quorums", name=name, kinds=kinds, sizes=[3])
@@ -94,6 +95,16 @@ def _of_failovers(test: Possibilities) -> Iterator[Obligation]:
     if settings := [*dict.fromkeys(chain.from_iterable(test.usual.draft.settings))]:
         recipe, name = test.plain_recipe(test.usual_size), "the declared settings"
         yield from test.owe(recipe, 1, Measure.SETTINGS, name=name, settings=settings)
+
+
+def _of_largest_size(test: Possibilities) -> Iterator[Obligation]:
+    """Some partitions need more nodes than the usual run has."""
+    size, usual = test.sizes[-1], _ordinary_kinds(test)
+    if kinds := [kind for kind in test.with_size(size).in_mix(is_ordinary) if kind not in usual]:
+        name = f"the further kinds of fault{_on(size, test)}"
+        yield from test.owe(
+            "one of each fault", 1, Measure.KINDS, name=name, kinds=kinds, sizes=[size]
+        )
 
 
 def _ordinary_kinds(test: Possibilities) -> list[str]:
