@@ -196,7 +196,7 @@ class _Collector:
         for path in self.outputs():
             node, _, launch = path.name.rpartition(_INFIX)
             source = Assertion(node=node, launch=launch, time=now, result="unreadable")
-            for line in self._lines(path):
+            for line in _joined(self._lines(path)):
                 if _SETUP.search(line):
                     (self._run / _SET_UP).touch()
                 if _ASSERTION.encode() in line or not line.startswith(_GUIDANCE):
@@ -224,6 +224,21 @@ class _Collector:
                 ctypes.CDLL(None).fallocate(file.fileno(), _PUNCH_HOLE, *span)
                 start = end
         self._offsets[path] = start
+
+
+def _joined(lines: Iterator[bytes]) -> Iterator[bytes]:
+    """Put each indented event on one line. A script may write its events with `jq`, which indents."""
+    event = bytearray()
+    for line in lines:
+        if not event and line.rstrip() != b"{":
+            yield line
+        elif event and (not line.startswith((b" ", b"\t")) or len(event) > _LINE_BYTES_MAX):
+            yield bytes(event + line)
+            event.clear()
+        else:
+            event += line.rstrip()
+    if event:  # it lacks a line end, as does any event that is still being written
+        yield bytes(event)
 
 
 def _parse(line: bytes, source: Assertion) -> Iterator[Assertion]:

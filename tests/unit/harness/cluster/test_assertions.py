@@ -71,6 +71,15 @@ def test_a_broken_assertion_fails_the_run_with_its_place_and_details(run, kind):
     run.write_result(result)
 
 
+def test_an_indented_event_is_read_like_any_other(run):
+    def indented(condition):
+        return json.dumps(json.loads(line("Always", "one leader", condition)), indent=2) + "\n"
+
+    assert judged(run, indented(True) + indented(False)).anomaly == "broken assertion"
+    judged(run, indented(True) + indented(True)[:40])
+    assert [each.result for each in read_assertions(run.path)] == ["held"]
+
+
 def test_an_assertion_is_satisfied_by_any_node_and_the_catalog_breaks_none(run):
     catalog = "".join(line(kind, kind) for kind in KINDS)
     first = catalog + line("Sometimes", "a", False) + line("Sometimes", "b", False)
