@@ -6,7 +6,6 @@ No arrows cross, whatever the length of the cycle, so no graph layout program is
 is static SVG, and is laid out a second time for narrow screens.
 """
 
-import re
 import textwrap
 from collections.abc import Mapping
 from dataclasses import dataclass, replace
@@ -34,7 +33,6 @@ _ELEMENTS_MAX: Final = 6
 """The number of elements shown of a list. They are its last, which identify its version."""
 _CELLS_MAX: Final = 24
 _ROWS_MAX: Final = 8
-_LISTED: Final = re.compile(r"\s+\d+\. T\d+: \[")
 
 _KINDS: Final = {
     "ww": ("write-write dependency", False, False),
@@ -178,10 +176,12 @@ def _drawing(anomaly: _Anomaly, found: int | None, width_max: int) -> Drawing:
     rights = [box.x + box.width for box in boxes] + [
         arrow.x + len(line) * CHARACTER for arrow in arrows for line in (arrow.title, *arrow.reason)
     ]
-    # The boxes replace the list of transactions, and the title replaces the name.
+    # The boxes replace the list of transactions, and the title replaces the name. Stored results
+    # have the summary only in the text, where the name precedes it and each transaction has a line.
     named = f"{anomaly.name} ({anomaly.meaning})"
     text = anomaly.explanation.removeprefix(f"{named}: ").removeprefix(f"{anomaly.name}: ")
-    caption = [visible(line) for line in text.split("\n") if not _LISTED.match(line)]
+    summary, *rest = map(visible, text.split("\n"))
+    caption = [summary, *rest[len(anomaly.transactions) :]]
     is_obvious = anomaly.meaning in (None, anomaly.name.replace("-", " "))
     return Drawing(
         title=visible(anomaly.name if is_obvious else named),

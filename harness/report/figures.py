@@ -130,15 +130,7 @@ def _read_verdict(judged: Mapping[str, Any], model: str, word: str, moment: str)
             reason=closing,
             is_suspected=is_suspected(judged),
         )
-    is_stuck = "stuck" in {name, reason.lower()}
-    return Verdict(
-        name=name,
-        word="Stuck" if is_stuck else "Failed",
-        mood="bad",
-        sentence="The cluster did not serve requests again after the last fault was healed."
-        if is_stuck
-        else reason or "The run did not pass.",
-    )
+    return Verdict(name=name, word="Failed", mood="bad", sentence=reason or "The run did not pass.")
 
 
 def read_figures(measured: Figures, judged: Mapping[str, Any]) -> list[Figure]:
@@ -240,16 +232,20 @@ def _seconds(value: object) -> str:
 
 
 def _explanation(evidence: Mapping[str, Any]) -> tuple[str, tuple[str, ...], str]:
-    """Split an explanation into its first line, its steps and its reason. Older results have only the text."""
-    text, steps = evidence.get("explanation"), evidence.get("steps")
-    lines = str(text).split("\n")
-    if not (isinstance(steps, list) and steps and len(lines) >= len(steps) + 2):
+    """Return the first line of an explanation, its steps and its reason.
+
+    Stored results have the first line and the reason only in the text, around the lines of the
+    steps. Older results have no steps.
+    """
+    text, listed = evidence.get("explanation"), evidence.get("steps")
+    listed = listed if isinstance(listed, list) else []
+    steps = [str(step["text"]) for step in listed if isinstance(step, Mapping) and "text" in step]
+    headline, *rest = str(text).split("\n")
+    step_lines = sum(step.count("\n") + 1 for step in steps)
+    reason = rest[step_lines:]
+    if not (steps and reason):
         return _lines(text), (), ""
-    return (
-        visible(lines[0]),
-        tuple(visible(line.partition(". ")[2]) for line in lines[1 : len(steps) + 1]),
-        "\n".join(map(visible, lines[len(steps) + 1 :])),
-    )
+    return visible(headline), tuple(map(_lines, steps)), "\n".join(map(visible, reason))
 
 
 def _lines(words: object) -> str:

@@ -207,7 +207,8 @@ def _naming_the_place_of(test: Test) -> Iterator[None]:
     except InputError as why:
         if not test.place:
             raise
-        raise InputError(f"{why} (the test is defined in {test.place})") from why
+        problem = f"{why.problem} (the test is defined in {test.place})"
+        raise InputError(problem, where=why.where) from why
 
 
 def as_replay(prepared: PreparedRun, run: Path, given: Mapping[str, Any]) -> PreparedRun:
@@ -271,7 +272,7 @@ def _refuse_virtual_time(system: SystemFactory) -> None:
     else:
         problem = why_no_virtual_time()
     if problem:
-        raise InputError(f"--virtual-time: {problem}")
+        raise InputError(problem, where="--virtual-time")
 
 
 def _refuse_misplaced(given: PartialOptions, system: SystemFactory) -> None:

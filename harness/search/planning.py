@@ -84,7 +84,7 @@ def try_out(job: Job, stored: Mapping[Path, StoredFailure], test: Test | None = 
         try:
             run = prepare_job(job.with_options(virtual_time=True, seed=run.options.seed), test)
         except InputError as refusal:
-            why = str(refusal).removeprefix("--virtual-time: ")
+            why = refusal.problem if refusal.where == "--virtual-time" else str(refusal)
     system, given = load_system(job.options, test)
     trial = Trial(
         seed=run.options.seed,

@@ -215,6 +215,7 @@ class Systems:
         try:
             run = prepare_manual(found, self.seed, out, given)
         except InputError as why:
+            # This respells the public names of flags, whatever sentence they are in.
             said = str(why).replace("--known-failure ", "known_failure=")
             raise Misuse(re.sub(r"--(hosts|network|transport)", r"\1=", said)) from why
         needs: list[Ability | Need] = [Ability.CUT]

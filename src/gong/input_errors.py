@@ -7,6 +7,14 @@ from contextlib import contextmanager
 class InputError(Exception):
     """Invalid arguments or input. The message says what is wrong, where, and what was expected."""
 
+    def __init__(self, *args: object, where: str = "") -> None:
+        """`where` is the option or file that caused the error. The message begins with it."""
+        super().__init__(*args)
+        self.where = where
+        self.problem = str(self)
+        if where:
+            self.args = (f"{where}: {self.problem}",)
+
 
 @contextmanager
 def as_input_error(*kinds: type[Exception], where: str = "") -> Iterator[None]:
@@ -14,4 +22,4 @@ def as_input_error(*kinds: type[Exception], where: str = "") -> Iterator[None]:
     try:
         yield
     except kinds as error:
-        raise InputError(f"{where}: {error}" if where else str(error)) from error
+        raise InputError(str(error), where=where) from error

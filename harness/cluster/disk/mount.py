@@ -101,14 +101,30 @@ def _why_mount_fails(place: Path) -> str:
             text=True,
             check=False,
         )
-    return "" if tried.stdout else _reason(tried.stderr)
+    return "" if tried.stdout else _reason(tried.stderr.splitlines())
 
 
-def _reason(log: str) -> str:
+def _reason(lines: Sequence[str]) -> str:
     """Return fusermount3's message from the output of a disk's process, or else the last line."""
-    lines = [line for line in log.splitlines() if not line.startswith(("Power cut", "Disk fail"))]
     lines = lines or ["its process has ended or does not respond"]
     return next((line for line in lines if line.startswith("fuse")), lines[-1])
+
+
+class _Log:
+    """The log of all disks, which has both gong's notes and the output of their process."""
+
+    def __init__(self, path: Path) -> None:
+        self._path = path
+        self._notes: set[str] = set()
+
+    def add_note(self, line: str) -> None:
+        self._notes.add(line)
+        with self._path.open("a", encoding="utf-8") as log:
+            log.write(line + "\n")
+
+    def process_output(self) -> list[str]:
+        text = self._path.read_text(encoding="utf-8", errors="replace")
+        return [line for line in text.splitlines() if line not in self._notes]
 
 
 class _Pipes(NamedTuple):
@@ -121,7 +137,7 @@ class _Pipes(NamedTuple):
 class Disk:
     """A mounted disk. Created by `open_disks`."""
 
-    def __init__(self, directory: Path, process: _Pipes, log: Path) -> None:
+    def __init__(self, directory: Path, process: _Pipes, log: _Log) -> None:
         self._directory = directory
         self._process = process
         self._log = log
@@ -153,7 +169,7 @@ class Disk:
         self._faults.add("power-cut")
         loss = Loss(*await self._ask("cut-power", seed, tears))
         self.losses.append(loss._replace(details=loss.details[:_DETAILS_MAX]))
-        self._write_log(describe_loss(len(self.losses), self._directory.name, loss))
+        self._log.add_note(describe_loss(len(self.losses), self._directory.name, loss))
         return loss
 
     async def inject(
@@ -181,7 +197,7 @@ class Disk:
         """End the fault, and return the number of operations that it affected."""
         hits, calls = await self._ask("heal", fault)
         if calls:
-            self._write_log(describe_failure(fault, self._directory.name, calls, hits))
+            self._log.add_note(describe_failure(fault, self._directory.name, calls, hits))
         return int(hits)
 
     async def drop_cache(self) -> None:
@@ -282,12 +298,8 @@ class Disk:
         self._has_rung |= BELL in data
         return bytes(data).replace(BELL, b"")
 
-    def _write_log(self, sentence: str) -> None:
-        with self._log.open("a", encoding="utf-8") as log:
-            log.write(sentence + "\n")
-
     def _failure(self) -> DiskError:
-        reason = _reason(self._log.read_text(errors="replace"))
+        reason = _reason(self._log.process_output())
         return DiskError(f"gong's disk at {self._directory} failed: {reason}")
 
 
@@ -309,7 +321,8 @@ async def open_disks(
         DiskError: a disk could not be mounted, or its process ended within the block.
     """
     async with _serving([*directories.values()], log, model) as pipes:
-        disks = {node: Disk(place, pipes[place], log) for node, place in directories.items()}
+        common = _Log(log)
+        disks = {node: Disk(place, pipes[place], common) for node, place in directories.items()}
         for disk in disks.values():
             await disk._ask()  # noqa: SLF001 - the first response says that it is mounted
         try:

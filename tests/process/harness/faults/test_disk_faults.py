@@ -181,8 +181,9 @@ async def test_a_directory_that_exists_is_not_touched(tmp_path):
 
 async def test_a_disk_whose_process_is_killed_is_reported_and_cleaned_up(tmp_path):
     async def lose_the_disk():
-        async with open_disks({1: tmp_path / "n1"}, tmp_path / "log"):
+        async with open_disks({1: tmp_path / "n1"}, tmp_path / "log") as disks:
             (tmp_path / "n1" / "file").write_text("data")
+            await disks[1].cut_power()  # its note in the log is not the reason
             # This includes fusermount3, which does not always unmount the disk if it survives.
             for pid in sorted(processes_naming(tmp_path / "n1"), reverse=True):
                 os.kill(pid, signal.SIGKILL)

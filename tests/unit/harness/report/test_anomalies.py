@@ -37,3 +37,10 @@ def test_keys_stay_text() -> None:
 
 def test_anomalies_without_transactions_are_not_drawn() -> None:
     assert drawings({"anomalies": [{"name": "lost", "count": 3, "explanation": ""}]}) == []
+
+
+def test_a_caption_omits_the_transactions_however_they_are_worded() -> None:
+    result = ring([5, 6])
+    text = "G2-item: summary\n  1. T0: [r 5 1]\n  2. T1: … [w 5 1]\nreason"
+    result["anomalies"][0] |= {"cycle": [], "explanation": text}
+    assert drawings(result)[0].explanation == "summary\nreason"

@@ -68,7 +68,7 @@ def test_a_missing_run_is_refused_in_one_sentence(tmp_path: Path) -> None:
         ({"verdict": "linearizable"}, "Linearizable", "one register that executes"),
         ({"verdict": "linearizable", "consistency": "sequential"}, "Sequentially consistent", ""),
         ({"verdict": "undecided", "reason": "time limit"}, "Undecided", "time limit"),
-        ({"verdict": "linearizable", "reason": "stuck"}, "Stuck", "did not serve requests again"),
+        ({"verdict": "linearizable", "reason": "stuck: n1 is down"}, "Failed", "stuck: n1 is down"),
         (
             {
                 "verdict": "not-linearizable",
