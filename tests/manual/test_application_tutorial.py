@@ -19,6 +19,7 @@ BRIEF = Step(
     replace={"--time 120": "--time 1"},
     add="--jobs 1",
     seconds=6,
+    tries=3,  # the stored failure gets a single run, in which a short fault may meet no traffic
 )
 """For the search after the fix, which would take all of its two minutes."""
 

@@ -192,11 +192,11 @@ def test_a_mistyped_data_directory_is_logged_and_can_be_corrected(page):
     page.shell(f"export GONG_ENDPOINTS={page.addresses['127.0.0.1:7412']}")
     output_of(page, f"gong kv put colour blue {PATIENT} && kill $(jobs -p) && wait")
     start_cluster(page, TOUR.replace('"data"', '"mistyped"'), "typo")
-    wait_logged(page, re.search(r"begins\s+with\s+`(.+?)`", page.text)[1], "typo-1.log")
+    wait_logged(page, re.search("`(FOUNDED .+?)`", page.text)[1], "typo-1.log")
     for n in (1, 2, 3):
         output_of(page, f"kill $pid{n} && wait $pid{n}")
         page.shell(f"gong node --config cluster.toml --id {n} 2> {n}.log &")
-        wait_logged(page, re.search("both log `(.+?)`", page.text)[1], "1.log")
+        wait_logged(page, re.search("`(two different clusters .+?)`", page.text)[1], "1.log")
     wait_logged(page, "now leads", "?.log")
     assert output_of(page, f"gong kv get colour {PATIENT}") == "blue\n"
 
