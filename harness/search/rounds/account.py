@@ -105,9 +105,6 @@ class Account:
 
     def credit(self, hits: Mapping[str, int]) -> bool:
         """Add what a run has done, and return whether any of it was needed."""
-        if hits and self.obligation.measure is Measure.POINTS:
-            # The file operations depend on the run's settings, so the latest survey decides which are owed.
-            self.hits = {name: count for name, count in self.hits.items() if count or name in hits}
         before = self.done
         for name, count in hits.items():
             self.hits[name] = min(self.hits.get(name, 0) + count, self.obligation.amount)

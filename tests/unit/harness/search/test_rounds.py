@@ -87,6 +87,15 @@ def test_a_drill_owes_the_targets_that_it_has_observed():
     assert rounds.is_finished
 
 
+def test_a_target_that_later_surveys_do_not_see_is_reported():
+    rounds = Rounds([obligation("crashes", 1, Measure.POINTS, focus=Focus())], wanted=1)
+    perform(rounds, handover=Handover(hits={"write log": 1, "rename table": 0}))
+    while not rounds.is_finished:
+        perform(rounds, handover=Handover(hits={"write log": 1}))
+    (crashes,) = rounds.described(rounds.current.accounts)
+    assert (crashes.is_met, crashes.missing) == (False, ["rename table"])
+
+
 @pytest.mark.parametrize("seed", range(20))
 def test_any_round_ends_and_calls_met_exactly_what_its_runs_have_done(seed):
     random = Random(seed)
