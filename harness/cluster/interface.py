@@ -157,9 +157,9 @@ class System(ABC):
     nodes: ClassVar[int] = 3
     """The default number of nodes. `--nodes` overrides it."""
     cluster_sizes: ClassVar[Sequence[int]] = ()
-    """The numbers of nodes from which each run of a search draws one. By default, it has `nodes`."""
+    """The numbers of nodes that a search tries. By default, each run has `nodes`."""
     varied_workloads: ClassVar[Sequence[str]] = ()
-    """The workloads from which each run of a search draws one, unless the test names its own."""
+    """The workloads that a search tries, unless the test names its own."""
     varied_settings: ClassVar[Mapping[str, Sequence[object]]] = {}
     """Settings that keep the system's guarantees, each with values for a search to try."""
     varied_maintenance: ClassVar[Sequence[str]] = ()

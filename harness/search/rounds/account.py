@@ -3,7 +3,7 @@
 Only what was observed in a run that passed counts. An obligation whose run has failed is therefore
 still owed when the next search continues the round.
 
-Every account closes after at most `_RUNS_MAX` runs of its own, so every round ends.
+Every account closes after a bounded number of its own runs, so every round ends.
 """
 
 from collections.abc import Mapping

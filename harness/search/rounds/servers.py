@@ -182,9 +182,10 @@ def _of_storage(test: Possibilities) -> Iterator[Obligation]:
         name, focus = f"crashes and disk errors in {method}", Focus(method=method)
         yield from test.owe("sole witness", 5, Measure.POINTS, name=name, focus=focus, best_size=1)
     if test.faults_of("catching up") and test.usual.allows("crash-points"):
-        # With all declared settings, a node that restarts is soon sent a snapshot, and crashes again.
+        # With all declared settings, a node that restarts is often sent a snapshot, and crashes again.
+        # gong cannot see whether that happened, so the name does not claim it.
         settings = [next(iter(values)) for values in test.usual.draft.settings]
-        name, kinds, sizes = "crashes while catching up", ["crash-points"], test.full_sizes
+        name, kinds, sizes = "crashes under load", ["crash-points"], test.full_sizes
         yield from test.owe("disk faults", name=name, kinds=kinds, settings=settings, sizes=sizes)
     yield from test.owe("housekeeping", kinds=["housekeeping"], best_size=1)
     yield from test.owe(

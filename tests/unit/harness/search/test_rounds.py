@@ -16,6 +16,7 @@ from gong.harness.run.preparation import prepare_job
 from gong.harness.run.result import RunResult
 from gong.harness.search.rounds.obligation import Measure, Obligation, Shape
 from gong.harness.search.rounds.schedule import Rounds
+from gong.harness.search.tally import Tally
 from tests.support.harness import varied_systems
 from tests.support.harness.planned_searches import planned_search, recipe, result_of
 from tests.support.harness.varied_systems import STACK, Declaring, Single, capable_machine
@@ -94,6 +95,16 @@ def test_a_target_that_later_surveys_do_not_see_is_reported():
         perform(rounds, handover=Handover(hits={"write log": 1}))
     (crashes,) = rounds.described(rounds.current.accounts)
     assert (crashes.is_met, crashes.missing) == (False, ["rename table"])
+
+
+@pytest.mark.parametrize(("names", "is_undecided"), [("ab", False), ("abc", True)])
+def test_an_obligation_whose_runs_are_undecided_counts_only_once(names, is_undecided):
+    rounds = Rounds([obligation(name, 1) for name in names], wanted=1)
+    tally = Tally(first_seed=0, limit_s=1, rounds=rounds)
+    for outcome in "passed", "undecided", "undecided":
+        tally.start_new_run(0)
+        tally.add(RunResult(outcome=outcome, ok=9, faults={"kill": 1}))
+    assert (tally.deciding_run() is not None) == is_undecided
 
 
 @pytest.mark.parametrize("seed", range(20))
