@@ -376,9 +376,8 @@ def _visibility_by_node(
 
 
 def with_line(found: Counterexample, line: str) -> Counterexample:
-    """Add a line to the reason. Remarks may follow the reason in the text."""
+    """Add a line to the reason."""
     if not line or found.details is None:
         return found
     details = replace(found.details, reason=f"{found.details.reason}\n{line}".lstrip("\n"))
-    text = found.explanation.replace(str(found.details), str(details), 1)
-    return replace(found, details=details, explanation=text)
+    return found.explained(details)

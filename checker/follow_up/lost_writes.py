@@ -64,9 +64,7 @@ def with_lost_write(
     write = key.missed_write(read, steps)
     if write is None:
         return found
-    changed = _explained(details, key, read, write, recovery)
-    text = found.explanation.replace(str(details), str(changed), 1)  # remarks may follow it
-    return replace(found, details=changed, explanation=text)
+    return found.explained(_explained(details, key, read, write, recovery))
 
 
 def holds_values(model: Model) -> bool:

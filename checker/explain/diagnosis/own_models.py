@@ -95,8 +95,9 @@ def _in_order(value: State) -> tuple[float, str]:
 
 def _describe_part(parts: Sequence[Part], initial: State) -> str:
     words = "the state"
-    for part in parts:
-        owner = "" if words == "the state" else f" of {words}"
+    for depth, part in enumerate(parts):
+        owner = f" of {words}" if depth else ""
+        container = f" in {words}" if depth else ""
         values = " and ".join(map(show, part.values))
         match part.kind:
             case PartKind.FIELD:
@@ -104,10 +105,10 @@ def _describe_part(parts: Sequence[Part], initial: State) -> str:
                 words = f"the field {names[number] if names else number}{owner}"
                 initial = field(initial, number)
             case PartKind.KEY:
-                words = f"the value for {values}{owner.replace('of', 'in', 1)}"
+                words = f"the value for {values}{container}"
             case PartKind.ELEMENTS:
-                words = f"the presence of {values}{owner.replace('of', 'in', 1)}"
-                words = words if len(part.values) == 1 else words.replace("presence", "order", 1)
+                aspect = "presence" if len(part.values) == 1 else "order"
+                words = f"the {aspect} of {values}{container}"
             case PartKind.SIZE:
                 words = f"the size of {words}"
     return words

@@ -53,7 +53,7 @@ class Timeline:
         """Refer to some operations, as in `steps 1 and 3`."""
         return _steps(sorted({self._numbers[one.operation.index] for one in mentions}))
 
-    def steps(self) -> tuple[TimelineStep, ...]:
+    def steps(self, *, shows_stamps: bool = False) -> tuple[TimelineStep, ...]:
         """Write the steps. A step that overlaps several later steps names them, so they need not repeat it."""
         steps = []
         calls = [one.operation.call for one in self._mentions]
@@ -64,6 +64,8 @@ class Timeline:
             overlapped = range(number + 1, last + 1)
             event = _event(one, self._shows_keys, is_first=number == 1, overlapped=overlapped)
             source = where(operation, shows_session=self._shows_keys)
+            if shows_stamps and operation.stamp is not None:
+                source += f", stamp {show(list(operation.stamp))}"
             steps.append(
                 TimelineStep(
                     text=f"{opening}{event} ({source}).",

@@ -202,18 +202,13 @@ class _Steps:
         self, culprit: Operation, anomaly: Anomaly, summary: str, reason: str
     ) -> Counterexample:
         """Assemble the explanation."""
-        steps = []
-        for step in self._timeline_of(culprit).steps():
-            stamp = self._shown[step.operation].stamp if self._shows_stamps else None
-            text = f"{step.text.removesuffix(').')}, stamp {show(list(stamp or ()))})."
-            steps.append(step if stamp is None else replace(step, text=text))
         on_key = (
             f" on key {show(culprit.key)}" if self._is_one_key and culprit.key is not None else ""
         )
         details = Explanation(
             anomaly=anomaly,
             headline=f"{anomaly.capitalize()}{on_key}: {summary}.",
-            steps=tuple(steps),
+            steps=self._timeline_of(culprit).steps(shows_stamps=self._shows_stamps),
             reason=reason,
         )
         return replace(Counterexample.of(culprit, self._shown, details), rule=RULE)

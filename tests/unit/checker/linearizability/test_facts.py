@@ -130,6 +130,7 @@ def test_a_position_that_is_used_twice_marks_the_lost_write():
     found = verdict.counterexample
     assert (found.anomaly, found.operations) == ("lost write", (2, 3, 4))
     assert "Step 1 and step 3 have the same position" in found.explanation
+    assert found.timeline[0].text.endswith(", stamp [0, 3]).")
     assert (verdict.assumptions, verdict.is_confirmed) == (Assumptions(trust_stamps=True), True)
 
 
