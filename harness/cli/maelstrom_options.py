@@ -55,8 +55,8 @@ def read_settings(
     }
     fields = {name: options[name] for name in Settings.__struct_fields__ if name not in parsed}
     settings = Settings(**fields, **parsed)
-    if missing := Program(settings.command).missing():
-        raise InputError(f"--bin: {missing.removeprefix('maelstrom: ')}")
+    if problem := Program(settings.command).why_not_executable():
+        raise InputError(problem, where="--bin")
     binding = WORKLOADS[settings.workload](settings)
     if "consistency_models" in binding.settings:
         named = ",".join(_split(options["consistency_models"]))

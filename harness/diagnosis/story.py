@@ -21,7 +21,7 @@ from gong.harness.adapters.maelstrom.journal import JOURNAL, Entry, is_client, r
 from gong.harness.diagnosis.failure import Failure, end_of
 from gong.harness.diagnosis.logs import LogRow, timed_lines
 from gong.harness.files.log_times import POLL_S
-from gong.harness.formatting.operations import label, process_name
+from gong.harness.formatting.operations import process_name, result_text
 from gong.harness.formatting.text import log_text, name_text, value_text, visible
 from gong.harness.timeline.faults import faults_of
 from gong.history import History, Operation, Outcome
@@ -350,5 +350,5 @@ def _exchange(operation: Operation) -> tuple[str, str]:
         return request, f"unknown outcome{error}"
     if operation.outcome is not Outcome.OK:
         return request, f"failed{error}"
-    _, arrow, result = label(operation).rpartition(" → ")
-    return request, f"returned {_cut(result, _VALUE_MAX)}" if arrow else "ok"
+    result = result_text(operation)
+    return request, f"returned {_cut(result, _VALUE_MAX)}" if result else "ok"

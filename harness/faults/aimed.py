@@ -24,7 +24,9 @@ def refuse_aimed(names: Iterable[str], kinds: Mapping[str, Kind], system: str) -
     for name in (each.removeprefix("-") for each in names):
         is_known = name in kinds and not getattr(kinds[name], "target", "")
         if is_aimed(name) and not is_known and name.partition(":")[0] in kinds:
-            raise InputError(f"--faults: {name}: {system} has no roles; only a gong.Stack has")
+            raise InputError(
+                f"{name}: {system} has no roles; only a gong.Stack has", where="--faults"
+            )
 
 
 def kinds_of_stack(
@@ -39,8 +41,9 @@ def kinds_of_stack(
     for name in (each.removeprefix("-").partition("@")[0] for each in names):
         if (base := kinds.get(name.partition(":")[0])) and base.splits_replicas:
             raise InputError(
-                f"--faults: {name} splits the replicas of one server, which a stack does not have; "
-                "cut a link with partition:CALLER-ROLE"
+                f"{name} splits the replicas of one server, which a stack does not have; "
+                "cut a link with partition:CALLER-ROLE",
+                where="--faults",
             )
         if name not in registry and is_aimed(name):
             registry[name] = aimed(name, layout, registry)
@@ -84,7 +87,7 @@ def aimed(name: str, layout: Layout, kinds: Mapping[str, Kind], *, in_all: bool 
     base, _, target = name.partition(":")
     if (kind := kinds.get(base)) is None:
         known = [each for each in kinds if ":" not in each]
-        raise InputError(f"--faults: {name}: {no_such_fault(base, known)}")
+        raise InputError(f"{name}: {no_such_fault(base, known)}", where="--faults")
     nodes = layout.nodes_of(target)
     links, possible = (
         [link for link in among if {*link} & {*nodes}] or _between(target, layout, among)
@@ -92,7 +95,7 @@ def aimed(name: str, layout: Layout, kinds: Mapping[str, Kind], *, in_all: bool 
     )
     links = links or (possible if layout.learns_links else [])
     if not (links if kind.acts_on_links else nodes and CLIENTS not in nodes):
-        raise InputError(f"--faults: {name}: {_why_no_target(kind, target, layout)}")
+        raise InputError(f"{name}: {_why_no_target(kind, target, layout)}", where="--faults")
     return _changed(
         kind,
         name=name,

@@ -98,15 +98,15 @@ def requested(names: Sequence[str], registry: Mapping[str, Kind]) -> list[str]:
     excluded = _excluded(names)
     for name in *named, *excluded:
         if name not in registry:
-            raise InputError(f"--faults: {no_such_fault(name, [*registry, SWARM, ALL])}")
+            raise InputError(no_such_fault(name, [*registry, SWARM, ALL]), where="--faults")
         if name in excluded and name in named:
-            raise InputError(f"--faults: {name} is both named and left out")
+            raise InputError(f"{name} is both named and left out", where="--faults")
     if ALL in names and SWARM in names:
-        raise InputError(f"--faults: expected either {ALL} or {SWARM}, but not both")
+        raise InputError(f"expected either {ALL} or {SWARM}, but not both", where="--faults")
     if ALL not in names and SWARM not in names:
         for name in excluded:
             if not any(registry[each].without(name) for each in named):
-                raise InputError(f"--faults: to leave a kind out, write {ALL},-{name}")
+                raise InputError(f"to leave a kind out, write {ALL},-{name}", where="--faults")
         return named
     has_no_splits = any(
         k.role is Role.SPLIT and k.variant_of in excluded for k in registry.values()
@@ -146,7 +146,9 @@ def unavailable(
         problem = why_not(kind, lacks)
         if name in names:
             if problem:
-                raise InputError(f"--faults: {name}: {problem}{_instead(name, registry, lacks)}")
+                raise InputError(
+                    f"{name}: {problem}{_instead(name, registry, lacks)}", where="--faults"
+                )
         elif nodes < kind.nodes_min and not is_resizable:
             skipped[name] = problem or f"at least {kind.nodes_min} nodes are needed"
         elif nodes == 1 < kind.nodes_min:

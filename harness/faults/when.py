@@ -164,14 +164,15 @@ def _parse(name: str) -> Kind:
     source, _, text = event.partition(":")
     if event != LEADER and not (source in _SOURCES.keys() - {LEADER} and text):
         raise InputError(
-            f"--faults: {name}: expected log:PATTERN, point:PATTERN, call:PATTERN, leader, "
-            "sent:TYPE or received:TYPE after @"
+            f"{name}: expected log:PATTERN, point:PATTERN, call:PATTERN, leader, "
+            "sent:TYPE or received:TYPE after @",
+            where="--faults",
         )
     arguments: dict[str, Any] = {source: text or True}
     try:
         return When(fault, **arguments)
     except InputError as why:
-        raise InputError(f"--faults: {name}: {why}") from why
+        raise InputError(f"{name}: {why}", where="--faults") from why
 
 
 def checked_pattern(pattern: str) -> str:

@@ -174,7 +174,8 @@ class ManualFaults:
             select = partial(select_faults, options, self._system, custom=custom)
             selected = await trio.to_thread.run_sync(select)  # it may run programs
         except InputError as why:
-            raise Misuse(f"cannot inject {str(why).removeprefix('--faults: ')}") from why
+            problem = why.problem if why.where == "--faults" else str(why)
+            raise Misuse(f"cannot inject {problem}") from why
         for need in kind.needs:
             self._require_set_up(need)
         chosen = selected.kinds[name]

@@ -6,7 +6,6 @@ from math import inf
 
 from gong.checker import Invalid, NotLinearizable, Verdict
 from gong.harness.run.checks.findings import IF_FAILED, EndedRun, Finding, Level
-from gong.harness.timeline.fault_context import without_faults
 from gong.harness.timeline.stalls import stalls_in_words, stalls_of
 from gong.history import History
 
@@ -18,9 +17,9 @@ def with_stalls(verdict: Verdict, history: History) -> Verdict:
     found = verdict.counterexample
     operations = [history.operations[index] for index in found.operations]
     until = max((each.return_time or each.call_time for each in operations), default=inf)
-    evidence = without_faults(found)
-    lines = "\n".join((evidence, *stalls_in_words(stalls, operations, until=until)))
-    explanation = lines + found.explanation.removeprefix(evidence)
+    evidence, *faults = found.explanation.rsplit("\n", found.fault_lines)
+    places = stalls_in_words(stalls, operations, until=until)
+    explanation = "\n".join((evidence, *places, *faults))
     return replace(verdict, counterexample=replace(found, explanation=explanation))
 
 

@@ -76,7 +76,10 @@ def test_each_fault_hits_a_stored_call_and_the_finding_names_it(plan, words, tmp
     assert words in result["coverage"][0]["moment"]
     explanation = result["counterexample"]["explanation"]
     assert re.search(f"calls that mentioned \\d+:\n.*sent {CHARGE} to store", explanation)
-    assert f"{plan[0].kind} on worker-" in next(each for each in result["story"] if "FAULT" in each)
+    row = next(each for each in result["story"] if "FAULT" in each)
+    assert f"{plan[0].kind} on worker-" in row
+    assert words.replace("worker-", "this call") in row
+    assert " sent " not in row
     assert sum("→ store  CHARGE" in each for each in result["story"]) == 2, result["story"]
     assert result["story"][0] in str(finished)
     assert "calls that mentioned" not in str(finished)

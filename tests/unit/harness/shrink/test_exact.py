@@ -312,3 +312,12 @@ def test_a_run_in_real_time_is_refused(tmp_path, capsys, words):
     done = caller(capsys)(*words, RunDirectory.create(RunOptions(out=tmp_path)).path)
     assert done.code == 254
     assert "expects a run that was made with --virtual-time" in done.err
+
+
+def test_the_story_does_not_mistake_an_arrow_in_a_value_for_a_result(tmp_path):
+    with Recorder(tmp_path / "history.jsonl") as recorder:
+        recorder.ok(recorder.invoke(0, "write", key="x", value="a → b", node="a"))
+    history = load(tmp_path / "history.jsonl")
+    failure = locate_failure(tmp_path, history, {"counterexample": {"operations": [0]}})
+    (row,) = story_of(tmp_path, history, failure, origin=0)
+    assert row.text.endswith(": ok")

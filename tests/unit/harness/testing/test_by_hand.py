@@ -105,3 +105,8 @@ def test_a_class_receives_the_key_as_an_argument_only_if_its_method_has_room():
         recording = SharedRecording()
         recording(Store(), model=kind).put("x", 1)
         assert [(one.key, one.value) for one in recording.operations] == [expected]
+
+
+def test_a_refused_fault_is_reported_without_the_flag(store):
+    with pytest.raises(Misuse, match=r"^cannot inject kill:db: "), store.inject("kill:db"):
+        pass
