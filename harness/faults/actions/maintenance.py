@@ -105,6 +105,7 @@ class Upgrade(NodeFault):
 
     needs = (Need.VERSIONS,)
     stops_gradually = True
+    affects = "completed upgrade"
 
     async def inject(self, cluster: ClusterControl, random: Random) -> None:
         """Upgrade the target or else another node, unless all nodes have the new version."""
@@ -115,6 +116,7 @@ class Upgrade(NodeFault):
         node = cluster.targets[0] if cluster.targets[0] in old else old[0]
         cluster.begin(node, details={"from": cluster.node(node).version, "to": new})
         await cluster.upgrade(node)
+        cluster.count_effect()
         caveats = cluster.stats.caveats
         caveats.pop(self.name, None)
         if len(old) > 1:

@@ -41,6 +41,11 @@ def in_their_order(names: Sequence[str], settings: Settings, kinds: Mapping[str,
     return make_plan(names, replace(settings, named=tuple(names)), kinds)
 
 
+def alternating(names: Sequence[str], settings: Settings, kinds: Mapping[str, Kind]) -> Plan:
+    """Inject the kinds one at a time, and always in the same order."""
+    return make_plan(names, replace(settings, shuffles=False, overlaps=False), kinds)
+
+
 def first_before_each(names: Sequence[str], settings: Settings, kinds: Mapping[str, Kind]) -> Plan:
     """Have the first kind in place whenever another begins."""
     return make_plan(names, replace(settings, preceding=names[0]), kinds)

@@ -171,6 +171,20 @@ def _with_crashes_and_an_outage(faults: Sequence[str], situation: Situation) -> 
     return names
 
 
+def _with_a_failover(faults: Sequence[str], situation: Situation) -> Sequence[str]:
+    failovers = _kill_and_partition(situation)
+    if not failovers:
+        return faults
+    return [*faults, situation.choices.random.choice(failovers)]
+
+
+def _load_for_upgrade(faults: Sequence[str], situation: Situation) -> PartialOptions:
+    """Leave time for an upgrade and a failover for each node, and for one more such turn."""
+    turn_s = 2 * LONG[1] * FAILOVER_S
+    length_s = FAILOVER_S + turn_s * (situation.options.replicas + 1)
+    return Profile(rate=(10, 20), length_s=length_s, is_length_fixed=True)(faults, situation)
+
+
 def _around(name: str, *, fault: str, **fields: Any) -> Recipe:  # noqa: ANN401
     """Return the recipe for one kind of fault, which the test may allow or else name."""
 
@@ -273,6 +287,10 @@ _OF_ADAPTERS: Final = (
     _around("long outage",
            fault="kill-for-minutes", load=replace(_USUAL, rate=(20, 60), length_s=8),
            requires=lambda run: run.options.replicas > 1),
+    # Versions that disagree, and a format to which a cluster switches only after its last upgrade.
+    Recipe("rolling upgrade",
+           faults=only("upgrade"), pick=_with_a_failover, load=_load_for_upgrade,
+           schedule=schedules.alternating, length_min_s=30),
     # A compaction that loses data or brings old values back, even without a fault.
     Recipe("bulk data",
            faults=only("kill-after-bulk"), load=drills.bulk_data,

@@ -48,6 +48,7 @@ def _particular(test: Possibilities) -> Iterator[Obligation]:
         _of_workloads(test, test.workloads[1:]),
         _at_crash_points(test) if is_storage_first else (),
         _kills_after_maintenance(test),
+        _rolling_upgrade(test),
     )
     yield from test.owe("progress", 4)
     yield from _of_recommended_faults(test)
@@ -164,6 +165,12 @@ def _kills_after_maintenance(test: Possibilities) -> Iterator[Obligation]:
             kinds=["kill-after-maintenance"],
             maintenance=[method],
         )
+
+
+def _rolling_upgrade(test: Possibilities) -> list[Obligation]:
+    """Each run begins with the old version, so one run must upgrade all nodes."""
+    size = test.usual_size
+    return test.owe("rolling upgrade", kinds=["upgrade"], effects_min=size, sizes=[size])
 
 
 def _at_crash_points(test: Possibilities) -> list[Obligation]:
