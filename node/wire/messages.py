@@ -298,7 +298,10 @@ class TooLarge(WireStruct, frozen=True, tag=91):
 
 @dataclass(frozen=True, slots=True)
 class Interrupted:
-    """This replica ceased to lead: what it had proposed may or may not be executed."""
+    """This replica ceased to lead: what it had proposed may or may not be executed.
+
+    The client retries with the same request number, as it does if it gets no response.
+    """
 
     client: ClientId
     number: RequestNumber

@@ -1,9 +1,10 @@
 """The drill `thin-quorums`, which lets no message reach more nodes than it must.
 
 A protocol's rules for elections matter only if the nodes disagree, and a broadcast that reaches all of
-them ends the disagreement. The drill therefore chooses an *audience* for each new leader: no other node,
-one too few for a majority, or just enough. The links have a delay, so even the leader's first message
-reaches only that audience. The other nodes elect the next leader, which gets the same treatment.
+them ends the disagreement. The drill therefore chooses an *audience* for each new leader. The leader
+is either alone, or forms a group that lacks one node for a majority, or has a bare majority. The links
+have a delay, so even the leader's first message reaches only that audience. The other nodes elect the
+next leader, which gets the same treatment.
 
 In a system without leaders, a node that has just received a write takes the leader's place.
 """

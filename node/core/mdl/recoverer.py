@@ -23,10 +23,20 @@ shard, which is never the case for the session's latest operation.
 This follows the timestamp chains of MDL's recovery procedure. The log makes the rest of that
 procedure unnecessary.
 
-docs/internals/mdl.md claims that each shard executes operations in the order in which they were
-decided, and that each is decided after its predecessor. Only a lost decision can violate the claim.
-A leader numbers its decisions, and each takes effect only directly after the previous one, so the
-surviving decisions are a prefix. The operation of a lost decision falls into one of three cases:
+Say that an operation is *decided* at the moment when a leader gives it its final position. For an
+operation that recovery found, this is when the original leader placed it. For any other operation,
+it is when the leader issued the `Place` that was executed.
+
+Claim: each shard executes operations in the order in which they were decided, and every operation
+is decided after its predecessor.
+
+A total order exists unless execution order, issue order and real time form a cycle. All three lead
+forwards in decision time. For the first two, that is the claim. For real time, an operation is
+decided after it is issued and before it completes.
+
+Only a lost decision can violate the claim. A leader numbers its decisions, and each takes effect
+only directly after the previous one, so the surviving decisions are a prefix. The operation of a
+lost decision falls into one of three cases:
 
 1. It was not announced. No shard was told that it is certain, so nothing depends on it, and its
    client resends it.
