@@ -58,7 +58,7 @@ def _of_replication(test: Possibilities) -> Iterator[Obligation]:
     elections = [*test.owe_each_kind("elections", 3)]
     yield from _one_of_each(test, "the main kinds of fault", _ordinary_kinds(test)[:_MAIN_KINDS])
     yield from elections[:1]
-    # Among three nodes, one too few for a majority is the leader alone. The drill has four styles.
+    # The largest minority of three nodes is the leader alone, so five test more. The drill has four styles.
     yield from test.owe(
         "thin quorums",
         8,

@@ -433,6 +433,28 @@ async def test_a_lack_of_memory_does_not_wait_for_a_member_that_was_down(tmp_pat
         assert await group[down].object.all() == ["first", "began", "began"]
 
 
+@pytest.mark.parametrize("way_out", ["start", "remove"])
+async def test_the_wait_for_a_member_that_fell_silent_at_a_lack_of_memory_ends(
+    tmp_path, monkeypatch, way_out
+):
+    # However slow the machine is, the update then comes before the member counts as absent.
+    monkeypatch.setattr("gong.node.replicated.caller.Caller.declare_absent", lambda *_: None)
+
+    async def grow():
+        with pytest.raises(MemoryError):
+            await leader.object.grow()
+
+    async with open_group(Greedy, tmp_path) as group:
+        leader, down = group[await group.leader()], await group.follower()
+        await group[down].object.add("first")
+        await group.crash(down)
+        async with trio.open_nursery() as nursery:
+            nursery.start_soon(grow)
+            await until(lambda: f"member {down} has not" in leader._host.state.shortage.obstacle())
+            await (group.start(down) if way_out == "start" else leader.remove_member(down))
+        assert await leader.object.add("last") == 3
+
+
 async def test_a_release_with_a_new_factory_is_refused_and_can_be_rolled_back(tmp_path):
     def release(*added):
         class Jobs(Notes):

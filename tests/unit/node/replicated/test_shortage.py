@@ -1,5 +1,9 @@
 """A lack of memory is an update's outcome only if no member can have revealed another one."""
 
+from contextlib import suppress
+from functools import partial
+from itertools import pairwise
+from random import Random
 from types import SimpleNamespace
 
 import pytest
@@ -24,7 +28,8 @@ class Small(Notes):
 
 class Large(Small):
     def grow(self):
-        self.notes += "began", "ended"
+        self.notes.append("grown")
+        return self.notes
 
 
 async def test_an_update_that_fails_on_all_members_raises_and_they_go_on():
@@ -147,3 +152,71 @@ async def test_a_result_that_does_not_fit_into_memory_stops_no_member(monkeypatc
             log.call(1, method, *arguments)
     monkeypatch.undo()
     assert log.call(2, "all") == [1]
+
+
+class UnequalLog(Log):
+    """The others go on while a member is paused, or after it has stopped for a lack of memory."""
+
+    def __init__(self, kinds):
+        self.paused, self.stopped = None, []
+        super().__init__(Small, size=len(kinds))
+        for me, kind in kinds.items():
+            self.start(me, kind)
+
+    def _catch_up(self, member):
+        if member is not self.paused and member not in self.stopped:
+            try:
+                super()._catch_up(member)
+            except MemoryError:
+                self.stopped.append(member)
+                member.caller.route(None)
+
+    def pause(self, me):
+        self.paused = self.paused or self[me]
+
+    def go_on(self):
+        self.paused = None
+        self.digests()  # this lets all members catch up
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("seed", range(150))
+async def test_no_schedule_reveals_two_outcomes_of_an_update(seed):
+    random = Random(seed)
+    kinds = {1: Small, 2: Small, 3: random.choice([Small, Large, Large])}
+    log, calls = UnequalLog(kinds), []
+    for _ in range(25):
+        me = random.choice([1, 2, 3, 3])
+        action = random.choice(["grow", "read", "pause", "absent", "save", "restart"])
+        if action == "absent":
+            log.declare_absent(me)
+        elif log[me] is log.paused and action != "grow":  # its proposals may still arrive
+            if action == "restart":
+                log.go_on()
+        elif action == "restart" or log[me] in log.stopped:
+            log.start(me, kinds[me])
+        elif action == "pause":
+            log.pause(me)
+        elif action == "save" and log[me].machine.may_capture():
+            log.save(me)
+        elif action == "grow":  # the member falls silent as soon as it has responded
+            call = Call(log[me].calls.encode("grow", (), {}), False, partial(log.pause, me))
+            calls.append(call)
+            log[me].caller.submit(call)
+            log.digests()
+        else:
+            calls.append(log.begin(me, "all"))
+    while log.paused:
+        log.go_on()
+    calls += [log.begin(me, "all") for me in kinds if log[me] not in log.stopped]
+
+    revealed = []
+    for call in calls:
+        if call.outcome is not None:
+            with suppress(MemoryError):
+                revealed.append(log[1].calls.result(call.result()))
+    revealed.sort(key=len)
+    assert all(earlier == later[: len(earlier)] for earlier, later in pairwise(revealed))
+    if Large not in kinds.values():
+        assert not log.stopped
+        assert log.call(1, "add", "last") == len(revealed[-1]) + 1
