@@ -211,10 +211,9 @@ async def test_no_schedule_reveals_two_outcomes_of_an_update(seed):
     calls += [log.begin(me, "all") for me in kinds if log[me] not in log.stopped]
 
     revealed = []
-    for call in calls:
-        if call.outcome is not None:
-            with suppress(MemoryError):
-                revealed.append(log[1].calls.result(call.result()))
+    for call in (each for each in calls if each.outcome is not None):
+        with suppress(MemoryError):
+            revealed.append(log[1].calls.result(call.result()))
     revealed.sort(key=len)
     assert all(earlier == later[: len(earlier)] for earlier, later in pairwise(revealed))
     if Large not in kinds.values():
