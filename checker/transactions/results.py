@@ -146,6 +146,8 @@ def _anomaly_json(anomaly: TransactionAnomaly) -> dict[str, Any]:
         "meaning": anomaly.meaning,
         "transactions": transactions,
         "cycle": cycle,
+        "summary": anomaly.summary,
+        "reason": anomaly.explanation.reason,
         "explanation": str(anomaly.explanation),
     }
 

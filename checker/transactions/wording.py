@@ -85,6 +85,8 @@ class TransactionAnomaly:
     transactions: tuple[Member, ...]
     cycle: tuple[CycleStep, ...]
     """Empty if one or two reads show the anomaly."""
+    summary: str
+    """The headline of the explanation, without the name of the anomaly."""
     explanation: Explanation
 
 
@@ -145,7 +147,12 @@ class Wording:
             reason=reason,
         )
         return TransactionAnomaly(
-            name=name, meaning=meaning, transactions=members, cycle=cycle, explanation=explanation
+            name=name,
+            meaning=meaning,
+            transactions=members,
+            cycle=cycle,
+            summary=summary,
+            explanation=explanation,
         )
 
     def _verb(self, value: Hashable) -> str:

@@ -87,6 +87,8 @@ class _Anomaly(Struct):
     explanation: str
     meaning: str | None = None
     cycle: list[_Edge] = []
+    summary: str | None = None
+    reason: str = ""
 
 
 @dataclass(frozen=True, slots=True)
@@ -176,22 +178,28 @@ def _drawing(anomaly: _Anomaly, found: int | None, width_max: int) -> Drawing:
     rights = [box.x + box.width for box in boxes] + [
         arrow.x + len(line) * CHARACTER for arrow in arrows for line in (arrow.title, *arrow.reason)
     ]
-    # The boxes replace the list of transactions, and the title replaces the name. Stored results
-    # have the summary only in the text, where the name precedes it and each transaction has a line.
     named = f"{anomaly.name} ({anomaly.meaning})"
-    text = anomaly.explanation.removeprefix(f"{named}: ").removeprefix(f"{anomaly.name}: ")
-    summary, *rest = map(visible, text.split("\n"))
-    caption = [summary, *rest[len(anomaly.transactions) :]]
     is_obvious = anomaly.meaning in (None, anomaly.name.replace("-", " "))
     return Drawing(
         title=visible(anomaly.name if is_obvious else named),
         found=found,
-        explanation="" if edges else "\n".join(caption),
+        explanation="" if edges else "\n".join(map(visible, _caption(anomaly))),
         boxes=boxes,
         arrows=arrows,
         width=round(max(rights, default=0)) + 2 * _PADDING,
         height=y + _PADDING,
     )
+
+
+def _caption(anomaly: _Anomaly) -> list[str]:
+    """Return the lines of the explanation, without what the title and the boxes show."""
+    if anomaly.summary is not None:
+        reason = anomaly.reason.split("\n") if anomaly.reason else []
+        return [anomaly.summary, *reason]
+    # 0.7.0 and earlier stored only the whole text, in which each transaction has a line.
+    text = anomaly.explanation.removeprefix(f"{anomaly.name} ({anomaly.meaning}): ")
+    summary, *rest = text.removeprefix(f"{anomaly.name}: ").split("\n")
+    return [summary, *rest[len(anomaly.transactions) :]]
 
 
 def _box(transaction: _Transaction, edges: list[_Edge], top: int, width_max: int) -> Box:

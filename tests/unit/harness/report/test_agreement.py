@@ -109,6 +109,12 @@ def test_the_caption_of_an_anomaly_does_not_repeat_its_title_or_its_transactions
     assert (drawing.title, drawing.explanation) == ("lost-update", "Both wrote.\nBoth committed.")
 
 
+def test_the_caption_of_an_anomaly_does_not_depend_on_the_form_of_its_explanation():
+    parts = {"cycle": [], "summary": "Both wrote.", "reason": "Both committed.", "explanation": "?"}
+    (drawing,) = drawings({"anomalies": [ring(["x", "y"])["anomalies"][0] | parts]})
+    assert drawing.explanation == "Both wrote.\nBoth committed."
+
+
 def test_the_attempts_of_a_shrink_are_one_row_that_leads_to_the_smallest(tmp_path):
     folder = tmp_path / "shrink-20260101T000000Z-ab_1"
     attempts = [judged(folder, last_read=STALE)["run"] for _ in range(3)]
