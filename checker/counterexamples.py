@@ -4,7 +4,7 @@ from collections.abc import Sequence
 
 from gong.checker.explain.explanation import Anomaly, Explanation, TimelineStep
 from gong.checker.explain.wording.phrases import is_over
-from gong.checker.explain.wording.timeline import where
+from gong.checker.explain.wording.timeline import THEN, where
 from gong.checker.values import Value, show
 from gong.checker.verdict import Counterexample
 from gong.history import Operation
@@ -33,9 +33,10 @@ def _timeline(lines: Sequence[Line]) -> tuple[TimelineStep, ...]:
     previous: Operation | None = None
     for operation, words in sorted(lines, key=lambda line: line[0].call):
         if previous is None:
+            # Any other first word may be the name of an operation, whose case must stay.
             text = f"A{words[1:]}" if words.startswith(("a ", "an ")) else words
         else:
-            text = f"Then {words}" if is_over(previous, operation) else f"Meanwhile, {words}"
+            text = f"{THEN}{words}" if is_over(previous, operation) else f"Meanwhile, {words}"
         found.append(
             TimelineStep(
                 text=f"{text} ({where(operation, shows_session=False)}).",

@@ -27,6 +27,9 @@ _PLAIN: Final = frozenset({str, int, type(None)})
 
 _SCALARS: Final = frozenset({str, int, float})
 
+ELLIPSIS: Final = "…"
+"""What `show` writes in place of the middle of a long value."""
+
 _SHOWN_CHARACTERS_MAX: Final = 60
 """Longer values are shortened in the middle in messages, which leaves room for the sentence."""
 
@@ -139,7 +142,7 @@ def show(value: Value) -> str:
     if len(text) <= _SHOWN_CHARACTERS_MAX:
         return text
     half = _SHOWN_CHARACTERS_MAX // 2
-    return f"{text[:half]}…{text[-half:]}"
+    return f"{text[:half]}{ELLIPSIS}{text[-half:]}"
 
 
 def _words(value: Value) -> str:

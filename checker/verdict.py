@@ -300,9 +300,7 @@ class Undecided:
     @property
     def advice(self) -> list[str]:
         """Lines of text that say where the history is hard, and what to change in the test."""
-        lines = advice(self.hard_keys, self.statistics.partitions)
-        bullet = "- " if lines and lines[-1].startswith("- ") else ""
-        return [*lines, *(f"{bullet}{fact}" for fact in self.helpful_facts)]
+        return advice(self.hard_keys, self.statistics.partitions, self.helpful_facts)
 
     @property
     def suspicion(self) -> Suspicion | None:

@@ -117,10 +117,10 @@ def suspicion_among(hard: Sequence[HardKey]) -> Suspicion | None:
     return min(found, key=lambda one: (one.assumption is None, one.operation), default=None)
 
 
-def advice(hard: Sequence[HardKey], keys: int) -> list[str]:
-    """Return lines of text about the `hard` ones among a history's `keys` keys."""
+def advice(hard: Sequence[HardKey], keys: int, helpful_facts: Sequence[str]) -> list[str]:
+    """Return lines about the `hard` ones among a history's `keys` keys, and then the facts."""
     if not hard:
-        return []
+        return [*helpful_facts]
     suspicion = suspicion_among(hard)
     lines = [] if suspicion is None else str(suspicion).split("\n")
     lines += [
@@ -136,7 +136,7 @@ def advice(hard: Sequence[HardKey], keys: int) -> list[str]:
     elif keys > len(hard):
         lines.append(f"The other {keys - len(hard)} keys are linearizable.")
     if suspicion is not None and suspicion.assumption is not None:
-        return lines
+        return [*lines, *helpful_facts]
     spans = [one.span for one in hard if one.span is not None]
     changes = [
         *_declarations({} if suspicion else hard[0].missing_declarations),
@@ -150,6 +150,7 @@ def advice(hard: Sequence[HardKey], keys: int) -> list[str]:
     if any(span.concurrent >= _MANY for span in spans):
         changes.append("Let fewer clients use one key at the same time.")
     changes.append("If values repeat, make them unique, so that each result identifies one update.")
+    changes += helpful_facts
     return [*lines, "To get a verdict:", *(f"- {change}" for change in changes)]
 
 

@@ -16,7 +16,7 @@ from gong.checker.models.source.terms import ABSENT, ANY, field
 from gong.checker.support.distance import Distance
 from gong.checker.support.records import field_names, fields_of
 from gong.checker.support.shrink_steps import Part, PartKind
-from gong.checker.values import Value, scalars, show, token
+from gong.checker.values import ELLIPSIS, Value, scalars, show, token
 from gong.history import Operation
 
 _STATES_MAX: Final = 200
@@ -33,7 +33,9 @@ def difference_among(
 ) -> Differs | None:
     """Compare a result with the closest of the possible states. Return None if listing them is clear enough."""
     differences = _differences(culprit, states[:_STATES_MAX])
-    is_long = any("…" in culprit.model.describe_states(state) for state in states[:_STATES_MAX])
+    is_long = any(
+        ELLIPSIS in culprit.model.describe_states(state) for state in states[:_STATES_MAX]
+    )
     if not differences or not (is_long or differences[0].missing or differences[0].extra):
         return None
     always = [

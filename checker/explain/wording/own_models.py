@@ -7,7 +7,7 @@ from gong.checker.explain.explanation import Anomaly
 from gong.checker.explain.findings import Difference
 from gong.checker.explain.wording.phrases import Words, all_of, sentences, words_for
 from gong.checker.explain.wording.timeline import Timeline
-from gong.checker.values import Value, show
+from gong.checker.values import ELLIPSIS, Value, show
 
 _SUSPECTED: Final = "suspected violation"
 
@@ -80,7 +80,7 @@ def _in_part(found: findings.Differs, step: str) -> str:
     listed = f"{', '.join(values[:-1])} or {values[-1]}" if len(values) > 1 else "".join(values)
     if len(values) > _NAMED_MAX:
         listed = f"one of {len(values)} values, from {values[0]} to {values[-1]}"
-    is_shown = bool(values) and "…" not in listed
+    is_shown = bool(values) and ELLIPSIS not in listed
     return sentences(
         f"When {step} completed, {found.part} could only be {listed}." if is_shown else "",
         f"gong proved this from the source of the model, by following only {found.part}.",
@@ -96,7 +96,11 @@ def differs(difference: Difference) -> str:
         has = difference.extra and f"has {_entries(difference.extra, 'unexpected ')}"
         return ", and ".join(words for words in (lacks, has) if words) + place
     expected, found = difference.expected, difference.found
-    if isinstance(expected, str) and isinstance(found, str) and "…" in show(expected) + show(found):
+    if (
+        isinstance(expected, str)
+        and isinstance(found, str)
+        and ELLIPSIS in show(expected) + show(found)
+    ):
         pairs = enumerate(zip(f"{expected}\0", f"{found}\1", strict=False))
         skipped = max(0, next((at for at, (one, other) in pairs if one != other), 0) - _CONTEXT)
         expected, found = expected[skipped:], found[skipped:]

@@ -15,6 +15,9 @@ from gong.checker.models.swaps import Swapped
 from gong.checker.values import show
 from gong.history import Operation, Outcome
 
+THEN: Final = "Then "
+"""The opening of a step that started after the previous step had ended."""
+
 _RESULT_IS_VALUE: Final = frozenset({"read", "get", "contains", "dequeue", "pop", "poll", "peek"})
 
 _REFUSALS: Final = {
@@ -75,7 +78,7 @@ class Timeline:
                     line=operation.line,
                 )
             )
-            opening = f"While step {number} was in flight, " if overlapped else "Then "
+            opening = f"While step {number} was in flight, " if overlapped else THEN
         return tuple(steps)
 
 

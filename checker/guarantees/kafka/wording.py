@@ -1,6 +1,5 @@
 """Describe sends and polls as lines of an explanation."""
 
-import re
 from typing import Final
 
 from gong.checker.guarantees.kafka.logs import Log, Send
@@ -9,7 +8,11 @@ from gong.checker.guarantees.tally import Line
 from gong.checker.values import show
 from gong.history import Outcome
 
-_POLL: Final = re.compile("a (final )?poll( in an aborted transaction)?")
+_POLL: Final = "a poll"
+_FINAL_POLL: Final = "a final poll"
+_ABORTED_POLL: Final = "a poll in an aborted transaction"
+_SUBJECTS: Final = (_POLL, _FINAL_POLL, _ABORTED_POLL)
+"""Each line about a poll begins with one of these, which `merged` does not repeat."""
 
 
 def send_line(send: Send) -> Line:
@@ -54,7 +57,7 @@ def poll_line(log: Log, entry: int) -> Line:
 
 def end_line(log: Log, start: int) -> Line:
     """Say that a final poll found the end of the log."""
-    return log.ends[start], f"a final poll from offset {start} returned no message"
+    return log.ends[start], f"{_FINAL_POLL} from offset {start} returned no message"
 
 
 def offset_line(log: Log, committed: list[Send], offset: int) -> Line:
@@ -70,10 +73,10 @@ def merged(lines: list[Line]) -> list[Line]:
     found: list[Line] = []
     places: dict[Row, int] = {}
     for operation, words in lines:
-        subject = _POLL.match(words)
+        subject = max(filter(words.startswith, _SUBJECTS), key=len, default="")
         if subject and operation in places:
             _, earlier = found[places[operation]]
-            found[places[operation]] = operation, f"{earlier}, and{words[subject.end() :]}"
+            found[places[operation]] = operation, f"{earlier}, and{words.removeprefix(subject)}"
             continue
         if subject:
             places[operation] = len(found)
@@ -83,5 +86,5 @@ def merged(lines: list[Line]) -> list[Line]:
 
 def _poll(reader: Row) -> str:
     if reader.outcome is Outcome.FAILED:
-        return "a poll in an aborted transaction"
-    return "a final poll" if reader.f == "final-poll" else "a poll"
+        return _ABORTED_POLL
+    return _FINAL_POLL if reader.f == "final-poll" else _POLL

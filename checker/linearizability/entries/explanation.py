@@ -48,7 +48,8 @@ def explained(sweep: Sweep, stuck: Stuck, operations: Sequence[Operation]) -> Co
         sweep.entries[p].stages[numbers[0]].ended for p, numbers in updates.items() if numbers
     ]
     anomaly, words = Anomaly.NO_VALID_ORDER, model.describe(action := call.behaviour.action)
-    if action.output is None and model.returns(action.f) and not words.endswith("null"):
+    # A model mentions the result None only for an observer.
+    if action.output is None and model.returns(action.f) and not model.is_observer(action):
         words += " returned null"
     summary = f"{words}, which is impossible"
     if missed is not None:

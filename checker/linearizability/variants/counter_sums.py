@@ -11,6 +11,7 @@ from dataclasses import replace
 
 from gong.checker.answers import is_number
 from gong.checker.budget import Meter
+from gong.checker.explain.wording.timeline import THEN
 from gong.checker.limits import watched
 from gong.checker.linearizability.search.partition import partition
 from gong.checker.linearizability.witness import merge
@@ -94,7 +95,7 @@ def _contradiction(verdict: NotLinearizable) -> str:
     """Name, in one line, the operation whose result is not the sum."""
     found = verdict.counterexample
     step = next(step for step in found.timeline if step.operation == found.operation)
-    return f"no order explains this result: {step.text.removeprefix('Then ')}"
+    return f"no order explains this result: {step.text.removeprefix(THEN)}"
 
 
 def _by_sum(history: History | list[Operation], reading: SumAfter) -> list[int]:
