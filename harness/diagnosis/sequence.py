@@ -436,18 +436,10 @@ def _holds(fault: Fault, call: Exchange) -> bool:
     return call.held is not None and call.held[0] <= fault.start <= call.held[1]
 
 
-def _without_call(fault: Fault) -> str:
-    """Describe a fault whose call has a row of its own.
-
-    Histories store the call and its fate as one sentence, which `faults.actions.calls` writes, and
-    have no field for either part. A sentence of any other form is shown whole.
-    """
-    text = re.sub(r"(?:when|after) [^,]+? sent .* to [^\s,]+, ", "", str(fault))
-    return re.sub(r"(before|after) \S+ sent .* to [^\s,]+\)$", r"\1 this call)", text)
-
-
 def _fault_row(fault: Fault, rank: _Rank, tag_of: Mapping[Exchange, str], origin: int) -> Row:
-    text = _without_call(fault) if rank is _Rank.AT_FAULT else str(fault)
+    text = str(fault)
+    if rank is _Rank.AT_FAULT and fault.brief_event:  # the call has a row of its own
+        text = str(replace(fault, event=fault.brief_event))
     tag = next((tag for call, tag in tag_of.items() if _holds(fault, call)), "")
     source = fault.nodes[0] if len(fault.nodes) == 1 else ""
     return Row(

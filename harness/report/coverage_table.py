@@ -3,7 +3,7 @@
 from collections.abc import Mapping, Sequence
 from typing import Any, Final
 
-from gong.harness.timeline.bands import CLUSTER
+from gong.harness.timeline.bands import nodes_text
 from gong.harness.timeline.coverage import Coverage
 
 COVERAGE_COLUMNS: Final = {
@@ -34,7 +34,7 @@ def coverage_row(fault: Mapping[str, Any]) -> tuple[str, ...]:
     answers = {True: "yes", False: "no", None: "-"}
     return (
         fault.get("action") or fault["fault"],
-        ", ".join(fault["nodes"]).replace(", replica ", ", ") or CLUSTER,
+        nodes_text(fault["nodes"]),
         f"{fault['start_s']:.1f} s",
         "to the end" if fault["seconds"] is None else f"{fault['seconds']:.1f} s",
         answers[fault["hit_leader"]],

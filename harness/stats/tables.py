@@ -12,7 +12,7 @@ from gong.harness.formatting.text import log_text, name_text
 from gong.harness.stats.comparison import Group, Recoveries, Spread
 from gong.harness.stats.summary import ANY, FaultSummary, Operations, Outages, Summary
 from gong.harness.timeline.availability import KINDS
-from gong.harness.timeline.bands import CLUSTER
+from gong.harness.timeline.bands import nodes_text
 
 _PERCENTILES: Final = ("p50", "p90", "p99", "max")
 _OPERATIONS_COMPARED_MAX: Final = 6
@@ -134,8 +134,7 @@ def _outages(summary: Summary) -> Table:
 
 
 def _named(fault: FaultSummary) -> list[str]:
-    target = ", ".join(fault.nodes).replace(", replica ", ", ") or CLUSTER
-    return [fault.fault, target, f"{fault.start_s:.1f}"]
+    return [fault.fault, nodes_text(fault.nodes), f"{fault.start_s:.1f}"]
 
 
 def _recoveries(summary: Summary) -> list[Table]:

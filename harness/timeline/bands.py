@@ -60,8 +60,10 @@ KEY_SHARDS: Final = "key-shards"
 _ALL: Final = ":all"
 """Jepsen's name for all nodes."""
 TARGETS: Final = ("replica", "node", "target", "id", "replicas", "nodes", "targets")
-_BOOKKEEPING: Final = ("starts", "ends", "nemesis", "declares")
-"""The fields of a value that pair, name and classify faults, and that are not shown as details."""
+_BOOKKEEPING: Final = ("starts", "ends", "nemesis", "declares", "brief_event")
+"""The fields of a value that pair, name, classify or abridge faults, and are not shown as details."""
+REPLICA: Final = "replica"
+"""The word before the number in the name of a replica."""
 CLUSTER: Final = "cluster"
 """The target of a fault that names none."""
 _NUMBERED: Final = re.compile(r"(?:n|node |replica[ -])(\d+)")
@@ -169,6 +171,12 @@ def read_faults(annotations: Iterable[Event], pairs: Pairs | None = None) -> Fau
         assert event.time is not None
         reader.read(event, completion, name=event.f, time=event.time)
     return reader.finish()
+
+
+def nodes_text(nodes: Sequence[str]) -> str:
+    """List the nodes of a fault briefly, as in `replica 1, 2`."""
+    others = [name.removeprefix(f"{REPLICA} ") for name in nodes[1:]]
+    return ", ".join([*nodes[:1], *others]) or CLUSTER
 
 
 def node_number(node: str) -> str:
@@ -541,5 +549,5 @@ def _target_name(field_name: str, value: object) -> str:
     if isinstance(value, list):
         return ", ".join(_target_name(field_name, each) for each in value) or CLUSTER
     if isinstance(value, int):
-        return f"{'node' if field_name.startswith('node') else 'replica'} {value}"
+        return f"{'node' if field_name.startswith('node') else REPLICA} {value}"
     return name_text(value)

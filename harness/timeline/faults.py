@@ -53,6 +53,8 @@ class Fault:
     crash_points: tuple[str, ...] = ()
     event: str = ""
     """A description of the event that the fault waited for."""
+    brief_event: str = ""
+    """If `event` names a call, the same without that name. 0.7.0 and earlier did not record it."""
     action: str = ""
     """What the fault did to a call between services, if its name does not say."""
     cut: tuple[tuple[str, str], ...] | None = None
@@ -144,6 +146,7 @@ def _fault_of(bands: Sequence[Band], size: int) -> Fault:
     losses = [band.results[name] for band in bands for name in _LOSSES if name in band.results]
     excusing = [b for b in bands if declared_by(name_text(b.fault), b.value).excuses_crashes]
     end = max(inf if band.end is None else band.end for band in bands)
+    described = max(bands, key=lambda band: str(band.value.get("event", "")))
     return Fault(
         name=name_text(first.fault),
         nodes=_nodes(bands, size),
@@ -157,7 +160,8 @@ def _fault_of(bands: Sequence[Band], size: int) -> Fault:
         first_end=inf if first.end is None else first.end,
         is_crash=first.effect == "crash" or is_crash(first.kind, first.value),
         is_pause=first.effect == "pause" or is_pause(first.kind, first.value),
-        event=visible(max(str(band.value.get("event", "")) for band in bands)),
+        event=visible(str(described.value.get("event", ""))),
+        brief_event=visible(str(described.value.get("brief_event", ""))),
         action=_action(first),
         cut=_cut(first),
         excuses_crashes=bool(excusing),

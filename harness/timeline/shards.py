@@ -3,7 +3,7 @@
 from collections.abc import Iterable, Mapping
 from functools import cache
 
-from gong.harness.timeline.bands import KEY_SHARDS, node_number
+from gong.harness.timeline.bands import KEY_SHARDS, REPLICA, node_number
 from gong.harness.timeline.faults import Fault
 from gong.harness.timeline.successes import column_of
 from gong.history import History
@@ -59,4 +59,4 @@ def victims_of(fault: Fault, history: History) -> tuple[str, ...]:
         return fault.nodes
     aimed = [int(number) for number in map(node_number, fault.nodes) if number.isdecimal()]
     others = sorted({(n - 1) % size + 1 + shard * size for n in aimed for shard in range(shards)})
-    return (*fault.nodes, *(f"replica {number}" for number in others if number not in aimed))
+    return (*fault.nodes, *(f"{REPLICA} {number}" for number in others if number not in aimed))

@@ -45,9 +45,10 @@ class _HeldCall:
         self.node = request.target if request.source == CLIENTS else request.source
         caller = "a client" if request.source == CLIENTS else cluster.name_of(request.source)
         name = str(request.call.name).replace(" HTTP/#", "")  # readers need no HTTP version
-        self.sent = f"{caller} sent {name} to {cluster.name_of(request.target)}"
+        self._sent = f"{caller} sent {name} to {cluster.name_of(request.target)}"
 
-    def begin(self, description: str, *, counted_as: str = "", effects: int = 1) -> None:
+    def begin(self, when: str, what: str, *, counted_as: str = "", effects: int = 1) -> None:
+        """Record `what` happened to the call or its caller. `when` is a word such as "after"."""
         cluster, request = self._cluster, self.stop.request
         if self.stop.is_empty_poll and self._action in LOSING:
             counted_as = at_empty_poll(self._action)
@@ -55,7 +56,11 @@ class _HeldCall:
         if self.stop.side == "response" and self._action in LOSING and not self.stop.is_empty_poll:
             cluster.stats.calls.lost[request.call] += 1
         ids = public_ids(bytes(request.sent), request.full_name.words)
-        details = {"event": description, "ids": ids}
+        if self._action in ("kill-caller", "pause-caller"):
+            event, brief = f"{what} {when} {self._sent}", f"{what} {when} this call"
+        else:
+            event, brief = f"{when} {self._sent}, {what}", what
+        details = {"event": event, "brief_event": brief, "ids": ids}
         cluster.begin(self.node, step=self._action, details=details)
         cluster.count_effect(effects)
 
@@ -63,7 +68,7 @@ class _HeldCall:
 async def _lose_response(cluster: ClusterControl, _random: Random) -> None:
     call, seconds = _HeldCall(cluster, "lose-response"), cluster.length_s
     hang = f"hung for {seconds:g} s and " if seconds else ""
-    call.begin(f"after {call.sent}, the response was lost: the connection {hang}was reset")
+    call.begin("after", f"the response was lost: the connection {hang}was reset")
     await cluster.sleep(seconds)
     call.stop.connection.reset()
 
@@ -79,8 +84,9 @@ async def _cut_response(cluster: ClusterControl, random: Random) -> None:
         stop, delivered = body, len(stop.held)
     size = random.randrange(1, len(stop.held)) if len(stop.held) > 1 else 0
     call.begin(
-        f"after {call.sent}, the connection was closed when only "
-        f"{count_of(delivered + size, 'byte')} of the response had arrived"
+        "after",
+        f"the connection was closed when only "
+        f"{count_of(delivered + size, 'byte')} of the response had arrived",
     )
     stop.connection.answer(stop.held[:size])
 
@@ -96,7 +102,7 @@ async def _next_part(cluster: ClusterControl, stop: Stop) -> Stop | None:
 
 async def _kill_caller(cluster: ClusterControl, _random: Random) -> None:
     call = _HeldCall(cluster, "kill-caller")
-    call.begin(f"killed {'before' if call.stop.side == 'request' else 'after'} {call.sent}")
+    call.begin("before" if call.stop.side == "request" else "after", "killed")
     await cluster.kill(call.node)
     call.stop.connection.reset()
 
@@ -104,9 +110,7 @@ async def _kill_caller(cluster: ClusterControl, _random: Random) -> None:
 async def _pause_caller(cluster: ClusterControl, _random: Random) -> None:
     call, seconds = _HeldCall(cluster, "pause-caller"), cluster.length_s
     is_long = is_supervised() and trio.current_time() + seconds > cluster.deadline
-    call.begin(
-        f"paused for {seconds:g} s after {call.sent}", counted_as=LONG_PAUSE if is_long else ""
-    )
+    call.begin("after", f"paused for {seconds:g} s", counted_as=LONG_PAUSE if is_long else "")
     await cluster.pause(call.node)
     await (trio.sleep if is_long else cluster.sleep)(seconds)
     # The caller must find the response when it resumes, or it would report a timeout.
@@ -116,7 +120,7 @@ async def _pause_caller(cluster: ClusterControl, _random: Random) -> None:
 
 async def _hold_request(cluster: ClusterControl, _random: Random) -> None:
     call, seconds = _HeldCall(cluster, "hold-request"), cluster.length_s
-    call.begin(f"when {call.sent}, the request was held back for {seconds:g} s", effects=0)
+    call.begin("when", f"the request was held back for {seconds:g} s", effects=0)
     calls, callee = calls_of(cluster.network), call.stop.request.call.callee
     before = calls.responses[callee]
     await cluster.sleep(seconds)
@@ -128,7 +132,7 @@ async def _hold_request(cluster: ClusterControl, _random: Random) -> None:
 
 async def _late_request(cluster: ClusterControl, _random: Random) -> None:
     call, seconds = _HeldCall(cluster, "late-request"), cluster.length_s
-    call.begin(f"when {call.sent}, its connection was reset, and it arrived {seconds:g} s later")
+    call.begin("when", f"its connection was reset, and it arrived {seconds:g} s later")
     call.stop.connection.reset_caller(call.stop.held, call.stop.released)
     await cluster.sleep(seconds)
 
@@ -142,11 +146,10 @@ async def _answer(status: HTTPStatus, cluster: ClusterControl, _random: Random) 
             f"a step with the action http-{status} must wait for an HTTP request, and only "
             "http-504 may wait for its response"
         )
-    call.begin(
-        f"after {call.sent}, the response was replaced by {line}"
-        if is_late
-        else f"when {call.sent}, it got {line}, and the request was not delivered"
-    )
+    if is_late:
+        call.begin("after", f"the response was replaced by {line}")
+    else:
+        call.begin("when", f"it got {line}, and the request was not delivered")
     body = json.dumps({"error": {"message": status.phrase}})
     head = [f"HTTP/1.1 {line}", "Connection: close"]
     if not is_late:
