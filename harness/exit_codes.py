@@ -3,10 +3,14 @@
 import os
 import sys
 from collections.abc import Callable
+from typing import Final
 
 from gong.command_line import ExitCode as ExitCode
 from gong.harness.errors import InputError, WorkLost
 from gong.harness.formatting.terminal import echo
+
+ERROR_PREFIX: Final = "gong: "
+"""It tells gong's errors from the other lines on stderr."""
 
 
 def exit_code_of(work: Callable[[], int]) -> int:
@@ -14,10 +18,10 @@ def exit_code_of(work: Callable[[], int]) -> int:
     try:
         return work()
     except InputError as error:
-        echo(f"gong: {_masked(str(error))}", err=True)
+        echo(f"{ERROR_PREFIX}{_masked(str(error))}", err=True)
         return ExitCode.WRONG_INPUT
     except WorkLost as error:
-        echo(f"gong: undecided: {error}", err=True)
+        echo(f"{ERROR_PREFIX}undecided: {error}", err=True)
         return ExitCode.UNDECIDED
     except BrokenPipeError:
         # The reader of stdout has closed the pipe. Keep the flush at exit from failing too.
@@ -44,8 +48,10 @@ def _report_crash(error: BaseException) -> ExitCode:
     from gong.harness.files.full_disk import full_disk_error  # noqa: PLC0415
 
     if full := full_disk_error(error):
-        echo(f"gong: {full}", err=True)
+        echo(f"{ERROR_PREFIX}{full}", err=True)
         return ExitCode.WRONG_INPUT
     traceback.print_exception(error)
-    echo("gong: this is a bug in gong; please report it with the traceback above", err=True)
+    echo(
+        f"{ERROR_PREFIX}this is a bug in gong; please report it with the traceback above", err=True
+    )
     return ExitCode.DEFECT

@@ -329,13 +329,22 @@ class CheckOptions(NamedTuple):
             ),
         )
 
-    def _completed(self, named: Model | None, history: History, source: str) -> Specification:
+    def _completed(
+        self, named: Model | None, history: History, source: str, files: Sequence[str]
+    ) -> Specification:
         """Complete the options from the header or, if that names no model, from the operations."""
         header, inference = history.header, None
         if named is None and header.get("model") is None:
             from gong.harness.cli.inferred import infer  # noqa: PLC0415 - only without a model
 
-            inference = infer(history, source, self._flags(), self.initial, self.consistency)
+            inference = infer(
+                history,
+                source,
+                files,
+                self._flags(),
+                initial=self.initial,
+                consistency=self.consistency,
+            )
             level = header.get("consistency") or inference.level
             header = {**header, "model": inference.model_name, "consistency": level}
         specified = specification(
@@ -345,9 +354,11 @@ class CheckOptions(NamedTuple):
         is_default = not (self.consistency or header.get("consistency"))
         return specified._replace(inference=inference, is_guarantee_default=is_default)
 
-    def _specify(self, named: Model | None, history: History, source: str) -> Specification:
+    def _specify(
+        self, named: Model | None, history: History, source: str, files: Sequence[str]
+    ) -> Specification:
         """Complete the options, and refuse those that the model cannot follow."""
-        specified = self._completed(named, history, source)
+        specified = self._completed(named, history, source, files)
         model = specified.model
         if (
             self.needs_certificate

@@ -77,7 +77,7 @@ def check_files(
     files: Sequence[str],
     *,
     load: Callable[[str | Sequence[str]], History],
-    specify: Callable[[History, str], Specification],
+    specify: Callable[[History, str, Sequence[str]], Specification],
     engine: str,
     trace: Callable[[str], None] | None,
     budget: Budget,
@@ -98,7 +98,7 @@ def check_files(
         result = _result(verdict, None, [], load_s=monotonic() - started)
         return Checked(History(operations=()), verdict, result, None)
     load_s = monotonic() - started
-    specified = specify(history, name)
+    specified = specify(history, name, files)
     model = specified.model
     with as_input_error(CheckerError, where=name), reporting_errors_of(model):
         started = monotonic()

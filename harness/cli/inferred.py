@@ -29,7 +29,9 @@ class SeveralModelsFit(InputError):
 def infer(
     history: History,
     source: str,
+    files: Sequence[str],
     flags: Sequence[str],
+    *,
     initial: str | None,
     consistency: str | None,
 ) -> Inference:
@@ -51,7 +53,6 @@ def infer(
             f"operations ({names}) and their values; pass --model FILE.py:NAME, or a name from "
             "`gong list models`"
         )
-    files = source.split(" + ")
     command = ("gong", "check", *files, *(["--together"] if files[1:] else []), *flags)
     models = [name for name in fit.models if _offers(name, consistency)] or fit.models
     if models[1:]:

@@ -43,6 +43,8 @@ class LogFinding:
     what: str
     fails: bool
     """Whether it matches a pattern of the adapter, and so fails the run."""
+    pattern: str
+    """That pattern, if it does."""
     during: str | None
     """The fault that allowed the server to crash."""
     line: int
@@ -105,6 +107,7 @@ def scan_logs(
                     log=log.name,
                     what=what,
                     fails=not isinstance(match, Sign),
+                    pattern="" if isinstance(match, Sign) else match.re.pattern,
                     during=during,
                     line=number,
                     quote=quote or _quote(log, offset),

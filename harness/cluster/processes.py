@@ -27,6 +27,7 @@ from gong.harness.cluster.servers import LocalServer, Server
 from gong.harness.concurrency.waiting import note_disturbance, until
 from gong.harness.errors import NeverHealthy, StartError
 from gong.harness.formatting.plurals import count_of, times
+from gong.harness.formatting.text import quoting
 from gong.harness.virtual.supervisor import is_supervised
 from gong.node.runtime.nursery import bare_errors
 
@@ -168,12 +169,13 @@ class Supervisor(ABC):
                 await pauses.pause()
             if self._has_finished(member):
                 return
-            raise StartError(f"{member.name} did not start: {self._quote(member)}")
+            raise StartError(f"{member.name} did not start{quoting(self._quote(member))}")
         if member.is_restarted:
             return  # another fault may keep it from starting, so only healing sets a limit
         why = f" ({reason})" if (reason := await self._why_not_ready(node)) else ""
         raise NeverHealthy(
-            f"{member.name} was not healthy within {limit_s:.0f} s{why}: {self._quote(member)}"
+            f"{member.name} was not healthy within {limit_s:.0f} s{why}"
+            f"{quoting(self._quote(member))}"
         )
 
     @abstractmethod
@@ -423,7 +425,7 @@ class Supervisor(ABC):
                 )
                 self.unexpected_ends.append(
                     f"{member.name} exited unexpectedly with status {status}"
-                    f"{_SIGNALS.get(status, '')}{limit}: {self._quote(member)}"
+                    f"{_SIGNALS.get(status, '')}{limit}{quoting(self._quote(member))}"
                 )
                 self.reported.exits.append(
                     Exit(status, self.unexpected_ends[-1], member.name, time.monotonic_ns())

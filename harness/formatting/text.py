@@ -81,3 +81,8 @@ def _shortened(words: str) -> str:
     if len(words) <= LENGTH_MAX:
         return words
     return f"{words[:LENGTH_MAX]}… ({len(words)} characters)"
+
+
+def quoting(excerpt: str) -> str:
+    """Return the end of a message that quotes a log. The message must be complete without it."""
+    return f": {excerpt}"

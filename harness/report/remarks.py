@@ -3,7 +3,7 @@
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any, Final, Literal, NamedTuple, TypeAlias
 
-from gong.harness.formatting.text import visible_lines
+from gong.harness.formatting.text import quoting, visible_lines
 
 Label: TypeAlias = Literal["also failed", "not tested", "warning", "note"]
 """From the most serious to the least."""
@@ -58,5 +58,5 @@ def _other_failures(result: Mapping[str, Any]) -> Iterator[str]:
     for failure in result.get("failures", ()):
         if failure not in reason:
             repeated = [words for log, words in quotes.get(failure, ()) if (log, words) in shown]
-            yield failure.removesuffix(f": {repeated[0]}") if repeated else failure
+            yield failure.removesuffix(quoting(repeated[0])) if repeated else failure
             shown.update(quotes.get(failure, ()))

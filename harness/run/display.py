@@ -10,7 +10,7 @@ from dataclasses import asdict, dataclass
 from itertools import starmap, zip_longest
 from math import ceil
 from textwrap import fill, indent
-from typing import Final
+from typing import Final, get_args
 
 import trio
 from rich.console import Console
@@ -32,6 +32,7 @@ from gong.harness.run.untested import ruled_out_line, untested_line
 from gong.harness.timeline.client_errors import ErrorGroup
 from gong.harness.timeline.coverage import Coverage
 from gong.harness.timeline.fault_context import with_fewer_faults
+from gong.harness.workloads.effects import EffectGuarantee
 
 REFRESH_S: Final = 0.25
 LINE_EVERY_S: Final = 5.0
@@ -546,7 +547,6 @@ def verdict_and_reason(result: RunResult) -> tuple[str, str]:
             "FAILED",
             f"{result.reason}\n  the history also has a violation that the test accepts",
         )
-    kept = (
-        f'keeps the guarantee "{guarantee}"' if guarantee.endswith(" once") else f"is {guarantee}"
-    )
+    is_of_effects = guarantee in get_args(EffectGuarantee)
+    kept = f'keeps the guarantee "{guarantee}"' if is_of_effects else f"is {guarantee}"
     return "FAILED", f"{result.reason}\n  the history itself {kept}"

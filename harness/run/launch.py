@@ -15,7 +15,7 @@ from typing import Any, TypeAlias
 import trio
 
 from gong.harness.errors import InputError
-from gong.harness.exit_codes import ExitCode
+from gong.harness.exit_codes import ERROR_PREFIX, ExitCode
 from gong.harness.faults.fault import Need
 from gong.harness.files.full_disk import (
     full_disk_error,
@@ -208,7 +208,7 @@ def launch_and_keep(run: PreparedRun, announce: Callable[[FinishedRun], None]) -
     mask_files(directory.path, run.secrets)  # the servers have written to their files until now
     write_run_report(directory.path)
     if observed.problem != problem_before:  # for example, a fault could not be undone
-        echo(run.secrets.masked_text(f"gong: {observed.problem}"), err=True)
+        echo(run.secrets.masked_text(f"{ERROR_PREFIX}{observed.problem}"), err=True)
     return finished
 
 

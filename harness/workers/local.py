@@ -6,7 +6,6 @@ is a fork of a worker that has imported gong; see `gong.harness.workers.worker`.
 
 import os
 import pickle  # noqa: TID251 - a job passes from a parent to its child, and is never kept
-import re
 import signal
 import socket
 import subprocess
@@ -28,7 +27,7 @@ from msgspec.structs import replace
 from gong.checker.budget import parallel_jobs
 from gong.harness.concurrency.shared_cache import contents_of, open_cache
 from gong.harness.errors import InputError
-from gong.harness.exit_codes import ExitCode
+from gong.harness.exit_codes import ERROR_PREFIX, ExitCode
 from gong.harness.files.full_disk import FULL, require_space
 from gong.harness.run.job import Job
 from gong.harness.run.result import FindingKind, Found, RunResult
@@ -125,8 +124,9 @@ class _Worker:
                 if line.startswith(b'{"outcome":'):  # an adapter may print too
                     return RunResult.of(msgspec.json.decode(line))
         errors = contents_of(self._errors.fileno()).decode(errors="replace")
-        if full := re.search(f"(?m)^gong: ({FULL}.*)", errors):
-            raise InputError(full[1])
+        for error in errors.split("\n"):
+            if error.startswith(ERROR_PREFIX + FULL):
+                raise InputError(error.removeprefix(ERROR_PREFIX))
         require_space(Path(gettempdir()))  # the worker's output is there
         last = " ".join(errors.strip().splitlines()[-2:])
         reason = f"exit status {status}: {last}"

@@ -16,7 +16,7 @@ from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, replace
 from itertools import pairwise, takewhile
 from math import inf
-from typing import Any, Final
+from typing import Any, Final, Literal, TypeAlias
 
 from gong.checker.counterexamples import Line
 from gong.checker.values import show
@@ -27,6 +27,8 @@ from gong.harness.workloads.effect_counts import Counts, id_text, outcome_of
 from gong.harness.workloads.load import require_one_argument
 from gong.history import Event, History, Ok, Operation, Outcome, Recorder
 from gong.history.analysis import NS_PER_S
+
+EffectGuarantee: TypeAlias = Literal["exactly once", "at least once", "at most once"]
 
 LOST: Final = "lost effect"
 DUPLICATE: Final = "duplicate effect"
@@ -78,7 +80,7 @@ class Summary:
 class Effects:
     """An invariant that compares the requests of one kind with a final list of their effects."""
 
-    guarantee: str
+    guarantee: EffectGuarantee
     request: str
     effects: str
     id: Callable[[Operation], Any] | None
@@ -109,7 +111,7 @@ class Effects:
             OF_REFUSED: [*filter(counts.new.get, counts.with_outcome(Outcome.FAILED))],
             LOST: counts.lost,
         }
-        allowed = {"at least once": DUPLICATE, "at most once": LOST}
+        allowed: dict[EffectGuarantee, str] = {"at least once": DUPLICATE, "at most once": LOST}
         violations = [
             self._explain(anomaly, names, counts, history)
             for anomaly, names in found.items()

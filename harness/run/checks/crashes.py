@@ -6,6 +6,7 @@ from signal import SIGKILL
 from gong.harness.cluster.fatal_signals import ABORTS, CRASHES, FatalSignal, read_fatal_signals
 from gong.harness.cluster.log_excerpt import excerpt
 from gong.harness.formatting.plurals import times
+from gong.harness.formatting.text import quoting
 from gong.harness.run.checks.findings import EndedRun, Finding, Level
 from gong.harness.run.result import FindingKind
 
@@ -81,15 +82,15 @@ def _level_of(signal: FatalSignal, run: EndedRun) -> Level:
 def _finding(group: Sequence[FatalSignal], level: Level, run: EndedRun) -> Finding:
     first = group[0]
     count = f" {times(len(group))}, first" if group[1:] else ""
-    text = f"the process {first.program} of {first.node} died of {first.name}{count} "
+    text = f"process {first.program} of {first.node} died of {first.name}{count} "
     text += _when(first.time, run)
     if level is Level.NOTE:
         is_crash = first.name in CRASHES | ABORTS
         why = ", while its disk was failing" if is_crash else ""
-        text = f"T{text[1:]}{why if first.is_own else '; another process had sent that signal'}."
+        text = f"The {text}{why if first.is_own else '; another process had sent that signal'}."
         return Finding(level, text, kind=FindingKind.COVERAGE)
     words = excerpt(run.directory.path / "logs" / f"{first.node}.log")
-    text = f"crash: {text}: {words}"
+    text = f"crash: the {text}{quoting(words)}"
     return Finding(level, text, kind=FindingKind.CRASH, subject=first.name, time=first.time)
 
 

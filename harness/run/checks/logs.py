@@ -34,7 +34,7 @@ def check_logs(run: EndedRun) -> Iterator[Finding]:
     for found in sorted(logged, key=lambda each: not each.fails):
         quotes = {found.log: "\n    ".join(found.quote)}
         if found.fails:
-            kind, pattern = FindingKind.LOG_PATTERN, found.what[1:-1]
+            kind, pattern = FindingKind.LOG_PATTERN, found.pattern
             yield Finding(
                 Level.FAILURE, f"log pattern: {found}", kind=kind, subject=pattern, quotes=quotes
             )

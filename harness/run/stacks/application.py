@@ -15,6 +15,7 @@ from gong.harness.cluster.terms import terms_of
 from gong.harness.faults.aimed import kinds_of_stack
 from gong.harness.faults.fault import Kind
 from gong.harness.faults.plan import Plan
+from gong.harness.formatting.text import quoting
 from gong.harness.planning.episodes.plans import Settings
 from gong.harness.planning.episodes.stacks import LEASE_S, plan_for_stack
 from gong.harness.planning.options import RunOptions
@@ -146,8 +147,8 @@ class ApplicationRun(AdapterRun):
         trusted = [node for node in late if layout.role_of(node) in layout.dependencies]
         node = (trusted or late)[0]
         said = (
-            f"{layout.names[node - 1]} was not healthy within {limit_s:.0f} s of healing: "
-            f"{self.cluster.last_words(node)}"
+            f"{layout.names[node - 1]} was not healthy within {limit_s:.0f} s of healing"
+            f"{quoting(self.cluster.last_words(node))}"
         )
         if trusted:
             self._context.observed.add_problems([f"the dependency {said}"])

@@ -1,8 +1,11 @@
 """Mutants that mishandle misdirected requests, expired sessions and large responses."""
 
 from gong.clients import Indeterminate
+from gong.clients.refusals import problem_of
 from gong.clients.session import Session, ShardClient
 from gong.node.runtime.network.screening import Screen
+from gong.node.types import RequestNumber
+from gong.node.wire.messages import Expired
 
 
 class TakesAnyKey(Screen):
@@ -30,6 +33,7 @@ class RepeatsInNewSession(ShardClient):
         try:
             return await super()._execute_in(session, body, deadline)
         except Indeterminate as error:
-            if "forgotten" not in str(error):
+            expired = Expired(session.name, RequestNumber(1))
+            if problem_of(expired, body) not in str(error):
                 raise
         return await self._execute_in(await self._open_session(deadline), body, deadline)

@@ -86,7 +86,7 @@ class Injector(ABC, Generic[ClusterT]):
 
     def _begin(self, fault: Fault) -> None:
         if not self._cluster.is_healed and self._cluster.failure is None:
-            self._cluster.note("world", "fault", f"{fault.kind.value} {fault.target} {fault.other}")
+            self._cluster.note("world", "fault", fault.trace_text)
             self._strike(fault)
 
     def _strike(self, fault: Fault) -> None:

@@ -43,8 +43,8 @@ class Story:
 
     @cached_property
     def _faults(self) -> dict[tuple[int, str], str]:
-        """The description of each fault, by time and kind."""
-        return {(each.at, each.kind.value): fault_text(each) for each in self.outcome.world.faults}
+        """The description of each fault, by the time and the text of its event."""
+        return {(each.at, each.trace_text): fault_text(each) for each in self.outcome.world.faults}
 
     @property
     def title(self) -> str:
@@ -67,7 +67,7 @@ class Story:
         """Return a short description of the event, or of its message if it has one."""
         sending = self.sent.get(event.message)
         if sending is None:
-            return self._faults.get((event.at, event.text.split(" ", 1)[0]), event.text)
+            return self._faults.get((event.at, event.text), event.text)
         # One segment of a stream may carry several messages.
         said = " + ".join(brief(message) for message in sending.detail.split("\n"))
         return said if sending.detail else sending.text

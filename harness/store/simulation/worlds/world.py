@@ -227,6 +227,11 @@ class Fault(Struct, frozen=True, kw_only=True):
     """For a leader fault, the affected shard. `ALL_SHARDS` hits every leader at the same instant.
     """
 
+    @property
+    def trace_text(self) -> str:
+        """The text of the event with which the fault begins in a trace."""
+        return f"{self.kind.value} {self.target} {self.other}"
+
 
 class World(Struct, frozen=True, kw_only=True):
     """A scenario: the complete description of a run."""

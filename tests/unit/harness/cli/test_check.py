@@ -295,3 +295,9 @@ def test_the_last_of_several_models_counts_with_a_warning(gong_check: GongCheck)
     result = gong_check(GOOD, "--model", "stack", "--model", "register")
     assert result.code == ExitCode.VALID
     assert "--model takes one value" in result.err
+
+
+def test_an_advised_command_keeps_a_file_name_with_a_plus_whole(gong_check, tmp_path):
+    file = tmp_path / "a + b.jsonl"
+    file.write_bytes(Path(COUNTED).read_bytes())
+    assert f"gong check '{file}' " in gong_check(str(file)).err
