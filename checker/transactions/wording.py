@@ -85,9 +85,9 @@ class TransactionAnomaly:
     transactions: tuple[Member, ...]
     cycle: tuple[CycleStep, ...]
     """Empty if one or two reads show the anomaly."""
-    summary: str
-    """The headline of the explanation, without the name of the anomaly."""
     explanation: Explanation
+    summary: str = ""
+    """The headline of the explanation, without the name of the anomaly."""
 
 
 class Wording:
