@@ -48,6 +48,7 @@ MAY_NAME_FAULTS = (
     "faults/selection.py",
     "planning/groups.py",  # it ranks the faults for a short search
     "planning/recipes/",
+    "search/rounds/servers.py",  # it lists how many faults a round owes to each of those recipes
     "faults/strategies/old_plans.py",  # it converts stored plans
     "report/declared.py",  # it interprets histories that have only names
     "planning/episodes/maelstrom.py",  # Maelstrom's options have names of their own
