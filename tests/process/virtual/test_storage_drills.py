@@ -74,6 +74,7 @@ def test_a_node_crashes_again_after_it_has_appended_to_a_torn_log(tmp_path):
     result = run(
         tmp_path, "Plain", "sole-witness,-kill,-disk-error,-disk-full", "bug=torn-log", trials=14
     ).result
+    assert "torn-write" in injected(result)
     assert result["verdict"] == "not-linearizable"
 
 

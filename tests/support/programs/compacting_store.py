@@ -62,9 +62,11 @@ class Store:
         self._write("log", "w", {})
 
     def _write(self, name, mode, values):
+        # Only a record that spans two blocks can be torn, and that must not be left to chance.
+        padding = " " * (4096 if self._bug == "torn-log" else 1)
         try:
             with (self._directory / name).open(mode) as file:
-                file.write(json.dumps(values) + "\n")
+                file.write(json.dumps(values, separators=(", ", f":{padding}")) + "\n")
                 file.flush()
                 os.fsync(file)
         except OSError:
