@@ -66,11 +66,11 @@ def test_only_a_reentrant_lock_can_be_taken_twice():
 
 
 def test_a_call_that_waits_is_refused():
-    recording = gong.record(queue.Queue(), queue.Queue)
-    with pytest.raises(queue.Empty):
-        recording.object.get(timeout=0.02)
-    recording.object.put(1)
-    assert recording.object.get() == 1
+    # The call must return, because a search need not try one whose outcome is unknown.
+    filled = queue.Queue()
+    recording = gong.record(filled, queue.Queue)
+    filled.put(1)
+    assert recording.object.get(timeout=60) == 1
     for history in (recording, in_turn(("get", None, 1))):
         with pytest.raises(ModelError, match=r"Queue\.get waits for another thread"):
             gong.check(history, gong.model_of(queue.Queue))
