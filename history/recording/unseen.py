@@ -10,7 +10,6 @@ from collections import Counter, deque
 from collections.abc import Iterable, Sequence
 from datetime import date, timedelta
 from enum import Enum
-from gc import get_referents
 from hashlib import sha256
 from itertools import islice
 from numbers import Number
@@ -19,6 +18,7 @@ from types import BuiltinMethodType, FunctionType, MethodType, MethodWrapperType
 from typing import Any, Final, NamedTuple
 
 from gong.history.recording.calls import is_same
+from gong.history.referents import get_referents
 from gong.history.rich_values import fields_in
 
 _ATOMS: Final = frozenset({type(None), bool, int, float, str, bytes})

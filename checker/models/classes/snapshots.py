@@ -17,7 +17,6 @@ from datetime import date, timedelta
 from decimal import Decimal
 from enum import Enum
 from functools import lru_cache
-from gc import get_referents
 from itertools import chain
 from types import BuiltinFunctionType, FunctionType, ModuleType
 from typing import Any, Final
@@ -27,6 +26,7 @@ from msgspec import Struct
 
 from gong.checker.models.classes.locks import LOCKS, parts_of_lock
 from gong.checker.models.classes.orders import UNORDERED_TYPES, parts_of_unordered
+from gong.history.referents import get_referents
 
 Node = Any
 """An atom, or a tuple that begins with one of the tags below."""
