@@ -238,6 +238,9 @@ def _refers_to(target: object, part: object) -> bool:
     seen, level = {id(target): target}, [target]
     while level and id(part) not in seen:
         referents = get_referents(*level)
+        # On Python 3.13.0, an instance reports its values, but not the dictionary that has them.
+        instances = [one for one in level if _is_users(one) and type(one).__dictoffset__]
+        referents += [object.__getattribute__(one, "__dict__") for one in instances]
         new = {id(one): one for one in referents if id(one) not in seen}
         seen |= new
         level = [one for one in new.values() if not issubclass(type(one), _CODE)]
