@@ -18,7 +18,7 @@ from types import BuiltinMethodType, FunctionType, MethodType, MethodWrapperType
 from typing import Any, Final, NamedTuple
 
 from gong.history.recording.calls import is_same
-from gong.history.referents import get_referents
+from gong.history.referents import get_referents, hidden_dictionaries
 from gong.history.rich_values import fields_in
 
 _ATOMS: Final = frozenset({type(None), bool, int, float, str, bytes})
@@ -237,10 +237,7 @@ def _is_users(value: object) -> bool:
 def _refers_to(target: object, part: object) -> bool:
     seen, level = {id(target): target}, [target]
     while level and id(part) not in seen:
-        referents = get_referents(*level)
-        # On Python 3.13.0, an instance reports its values, but not the dictionary that has them.
-        instances = [one for one in level if _is_users(one) and type(one).__dictoffset__]
-        referents += [object.__getattribute__(one, "__dict__") for one in instances]
+        referents = get_referents(*level) + hidden_dictionaries(level)
         new = {id(one): one for one in referents if id(one) not in seen}
         seen |= new
         level = [one for one in new.values() if not issubclass(type(one), _CODE)]

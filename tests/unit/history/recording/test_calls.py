@@ -24,6 +24,7 @@ from gong.harness.testing.recording import SharedRecording
 from gong.harness.timeline.units import doubt_about_unit
 from gong.history.analysis import Timings
 from gong.history.formats.saving import save
+from gong.history.recording.unseen import _refers_to
 from gong.history.typed_values import Decoder, encoded
 
 Point = collections.namedtuple("Point", "x y")  # noqa: PYI024 - as users write it
@@ -656,6 +657,14 @@ def test_changes_that_the_model_sees_or_that_have_no_effect_hide_no_violation(ch
     shelves.state()
     shelves.limit = 4
     assert not check(recording, Shelves)
+
+
+def test_the_search_for_a_shared_part_does_not_run_a_property_of_a_proxy():
+    class Proxy:
+        __dict__ = property(lambda _: pytest.fail("the property ran"))
+
+    part = []
+    assert _refers_to([Proxy(), [part]], part)
 
 
 def test_a_change_to_an_object_that_a_method_has_returned_is_noticed():
