@@ -80,7 +80,10 @@ def try_out(job: Job, stored: Mapping[Path, StoredFailure], test: Test | None = 
     if (needs_virtual_time(faults) or chosen.get("start_time")) and "virtual_time" not in chosen:
         job, chosen = job.with_options(virtual_time=True), chosen | {"virtual_time": True}
     run, why = prepare_job(job, test), None
-    if "virtual_time" not in chosen:
+    is_open = "virtual_time" not in chosen
+    if is_open and not run.options.virtual_time and "virtual_time" in run.system.recommended:
+        why = "the adapter recommends that; pass --virtual-time to overrule it"
+    elif is_open:
         try:
             run = prepare_job(job.with_options(virtual_time=True, seed=run.options.seed), test)
         except InputError as refusal:
@@ -91,7 +94,7 @@ def try_out(job: Job, stored: Mapping[Path, StoredFailure], test: Test | None = 
         is_virtual=run.options.virtual_time,
         shares_servers=run.shares_servers,
         why_real_time=why,
-        may_use_real_time="virtual_time" not in chosen,
+        may_use_real_time=is_open,
         has_time_limit="time_limit_s" in chosen or not chosen.get("vary"),
         terms=repr(sorted(without(given, _NO_TERMS).items())),
         origin=(origin := _origin(run, chosen)),

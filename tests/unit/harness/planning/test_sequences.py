@@ -121,6 +121,17 @@ def test_a_search_with_a_start_time_is_in_virtual_time():
     assert not trial.may_use_real_time
 
 
+def test_a_search_is_in_real_time_if_only_the_adapter_asks_for_that():
+    class Real(Server):
+        recommended = {"virtual_time": False}  # noqa: RUF012
+
+    trial = try_out(Job(options={}), {}, gong.Test(Real))
+    assert not trial.is_virtual
+    assert "the adapter recommends" in trial.why_real_time
+    assert try_out(Job(options={"virtual_time": True}), {}, gong.Test(Real)).is_virtual
+    assert try_out(Job(options={}), {}, gong.Test(Server)).is_virtual
+
+
 def test_a_fault_waits_for_the_next_full_minute_unless_that_is_near():
     def waits_s(kind, second):
         return [wait_for_full_minute_s(6000 + second, KINDS[kind], Random(n)) for n in range(20)]
