@@ -72,6 +72,17 @@ bool park(World& world, Thread& thread) {
   return true;
 }
 
+// Like `park`, but does not count the single steps as the thread's own computation. Under emulation they take seconds,
+// so that each examination would cause the next one, until they had used up the supervisor's patience.
+bool examine(World& world, Thread& thread) {
+  const Time before = cpu_time_of(thread);
+  if (park(world, thread)) return true;
+  const Time cost = std::max<Time>(0, cpu_time_of(thread) - before);
+  if (thread.spin.busy_since) thread.spin.busy_since->cpu_time += cost;
+  if (thread.spin.examination) thread.spin.examination->cpu_time += cost;
+  return false;
+}
+
 }  // namespace
 
 void watch_for_spin(World& world, Thread& thread) {
@@ -100,7 +111,7 @@ bool preempt(World& world, Thread& thread) {
   const Time overrun = std::exchange(spin.overrun, 0), spun = std::max<Time>(0, world.now() - spin.began);
   // In the vDSO, a thread holds a time that it is about to store.
   const bool is_in_vdso = thread.registers().instruction() - thread.process->vdso_code < kClockPageOffset;
-  spin.is_suspected = overrun == 0 && park(world, thread);
+  spin.is_suspected = overrun == 0 && examine(world, thread);
   if (!spin.is_suspected && (overrun == 0 || is_in_vdso)) return false;
 
   if (thread.id == world.root && spun >= world.patience) {  // nothing else would end the run
