@@ -54,8 +54,6 @@ _OF_A_JOB: Final = {
     "GITLAB_CI": re.compile(r"CI_(COMMIT|CONCURRENT|JOB|MERGE_REQUEST|PIPELINE|RUNNER)_.*"),
 }
 """The variables that a CI service sets, each by the variable with which it marks its jobs."""
-_PYTHON_PROCESS: Final = re.compile(r"process (\d+) \([^()]* -P -c  # (gong's [^#]+) #.*?\.\.\.\)")
-"""How the supervisor describes a process of `python_command`. It cuts the command short."""
 
 
 class Difference(msgspec.Struct, frozen=True):
@@ -202,6 +200,7 @@ def environment() -> dict[str, str]:
 
 def python_command(program: str, *, name: str) -> list[str]:
     """Return the command for a Python program of gong, which reports call "gong's `name`"."""
+    # `Thread::describe` in native/thread.cpp reads the name between the two number signs.
     return [sys.executable, "-P", "-c", f"\n# gong's {name} #\n{program}"]
 
 
@@ -277,6 +276,6 @@ def read_report(path: Path) -> Report | None:
     """Return a report, or None if the supervisor ended before it had written it."""
     try:  # a command line need not be UTF-8
         text = path.read_bytes().decode(errors="replace")
-        return msgspec.json.decode(_PYTHON_PROCESS.sub(r"process \1 (\2)", text), type=Report)
+        return msgspec.json.decode(text, type=Report)
     except (FileNotFoundError, msgspec.DecodeError):
         return None

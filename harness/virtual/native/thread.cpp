@@ -110,6 +110,12 @@ std::string Thread::describe() const {
   constexpr size_t kLengthMax = 100;
   std::string command;
   for (const std::string& word : split(proc("cmdline"), '\0')) {
+    // A program of `python_command` in supervisor.py starts with its name, which says more than its code.
+    if (word.starts_with("\n# gong's ")) {
+      const size_t begin = word.find("gong's");
+      command = word.substr(begin, word.find(" #") - begin);
+      break;
+    }
     const bool is_path = word.starts_with('/') && word.find(' ') == std::string::npos;
     if (!word.empty()) command += (command.empty() ? "" : " ") + (is_path ? word.substr(word.rfind('/') + 1) : word);
   }

@@ -96,6 +96,7 @@ def test_a_program_sees_what_it_sees_on_the_real_kernel(tools, tmp_path, case):
         if KERNEL < (6, 9) and "needs Linux 6.9" in str(report.problem):
             pytest.skip(report.problem)
         assert (report.problem, done.returncode, done.stderr, done.stdout) == (None, 0, "", real)
+        assert report.preempted == []
         digests.append(report.digest)
     assert digests[0] == digests[-1]
     assert len(set(digests)) == 3
@@ -142,6 +143,13 @@ def test_the_supervisors_own_signals_do_not_change_the_digest(tools, tmp_path):
         output(words, env={"LD_PRELOAD": library, "ASAN_OPTIONS": "verify_asan_link_order=0"})
         digests.add(supervisor.read_report(tmp_path / "report").digest)
     assert len(digests) == 1
+
+
+def test_the_supervisor_calls_gongs_own_process_by_its_name(tools):
+    program = supervisor.python_command("import signal; signal.pause()", name="runner")
+    done = run([*command(tools)[:-1], *program])
+    assert done.returncode == REFUSED
+    assert "process 2 (gong's runner) waits" in done.stderr
 
 
 def test_runs_share_the_files_in_tmp_but_not_their_new_names(tools):

@@ -31,7 +31,6 @@ from gong.harness.shrink.removals import Parts
 from gong.harness.shrink.replays import Replay
 from gong.harness.shrink.search import Attempt
 from gong.harness.timeline.access import Accesses
-from gong.harness.virtual.supervisor import python_command, read_report
 from gong.harness.workloads import Played, Request, play, time_limit
 from gong.harness.workloads.steering import Steering, steered
 from gong.history import Ok, Recorder, load
@@ -295,16 +294,6 @@ def test_the_summary_explains_counts_that_differ_from_those_of_the_report(record
     result |= {"stopped_by": None, "injected": [], "report": "", "replay": ""}
     text = summary(result | {"recorded_operations": recorded})
     assert (f"whole run    0 faults, {recorded} operations" in text) == (recorded == 8)
-
-
-def test_the_report_of_the_supervisor_names_gongs_own_process(tmp_path):
-    _, *words = python_command("import this\n" * 20, name="runner")
-    command = " ".join(["python3", *words]).replace("\n", " ")[:100]
-    report = {"digest": "", "status": 0, "steps": 0, "elapsed_ns": 0}
-    report["problem"] = f"process 2 ({command}...) and process 3 (node ...) wait"
-    (tmp_path / "report").write_text(json.dumps(report))
-    problem = read_report(tmp_path / "report").problem
-    assert problem == "process 2 (gong's runner) and process 3 (node ...) wait"
 
 
 @pytest.mark.parametrize("words", [("explain",), ("inspect", "--at", "1")])
