@@ -42,8 +42,9 @@ def in_their_order(names: Sequence[str], settings: Settings, kinds: Mapping[str,
 
 
 def alternating(names: Sequence[str], settings: Settings, kinds: Mapping[str, Kind]) -> Plan:
-    """Inject the kinds one at a time, and always in the same order."""
-    return make_plan(names, replace(settings, shuffles=False, overlaps=False), kinds)
+    """Inject the kinds one at a time and in the same order, once in each trial."""
+    plan = make_plan(names, replace(settings, shuffles=False, overlaps=False), kinds)
+    return plan[: len(names) * settings.trials] if settings.trials else plan
 
 
 def first_before_each(names: Sequence[str], settings: Settings, kinds: Mapping[str, Kind]) -> Plan:

@@ -29,6 +29,9 @@ from gong.harness.planning.situation import Situation
 _UNTRIED_MAX: Final = 8
 _FREQUENT_TURNS: Final = 5
 """How much more often a kind is drawn if it gets several turns in each round of `all`."""
+_OF_THE_LEADER: Final = ("kill-leader", "partition-leader")
+_SLOW_RESTART_S: Final = 120.0
+"""The time limit of a rolling upgrade allows this much for each fault."""
 
 _USUAL: Final = Profile(rate=(10, 40), length_s=(15, 30), fits_transactions=True)
 _FEW_REQUESTS: Final = Profile(rate=(1, 6), length_s=(25, 45), clients=(12, 24), keys=(1, 2, 3))
@@ -99,7 +102,7 @@ def _load_for_named(faults: Sequence[str], situation: Situation) -> PartialOptio
 
 def _kill_and_partition(situation: Situation) -> list[str] | None:
     """Return a kill and a partition, which hit the leader if they can."""
-    names = [name for name in ("kill-leader", "partition-leader") if situation.allows(name)]
+    names = [name for name in _OF_THE_LEADER if situation.allows(name)]
     names += situation.in_mix(is_basic)
     if situation.options.replicas == 1 and situation.allows("power-cut"):
         names.append("power-cut")  # no other node has the writes that it has not synced
@@ -171,18 +174,32 @@ def _with_crashes_and_an_outage(faults: Sequence[str], situation: Situation) -> 
     return names
 
 
-def _with_a_failover(faults: Sequence[str], situation: Situation) -> Sequence[str]:
-    failovers = _kill_and_partition(situation)
-    if not failovers:
-        return faults
-    return [*faults, situation.choices.random.choice(failovers)]
+def _with_failovers(faults: Sequence[str], situation: Situation) -> Sequence[str]:
+    """Add a kill and a partition, or those that the test names. A kill restarts the new version."""
+    named = [
+        kind.name
+        for kind in situation.named
+        if is_basic(kind) or is_crash(kind) or kind.name in _OF_THE_LEADER
+    ]
+    return [*faults, *(_kill_and_partition(situation) or named)]
 
 
 def _load_for_upgrade(faults: Sequence[str], situation: Situation) -> PartialOptions:
-    """Leave time for an upgrade and a failover for each node, and for one more such turn."""
-    turn_s = 2 * LONG[1] * FAILOVER_S
-    length_s = FAILOVER_S + turn_s * (situation.options.replicas + 1)
-    return Profile(rate=(10, 20), length_s=length_s, is_length_fixed=True)(faults, situation)
+    """Give each node one trial with all of the faults. The run ends with the last trial."""
+    trials = situation.options.replicas
+    fault_count = trials * len(faults)
+    usual_s = FAILOVER_S + fault_count * LONG[1] * FAILOVER_S
+    profile = Profile(
+        rate=(10, 20),
+        length_s=usual_s,
+        is_length_fixed=True,
+        maintenance_interval_s=usual_s / fault_count,
+    )
+    drawn = profile(faults, situation)
+    drawn["trials"] = trials
+    if "time_limit_s" in drawn:
+        drawn["time_limit_s"] = fault_count * _SLOW_RESTART_S
+    return drawn
 
 
 def _around(name: str, *, fault: str, **fields: Any) -> Recipe:  # noqa: ANN401
@@ -288,8 +305,8 @@ _OF_ADAPTERS: Final = (
            fault="kill-for-minutes", load=replace(_USUAL, rate=(20, 60), length_s=8),
            requires=lambda run: run.options.replicas > 1),
     # Versions that disagree, and a format to which a cluster switches only after its last upgrade.
-    Recipe("rolling upgrade",
-           faults=only("upgrade"), pick=_with_a_failover, load=_load_for_upgrade,
+    _around("rolling upgrade",
+           fault="upgrade", pick=_with_failovers, load=_load_for_upgrade,
            schedule=schedules.alternating, length_min_s=30),
     # A compaction that loses data or brings old values back, even without a fault.
     Recipe("bulk data",

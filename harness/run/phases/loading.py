@@ -213,9 +213,11 @@ class Loading:
             return load
         read = workload.operations[0]
         sizes = stream(options.seed, "sizes").choices(VALUE_BYTES, k=len(keys))
+        # A run with trials ends long before its time limit, so it writes the keys without a delay.
+        spread_s = 0 if options.trials else options.time_limit_s
         writes = [
             (position, write)
-            for n, position in enumerate(positions(len(keys), options.time_limit_s, self._rate))
+            for n, position in enumerate(positions(len(keys), spread_s, self._rate))
             for write in writes_of(keys[n], n + 1, min(sizes[n], limit), workload.operations)
         ]
         return with_writes(

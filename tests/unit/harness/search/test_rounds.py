@@ -170,10 +170,26 @@ def test_an_early_run_must_upgrade_all_nodes(size, missing, is_met):
     class Versioned(varied_systems.Server):
         nodes, versions = size, ("1", "2")
 
-    # A failover follows each upgrade.
-    runs, tally = planned_search(Versioned, 6, faults_max=2 * (size - missing))
+    # Two other faults follow each upgrade.
+    runs, tally = planned_search(Versioned, 6, faults_max=3 * (size - missing))
     assert "rolling upgrade" in map(recipe, runs)
     assert ("rolling upgrade" not in [each.name for each in tally.rounds.owed()]) == is_met
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("faults", ["all", "all,upgrade", "upgrade,kill", "kill-leader,upgrade"])
+def test_a_rolling_upgrade_ends_with_its_last_failover_even_if_restarts_are_slow(faults):
+    class Versioned(varied_systems.Server):
+        versions = ("1", "2")
+
+    runs, _ = planned_search(Versioned, 8, nemesis=tuple(faults.split(",")))
+    run = next(run for run in runs if recipe(run) == "rolling upgrade")
+    kinds = [fault.kind for fault in run.plan]
+    turn = kinds[: len(kinds) // 3]
+    assert kinds == 3 * turn
+    assert turn[:2] in (["upgrade", "kill"], ["upgrade", "kill-leader"])
+    assert run.options.trials
+    assert run.options.time_limit_s > len(kinds) * Versioned.start_timeout_s
 
 
 def test_each_secret_value_of_a_setting_is_tried_and_none_is_named():
