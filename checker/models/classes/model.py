@@ -279,12 +279,19 @@ class ClassModel(Model):
             self._performed(value, action)
         except LimitReached:
             raise
-        except WouldWait:  # the search reports that
-            return None
+        except WouldWait:  # a search need not try a call whose outcome stays unknown
+            self._reject_wait(action.f)
         except Exception as why:
             return why
         self._reject_held_lock(value, action.f)
         return None
+
+    def _reject_wait(self, f: str) -> NoReturn:
+        raise StepError(
+            f"{self.name}.{f} waits for another thread ({self.place(f)}), but gong calls one "
+            "method at a time. Check the history against a class that raises an exception where "
+            "this one waits"
+        ) from None
 
     def _reject_held_lock(self, value: object, f: str) -> None:
         """A lock that a method creates is real until it is copied, so the next call could hang on it."""
@@ -382,11 +389,7 @@ class ClassModel(Model):
         except LimitReached:
             raise
         except WouldWait:
-            raise StepError(
-                f"{self.name}.{action.f} waits for another thread ({self.place(action.f)}), but "
-                "gong calls one method at a time. Check the history against a class that raises "
-                "an exception where this one waits"
-            ) from None
+            self._reject_wait(action.f)
         except _BUGS as why:
             if action.output == Raised(type(why).__name__):  # the object has raised it too
                 return action.output

@@ -65,8 +65,20 @@ def test_only_a_reentrant_lock_can_be_taken_twice():
         gong.check(history, gong.model_of(Counts))
 
 
+def test_a_call_that_has_waited_in_vain_does_not_excuse_a_lost_item():
+    lossy = queue.Queue()
+    recording = gong.record(lossy, queue.Queue)
+    recording.object.put(1)
+    lossy.queue.clear()
+    with pytest.raises(queue.Empty):
+        recording.object.get(timeout=0.001)
+    recording.object.put(2)
+    assert recording.object.get() == 2
+    with pytest.raises(ModelError, match=r"Queue\.get waits for another thread"):
+        gong.check(recording, gong.model_of(queue.Queue))
+
+
 def test_a_call_that_waits_is_refused():
-    # The call must return, because a search need not try one whose outcome is unknown.
     filled = queue.Queue()
     recording = gong.record(filled, queue.Queue)
     filled.put(1)
