@@ -15,7 +15,7 @@ under a new process number. `gong.harness.cluster.session` decides where the met
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterable
 from contextlib import asynccontextmanager
 from functools import partial
-from inspect import isawaitable, iscoroutine, iscoroutinefunction, signature
+from inspect import isawaitable, iscoroutine, iscoroutinefunction
 from threading import Lock  # noqa: TID251 - a call may return in its thread after a timeout
 from typing import Final
 
@@ -33,6 +33,7 @@ from gong.harness.virtual.usage import as_client
 from gong.harness.workloads import Request
 from gong.history import MISMATCH, Info, Invocation, Ok, Recorder, Response
 from gong.history.recording.stamps import Stamping, StampSlot
+from gong.methods import signature_of
 
 READS: Final = frozenset({"contains", "dequeue", "get", "peek", "poll", "pop", "read", "txn"})
 """Operations whose return value is recorded as their result."""
@@ -188,7 +189,7 @@ async def closing_all(clients: Iterable[Client]) -> AsyncIterator[None]:
 
 def _takes(method: Callable[..., object], arguments: tuple[object, ...]) -> bool:
     try:
-        signature(method).bind(*arguments)
+        signature_of(method).bind(*arguments)
     except (TypeError, ValueError):  # ValueError: it has no signature
         return False
     return True

@@ -16,13 +16,14 @@ from abc import ABC, abstractmethod
 from collections.abc import Callable
 from contextlib import suppress
 from dataclasses import dataclass, replace
-from inspect import isfunction, signature
+from inspect import isfunction
 from math import inf
 from pathlib import Path
 from random import Random
 from typing import Any, Final, TypeAlias
 
 from gong.history import Response
+from gong.methods import signature_of
 
 LOG: Final = "log"
 """The `f` of a pseudo-request that is not sent to a client. Its value is a line for the log."""
@@ -228,7 +229,7 @@ def require_one_argument(function: Callable[..., object], rule: str) -> None:
     """Raise TypeError, which quotes `rule`, unless `function` can be called with one argument."""
     try:
         with suppress(ValueError):  # a function that is written in C may have no signature
-            signature(function).bind(None)
+            signature_of(function).bind(None)
     except TypeError:
         raise TypeError(f"{rule}, but {_defined_at(function)} is not") from None
 

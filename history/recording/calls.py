@@ -14,7 +14,7 @@ from collections.abc import (
 from concurrent.futures import Future
 from contextlib import suppress
 from enum import Enum
-from inspect import Parameter, signature
+from inspect import Parameter
 from typing import Any, Final
 
 from gong.history.python_calls import WAIT_PARAMETERS, PythonCall, Role
@@ -26,6 +26,7 @@ from gong.history.rich_values import (
     snapshot_of,
 )
 from gong.history.typed_values import encoded
+from gong.methods import signature_of
 
 Given = tuple[str | None, Role, Any]
 """An `Argument` whose value is not encoded."""
@@ -41,9 +42,9 @@ class Signature:
 
     def __init__(self, method: Callable[..., Any]) -> None:
         try:
-            self._signature = signature(method)
+            self._signature = signature_of(method)
         except (TypeError, ValueError):  # many built-in methods have no signature
-            self._signature = signature(lambda *_arguments, **_named: None)
+            self._signature = signature_of(lambda *_arguments, **_named: None)
         self.parameters: Final = {
             name: one
             for name, one in self._signature.parameters.items()

@@ -15,9 +15,10 @@ from collections.abc import Callable, Iterable
 from contextlib import suppress
 from contextvars import ContextVar
 from functools import _lru_cache_wrapper, cached_property, wraps
-from inspect import signature
 from types import FunctionType
 from typing import Any, Final, NamedTuple, TypeVar
+
+from gong.methods import signature_of
 
 _T = TypeVar("_T")
 
@@ -95,7 +96,7 @@ def watch(kinds: Iterable[type]) -> None:
 
 def _watch_slots(getter: FunctionType) -> None:
     """Watch the `__getattr__` with which attrs replaces cached properties. A default holds them."""
-    parameter = signature(getter).parameters.get("cached_properties")
+    parameter = signature_of(getter).parameters.get("cached_properties")
     if parameter is not None and getter not in _watched:
         _watched.add(getter)
         for name, function in parameter.default.items():

@@ -15,7 +15,7 @@ from traceback import walk_tb
 from types import ClassMethodDescriptorType
 from typing import Any, Final, NamedTuple
 
-from gong.methods import is_read_only, public_methods
+from gong.methods import is_read_only, public_methods, signature_of
 from gong.node.errors import ClassMismatch, ConfigError, NotEncodable
 from gong.node.outcomes import Rejected
 from gong.node.replicated.classes import Classes
@@ -80,7 +80,7 @@ class Calls:
     def signature(self, method: str) -> inspect.Signature | None:
         """Return the parameters that a caller supplies. Many built-in methods do not state them."""
         try:
-            signature = inspect.signature(getattr(self.kind, method), follow_wrapped=False)
+            signature = signature_of(getattr(self.kind, method), follow_wrapped=False)
         except ValueError:
             return None
         parameters = list(signature.parameters.values())

@@ -1,6 +1,5 @@
 """Check the arguments of `open_replicated`, and run the member's replica during its block."""
 
-import inspect
 from collections.abc import AsyncIterator, Callable, Iterable, Iterator, Mapping
 from contextlib import asynccontextmanager, contextmanager
 from functools import cache, partial
@@ -11,6 +10,7 @@ from typing import Any, NamedTuple
 import msgspec
 import trio
 
+from gong.methods import signature_of
 from gong.node.config import ClusterConfig, ReplicaConfig, timing_problem
 from gong.node.embedded.arguments import check_name, check_timeout, member_addresses
 from gong.node.errors import ClassMismatch, ConfigError, Diverged, NodeError, NotEncodable, Removed
@@ -275,7 +275,7 @@ class _Running:
 def _initial(calls: Calls) -> object:
     """Create the initial object, and check that it can go through the log."""
     try:
-        inspect.signature(calls.kind.__init__).bind(None)  # type: ignore[misc]
+        signature_of(calls.kind.__init__).bind(None)  # type: ignore[misc]
     except TypeError as error:
         raise ConfigError(f"{calls.name}(): {error}; give each parameter a default") from None
     initial = calls.kind()

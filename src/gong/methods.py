@@ -1,5 +1,7 @@
 """The methods of an ordinary class that are its operations, and the mark of those that change nothing."""
 
+import inspect
+import sys
 from collections.abc import Callable
 from types import FunctionType
 from typing import Final, TypeVar
@@ -32,6 +34,19 @@ def public_methods(kind: type) -> tuple[str, ...]:
     return tuple(
         name for name, member in members.items() if not name.startswith("_") and _is_method(member)
     )
+
+
+def signature_of(
+    function: Callable[..., object], *, follow_wrapped: bool = True
+) -> inspect.Signature:
+    """Like `inspect.signature`, but allow annotations whose names exist only for type checkers."""
+    if sys.version_info >= (3, 14):
+        from annotationlib import Format  # noqa: PLC0415 - new in that version
+
+        return inspect.signature(
+            function, follow_wrapped=follow_wrapped, annotation_format=Format.FORWARDREF
+        )
+    return inspect.signature(function, follow_wrapped=follow_wrapped)
 
 
 def _is_method(member: object) -> bool:

@@ -14,6 +14,7 @@ from gong.checker.values import Value, Wrapped, show, token
 from gong.history.formats.structs import UNNAMED, is_zero, name_field, named, snake_case
 from gong.history.schema.fields import plain
 from gong.history.typed_values import Decoder
+from gong.methods import signature_of
 
 _IMMUTABLE: Final = frozenset({type(None), bool, int, float, str, bytes})
 
@@ -76,7 +77,7 @@ class Parameters:
 
     def __init__(self, name: str, function: Callable[..., Any]) -> None:
         try:
-            signature = inspect.signature(function)
+            signature = signature_of(function)
         except ValueError:  # many methods of built-in types have no signature
             signature = _ANY_ARGUMENTS
         all_of = list(signature.parameters.values())

@@ -9,6 +9,7 @@ Objects are taken apart with `__reduce_ex__`, as `copy` does, but the usual ones
 """
 
 import copyreg
+import itertools
 import marshal
 import re
 from collections import Counter, OrderedDict, defaultdict, deque
@@ -44,6 +45,7 @@ _IN_TREES: Final = _ATOMS | _TREES
 _CONTAINERS: Final[tuple[Any, ...]] = (list, deque, OrderedDict, dict)
 _CONSTANTS: Final = (type, FunctionType, ModuleType, Enum, re.Pattern)
 _IMMUTABLE: Final = (Enum, Decimal, date, timedelta, UUID)
+_COUNTER: Final = re.compile(r"count\((-?\d+)(?:, (-?\d+))?\)")
 
 _FILLABLE: Final[dict[type, Callable[[Any], tuple[Any, tuple[Any, ...], Any]]]] = {
     deque: lambda value: (deque, ((), value.maxlen), list(value)),
@@ -295,6 +297,10 @@ def _taken_apart(value: Any) -> tuple[Any, ...] | None:  # noqa: ANN401 - any ob
         if (call := parts_of_lock(value)) is None:
             raise UncopyableError("a lock that has not been released")
         return *call, None, None, None, None
+    # From Python 3.14 on, only `repr` shows the state of a counter.
+    if kind is itertools.count and (found := _COUNTER.fullmatch(repr(value))):
+        start, step = found.groups(default="1")
+        return kind, (int(start), int(step)), None, None, None, None
     if is_constant(value):
         return None
     try:

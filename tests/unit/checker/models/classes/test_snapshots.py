@@ -161,3 +161,11 @@ def closure():
 def test_what_cannot_be_copied_is_refused(value):
     with pytest.raises(UncopyableError):
         snapshot({"part": [value]})
+
+
+@pytest.mark.parametrize("arguments", [(), (-5,), (3, -2), (10**30, 7)])
+def test_the_copy_of_a_counter_goes_on_like_the_original(arguments):
+    counter = itertools.count(*arguments)
+    next(counter)
+    other = restored(snapshot(counter))
+    assert [next(other), next(other)] == [next(counter), next(counter)]
