@@ -1,27 +1,47 @@
-"""A `gc.get_referents` that lists the values of every dictionary.
+"""List the parts of an object alike on all versions of Python, without running its code.
 
-Python 3.13.0 keeps the values of an instance's `__dict__` in the instance, and reports none for that
-dictionary. A caller would take it for one without mutable parts.
+Python creates an instance's `__dict__` only on demand, which changes what `gc.get_referents` reports. Python
+3.13.0 even then keeps the values in the instance, and reports none for the dictionary.
 """
 
 import gc
 import sys
 from collections.abc import Iterable
-from types import GetSetDescriptorType
+from contextlib import suppress
+from types import GetSetDescriptorType, MemberDescriptorType
 from typing import Any, Final
 
 _MAY_HIDE: Final = sys.version_info[:2] == (3, 13)
 
 
+def dictionary_of(value: object) -> dict[str, Any] | None:
+    """Return an instance's `__dict__`, and create it if necessary. This runs no property of a proxy."""
+    if not type(value).__dictoffset__:
+        return None
+    for kind in type(value).__mro__:
+        descriptor: Any = vars(kind).get("__dict__")
+        if type(descriptor) in (GetSetDescriptorType, MemberDescriptorType):
+            # A native proxy may ask its target, and a rebuilt class has the descriptor of another.
+            with suppress(AttributeError, TypeError):
+                found = descriptor.__get__(value)
+                return found if type(found) is dict else None
+    return None
+
+
+def parts_of(value: object) -> list[Any]:
+    """Return the values of the attributes, and the items. They change only if the object does."""
+    attributes = dictionary_of(value)
+    referents = get_referents(value)
+    if attributes is None:
+        return referents
+    values = list(attributes.values())
+    return values + [one for one in referents if one is not attributes and one is not type(value)]
+
+
 def hidden_dictionaries(objects: Iterable[object]) -> list[Any]:
     """Return the `__dict__` of each instance, if `get_referents` may report only its values."""
-    found = []
-    for one in objects if _MAY_HIDE else ():
-        for kind in type(one).__mro__:
-            descriptor = vars(kind).get("__dict__")
-            if type(descriptor) is GetSetDescriptorType:  # a proxy's property could raise
-                found.append(descriptor.__get__(one))
-    return found
+    found = map(dictionary_of, objects if _MAY_HIDE else ())
+    return [one for one in found if one is not None]
 
 
 def _with_hidden_values(*objects: object) -> list[Any]:

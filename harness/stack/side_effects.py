@@ -9,6 +9,8 @@ from logging import Logger
 from random import Random
 from types import CodeType, FunctionType, ModuleType
 
+from gong.history.referents import dictionary_of
+
 
 class Variables:
     """The objects that some functions and classes of the user can reach at one moment."""
@@ -48,7 +50,10 @@ def _parts_of(value: object) -> Iterable[object]:
         return value.__globals__, value.__closure__, value.__defaults__
     if isinstance(value, CodeType | Logger | os.PathLike):
         return ()
-    return () if type(value).__module__.startswith("gong.") else gc.get_referents(value)
+    if type(value).__module__.startswith("gong."):
+        return ()
+    # Create the dictionary first, or a mere copy of the object would change its referents.
+    return dictionary_of(value), *gc.get_referents(value)
 
 
 def _is_library(module: str | None) -> bool:

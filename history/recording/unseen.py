@@ -6,7 +6,7 @@ parts, so it can miss a change that bypasses the proxy. It cannot tell which thr
 """
 
 import sys
-from collections import Counter, deque
+from collections import ChainMap, Counter, UserDict, UserList, deque
 from collections.abc import Iterable, Sequence
 from datetime import date, timedelta
 from enum import Enum
@@ -14,15 +14,24 @@ from hashlib import sha256
 from itertools import islice
 from numbers import Number
 from operator import is_
-from types import BuiltinMethodType, FunctionType, MethodType, MethodWrapperType, ModuleType
+from types import (
+    BuiltinMethodType,
+    FunctionType,
+    MethodType,
+    MethodWrapperType,
+    ModuleType,
+    SimpleNamespace,
+)
 from typing import Any, Final, NamedTuple
 
 from gong.history.recording.calls import is_same
-from gong.history.referents import get_referents, hidden_dictionaries
+from gong.history.referents import dictionary_of, get_referents, hidden_dictionaries, parts_of
 from gong.history.rich_values import fields_in
 
 _ATOMS: Final = frozenset({type(None), bool, int, float, str, bytes})
 _MUTABLE: Final = (list, dict, set, deque)
+_HOLDERS: Final = (SimpleNamespace, ChainMap, UserDict, UserList)
+"""These classes of the standard library keep their user's data in attributes."""
 _METHODS: Final = (MethodType, BuiltinMethodType, MethodWrapperType)
 _CODE: Final = (type, ModuleType, FunctionType)
 
@@ -66,11 +75,11 @@ class _Followed:
 
     def __init__(self, value: object, source: str, since: int) -> None:
         self.value, self.source, self.since = value, source, since
-        self.contents = get_referents(value)
+        self.contents = parts_of(value)
 
     def has_changed(self) -> bool:
         """Compare the contents with those of the last time."""
-        before, now = self.contents, get_referents(self.value)
+        before, now = self.contents, parts_of(self.value)
         self.contents = now
         return len(before) != len(now) or not all(map(is_, before, now))
 
@@ -134,7 +143,7 @@ class UnseenChanges:
         An overlapping call's change to such a value looks like one of the caller's.
         """
         for one in tuple(self._followed):
-            one.contents = get_referents(one.value)
+            one.contents = parts_of(one.value)
         for role, values in (("an argument", arguments), ("a result", (result,))):
             if (source := f"{role} of {f}") not in self.found:
                 for part in _mutable_parts(values):
@@ -188,11 +197,11 @@ def _flattened(value: object) -> Sequence[object]:
         if issubclass(type(one), _MUTABLE):
             length = _length(one)
             found.append(length)
-            items = get_referents(one) if length <= _ITEMS_MAX else []
+            items = parts_of(one) if length <= _ITEMS_MAX else []
         elif type(one) is tuple:
             items = list(one[:_ITEMS_MAX])
-        elif _is_users(one) and type(one).__dictoffset__:
-            items = list(object.__getattribute__(one, "__dict__").values())
+        elif _has_data(one):
+            items = parts_of(one)[:_ITEMS_MAX]
         else:
             continue
         found += items
@@ -210,20 +219,25 @@ def _length(container: Any) -> int:  # noqa: ANN401 - any container
 
 
 def _mutable_parts(values: Iterable[object]) -> list[object]:
-    """Return the first few containers in these values. An object counts as the dictionary of its attributes."""
+    """Return the first few containers and objects in these values."""
     todo, found = [one for one in values if type(one) not in _ATOMS], list[object]()
     for _ in range(_PARTS_MAX):
         if not todo:
             break
         value = todo.pop(0)
-        if not issubclass(type(value), (*_MUTABLE, tuple)):
-            if not (_is_users(value) and type(value).__dictoffset__):
-                continue
-            value = object.__getattribute__(value, "__dict__")
-        if not isinstance(value, tuple):
+        if not issubclass(type(value), (*_MUTABLE, tuple)) and not _has_data(value):
+            continue
+        if not issubclass(type(value), tuple):
             found.append(value)
-        todo += [one for one in get_referents(value)[:_PARTS_MAX] if type(one) not in _ATOMS]
+        todo += [one for one in parts_of(value)[:_PARTS_MAX] if type(one) not in _ATOMS]
     return found
+
+
+def _has_data(value: object) -> bool:
+    """Whether this is an object whose attributes or slots hold the user's data."""
+    kind = type(value)
+    has_fields = bool(kind.__dictoffset__) or hasattr(kind, "__slots__")
+    return kind in _HOLDERS or (has_fields and _is_users(value))
 
 
 def _is_users(value: object) -> bool:
@@ -235,13 +249,15 @@ def _is_users(value: object) -> bool:
 
 
 def _refers_to(target: object, part: object) -> bool:
+    """Whether the target leads to the part, or to the dictionary of its attributes."""
+    wanted = [id(one) for one in (part, dictionary_of(part)) if one is not None]
     seen, level = {id(target): target}, [target]
-    while level and id(part) not in seen:
+    while level and seen.keys().isdisjoint(wanted):
         referents = get_referents(*level) + hidden_dictionaries(level)
         new = {id(one): one for one in referents if id(one) not in seen}
         seen |= new
         level = [one for one in new.values() if not issubclass(type(one), _CODE)]
-    return id(part) in seen
+    return not seen.keys().isdisjoint(wanted)
 
 
 def digests(target: object) -> dict[str, str]:

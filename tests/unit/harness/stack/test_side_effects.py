@@ -8,7 +8,9 @@ MODULE = """
 import itertools, json, re
 token, accounts, serials = None, {"ann": []}, itertools.count()
 class Client:
-    pass
+    def __init__(self):
+        self.port = 1
+client = Client()
 def set_up():
     global token
     %s
@@ -22,6 +24,8 @@ def set_up():
         ("accounts['ann'].append(1)", True),
         ("Client.token = 'a'", True),
         ("next(serials)", True),
+        ("client.port = 2", True),
+        ("vars(client)", False),
         ("Client().token = re.sub('a new pattern', '', json.dumps(accounts))", False),
     ],
 )

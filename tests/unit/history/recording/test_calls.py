@@ -8,6 +8,8 @@ import heapq
 import json
 import os
 import queue
+import sys
+import types
 import warnings
 from datetime import UTC, datetime, timedelta
 from decimal import Decimal
@@ -664,7 +666,8 @@ def test_the_search_for_a_shared_part_does_not_run_a_property_of_a_proxy():
         __dict__ = property(lambda _: pytest.fail("the property ran"))
 
     part = []
-    assert _refers_to([Proxy(), [part]], part)
+    rebuilt = type("Rebuilt", (), dict(vars(Heap)))  # it has the descriptor of another class
+    assert _refers_to([Proxy(), rebuilt(), [part]], part)
 
 
 def test_a_change_to_an_object_that_a_method_has_returned_is_noticed():
@@ -673,3 +676,63 @@ def test_a_change_to_an_object_that_a_method_has_returned_is_noticed():
     shelves.state()
     with pytest.raises(OperationError, match="a result of get, which the object shares"):
         gong.check(recording, gong.model_of(Shelves))
+
+
+@dataclasses.dataclass(slots=True)
+class SlottedJob:
+    name: str
+
+
+class Board:
+    def __init__(self):
+        self.jobs = [None] * 1000  # the items of so long a list are not compared
+        self.counts = collections.Counter()
+
+    def add(self, job):
+        self.jobs.append(job)
+
+    def last_name(self):
+        return self.jobs[-1].name
+
+    @property
+    def counted(self):
+        return list(self.counts)
+
+
+@pytest.mark.parametrize("kind", [Job, SlottedJob, types.SimpleNamespace])
+def test_a_change_to_a_shared_argument_is_noticed_wherever_it_keeps_its_attributes(kind):
+    class Derived(Board):
+        """gong never convicts the model's own class if no calls overlap."""
+
+    recording, board = by_class(Derived(), Board)
+    job = kind(name="old")
+    board.add(job)
+    job.name = "new"
+    board.last_name()
+    with pytest.raises(OperationError, match="an argument of add, which the object shares"):
+        gong.check(recording, gong.model_of(Board))
+
+
+def test_looking_at_an_object_does_not_excuse_its_violation():
+    class Broken(Board):
+        def last_name(self):
+            return "wrong"
+
+    broken = Broken()
+    recording, board = by_class(broken, Board)
+    board.add(Job("right"))
+    assert board.counted == []
+    assert vars(broken.counts) == {}  # this creates the dictionary
+    board.last_name()
+    assert gong.check(recording, gong.model_of(Board)).counterexample
+
+
+@pytest.mark.skipif(sys.version_info < (3, 14), reason="older versions evaluate annotations")
+def test_an_annotation_may_name_a_type_that_was_not_imported():
+    class Echo:
+        def echo(self, value: OnlyForTypeCheckers):  # noqa: F821
+            return value
+
+    recording, echo = by_class(Echo(), Echo)
+    echo.echo(1)
+    assert gong.check(recording, gong.model_of(Echo))
