@@ -47,6 +47,7 @@ from gong.history.ranks import ranks_of
 from gong.history.recording import multiprocess
 from gong.history.recording.calls import DEFERRED_RESULTS, PlainData, Signature, listed
 from gong.history.recording.recorder import Recorder
+from gong.history.recording.reimports import Reimports
 from gong.history.recording.stamps import Stamping, StampSlot
 from gong.history.recording.unseen import UnseenChanges
 from gong.history.typed_values import for_file
@@ -210,7 +211,9 @@ class Recording(Generic[T]):
         """The recorder that this copy writes to, if it is in another process."""
         self._in_file: dict[int, int] = {}
         """The numbers under which that recorder knows the processes that have had an exception."""
+        self._reimports = Reimports()
         _RECORDINGS.add(self)
+        finalize(self, self._reimports.remove)
         finalize(self, multiprocess.remove, self._directory, os.getpid())
         self.object: T = self._proxy(target, methods)
         """The proxy that all threads and tasks must use in place of the original object."""
@@ -238,6 +241,7 @@ class Recording(Generic[T]):
             raise RuntimeError(
                 "only the process that created the recording can read its operations"
             )
+        self._reimports.before_reading()
         others = [o for operations, _ in multiprocess.read(self._directory) for o in operations]
         return in_one_order([*self._own(), *others]) if others else self._own()
 
@@ -515,6 +519,7 @@ class Recording(Generic[T]):
     go_elsewhere = record_in_child  # its name in released versions
 
     def _new_list(self) -> list[_Entry]:
+        self._reimports.before_calls()
         own: list[_Entry] = []
         with self._lock:
             if self._unseen is not None and not self._lists:

@@ -4,11 +4,14 @@ import gc
 import multiprocessing
 import os
 import signal
+import subprocess
+import sys
 import time
 from collections.abc import Callable
 from contextlib import suppress
 from functools import partial
 from pathlib import Path
+from tempfile import TemporaryDirectory
 from typing import Any
 
 import pytest
@@ -157,3 +160,49 @@ def test_a_child_keeps_its_process_across_an_exception() -> None:
     os.waitpid(forked(take_all), 0)
     assert len(recording.operations) == 3
     assert len({one.process for one in recording.operations}) == 1
+
+
+GLOBAL_RECORDING = """
+import multiprocessing, sys
+import gong
+
+recording = gong.record([], {"append": "append"})
+
+def work(passed):
+    (recording.object if passed is None else passed).append(1)
+    if "reads" in sys.argv:
+        assert len(recording.operations) == 1
+
+if __name__ == "__main__":
+    passed = recording.object if "passes" in sys.argv else None
+    worker = multiprocessing.get_context(sys.argv[1]).Process(target=work, args=[passed])
+    worker.start()
+    worker.join()
+    print(len(recording.operations), "operations, and status", worker.exitcode)
+"""
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("arguments", "expected"),
+    [
+        ("fork", "1 operations, and status 0"),
+        ("spawn", "main.py:5 again"),
+        ("forkserver", "main.py:5 again"),
+        ("spawn passes", "1 operations, and status 0"),
+        ("spawn reads", "0 operations, and status 0"),
+    ],
+)
+def test_the_operations_of_a_worker_are_not_lost_in_silence(tmp_path, arguments, expected):
+    (tmp_path / "main.py").write_text(GLOBAL_RECORDING)
+    # The path of the fork server's socket must be short.
+    with TemporaryDirectory() as scratch:
+        done = subprocess.run(
+            [sys.executable, tmp_path / "main.py", *arguments.split()],
+            env=os.environ | {"TMPDIR": scratch},
+            capture_output=True,
+            text=True,
+            check=False,
+        )
+        assert expected in done.stdout + done.stderr
+        assert not list(Path(scratch).glob("gong-*"))
