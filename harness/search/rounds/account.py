@@ -150,6 +150,8 @@ class Account:
         if needed := self.obligation.effects_min:
             noun = result.affects.get(self.obligation.kinds[0], "effect")
             return f"no run had {count_of(needed, noun)}"
+        if (needed := self.obligation.faults_min) > 1:
+            return f"no run had {' and '.join(self.obligation.kinds)} {needed} times"
         return f"its last {_MISSES_MAX} runs added nothing"
 
     def as_owed(self, usual_run_s: float) -> Owed:

@@ -73,6 +73,8 @@ class Obligation:
     kinds: tuple[str, ...] = ()
     effects_min: int = 0
     """A run counts only if those kinds have had so many effects in it."""
+    faults_min: int = 1
+    """It also needs so many effective faults of each of those kinds."""
     carries_workloads: bool = False
     """Whether any workload is as good, so that its runs take the one that is least complete."""
 
@@ -108,7 +110,8 @@ class Obligation:
                 return {each: int(had.get(each, False)) for each in self.assignment.settings}
             case Measure.RUNS:
                 effects = sum(result.effects.get(kind, 0) for kind in self.kinds)
-                count = int(all(effective.values()) and effects >= self.effects_min)
+                has_faults = all(each >= self.faults_min for each in effective.values())
+                count = int(has_faults and effects >= self.effects_min)
             case Measure.REQUESTS:
                 count = result.ok
             case Measure.FAULTS:

@@ -78,6 +78,7 @@ class Possibilities:
         variant: int | None = None,
         focus: Focus | None = None,
         effects_min: int = 0,
+        faults_min: int = 1,
         best_size: int | None = None,
         sizes: Sequence[int] = (),
         workloads: Sequence[str] = (),
@@ -116,6 +117,7 @@ class Possibilities:
             shapes=tuple(shapes),
             kinds=tuple(kinds),
             effects_min=effects_min,
+            faults_min=faults_min,
             carries_workloads=carries_workloads,
         )
         return [obligation]

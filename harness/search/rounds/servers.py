@@ -7,6 +7,7 @@ from typing import Final
 from gong.harness.faults.coverage.handover import Focus
 from gong.harness.faults.coverage.housekeeping import CRASHES
 from gong.harness.faults.drills.work import BULK_WRITES
+from gong.harness.faults.fault import Need
 from gong.harness.formatting.plurals import count_of
 from gong.harness.planning.groups import hits_disks, importance, is_ordinary
 from gong.harness.planning.memory import Assignment
@@ -168,9 +169,14 @@ def _kills_after_maintenance(test: Possibilities) -> Iterator[Obligation]:
 
 
 def _rolling_upgrade(test: Possibilities) -> list[Obligation]:
-    """Each run begins with the old version, so one run must upgrade all nodes."""
-    size = test.usual_size
-    return test.owe("rolling upgrade", kinds=["upgrade"], effects_min=size, sizes=[size])
+    """Each run begins with the old version, so one run must have all upgrades and their kills."""
+    name, size = "rolling upgrade", test.usual_size
+    if not (upgrade := test.faults_of(name)):
+        return []
+    # One kind of kill suffices. A partition or a power cut has no effect on some systems.
+    faults = test.recipes[name].pick(upgrade, test.usual)
+    kills = [each for each in faults if Need.KILL in test.usual.registry[each].needs]
+    return test.owe(name, kinds=[*upgrade, *kills[:1]], faults_min=size, sizes=[size])
 
 
 def _at_crash_points(test: Possibilities) -> list[Obligation]:

@@ -165,13 +165,13 @@ def test_the_concurrent_runs_of_a_stack_try_all_that_a_single_job_would():
 
 @pytest.mark.slow
 @pytest.mark.parametrize("size", [1, 3, 5])
-@pytest.mark.parametrize(("missing", "is_met"), [(0, True), (1, False)])
+@pytest.mark.parametrize(("missing", "is_met"), [(0, True), (2, False), (3, False)])
 def test_an_early_run_must_upgrade_all_nodes(size, missing, is_met):
     class Versioned(varied_systems.Server):
         nodes, versions = size, ("1", "2")
 
     # Two other faults follow each upgrade.
-    runs, tally = planned_search(Versioned, 6, faults_max=3 * (size - missing))
+    runs, tally = planned_search(Versioned, 6, faults_max=3 * size - missing)
     assert "rolling upgrade" in map(recipe, runs)
     assert ("rolling upgrade" not in [each.name for each in tally.rounds.owed()]) == is_met
 
