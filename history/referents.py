@@ -35,7 +35,10 @@ def parts_of(value: object) -> list[Any]:
     if attributes is None:
         return referents
     values = list(attributes.values())
-    return values + [one for one in referents if one is not attributes and one is not type(value)]
+    left_out = {id(attributes), id(type(value))}
+    if _MAY_HIDE and id(attributes) not in map(id, referents):
+        left_out.update(map(id, values))  # the instance has reported these instead
+    return values + [one for one in referents if id(one) not in left_out]
 
 
 def hidden_dictionaries(objects: Iterable[object]) -> list[Any]:

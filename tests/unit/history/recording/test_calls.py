@@ -27,6 +27,7 @@ from gong.harness.timeline.units import doubt_about_unit
 from gong.history.analysis import Timings
 from gong.history.formats.saving import save
 from gong.history.recording.unseen import _refers_to
+from gong.history.referents import parts_of
 from gong.history.typed_values import Decoder, encoded
 
 Point = collections.namedtuple("Point", "x y")  # noqa: PYI024 - as users write it
@@ -711,6 +712,10 @@ def test_a_change_to_a_shared_argument_is_noticed_wherever_it_keeps_its_attribut
     board.last_name()
     with pytest.raises(OperationError, match="an argument of add, which the object shares"):
         gong.check(recording, gong.model_of(Board))
+
+
+def test_an_attribute_counts_only_once_towards_the_parts_that_are_examined():
+    assert parts_of(Job("name")) == ["name"]
 
 
 def test_looking_at_an_object_does_not_excuse_its_violation():
