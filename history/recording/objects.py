@@ -213,7 +213,6 @@ class Recording(Generic[T]):
         """The numbers under which that recorder knows the processes that have had an exception."""
         self._reimports = Reimports()
         _RECORDINGS.add(self)
-        finalize(self, self._reimports.remove)
         finalize(self, multiprocess.remove, self._directory, os.getpid())
         self.object: T = self._proxy(target, methods)
         """The proxy that all threads and tasks must use in place of the original object."""
@@ -424,6 +423,7 @@ class Recording(Generic[T]):
         self, call: Call, signature: Signature, args: tuple[Any, ...], kwargs: dict[str, Any]
     ) -> _Entry:
         """Record the arguments, and then read the clock."""
+        self._reimports.before_call()
         here = self._here
         if here.entries is None:
             here.entries = self._new_list()
@@ -514,12 +514,13 @@ class Recording(Generic[T]):
         self._recorder = None
         self._in_file = {}
         self._is_in_child = True
-        self._directory = directory or self._directory
+        if directory is not None:
+            self._directory = directory
+            self._reimports.leave_no_marker()
 
     go_elsewhere = record_in_child  # its name in released versions
 
     def _new_list(self) -> list[_Entry]:
-        self._reimports.before_calls()
         own: list[_Entry] = []
         with self._lock:
             if self._unseen is not None and not self._lists:

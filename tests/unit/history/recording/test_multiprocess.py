@@ -168,12 +168,23 @@ import gong
 
 recording = gong.record([], {"append": "append"})
 
+def create():
+    global recording
+    recording = gong.record([], {"append": "append"})
+
+if "early" in sys.argv:
+    recording.object.append(0)
+
 def work(passed):
+    if "creates" in sys.argv:
+        create()
     (recording.object if passed is None else passed).append(1)
     if "reads" in sys.argv:
         assert len(recording.operations) == 1
 
 if __name__ == "__main__":
+    if "creates" in sys.argv:
+        create()
     passed = recording.object if "passes" in sys.argv else None
     worker = multiprocessing.get_context(sys.argv[1]).Process(target=work, args=[passed])
     worker.start()
@@ -189,6 +200,11 @@ if __name__ == "__main__":
         ("fork", "1 operations, and status 0"),
         ("spawn", "main.py:5 again"),
         ("forkserver", "main.py:5 again"),
+        ("spawn early", "main.py:5 again"),
+        ("forkserver early", "main.py:5 again"),
+        ("spawn creates", "main.py:9 again"),
+        ("fork creates", "main.py:9 again"),
+        ("spawn creates reads", "0 operations, and status 0"),
         ("spawn passes", "1 operations, and status 0"),
         ("spawn reads", "0 operations, and status 0"),
     ],
@@ -205,4 +221,5 @@ def test_the_operations_of_a_worker_are_not_lost_in_silence(tmp_path, arguments,
             check=False,
         )
         assert expected in done.stdout + done.stderr
+        assert bool(done.returncode) == ("again" in expected)
         assert not list(Path(scratch).glob("gong-*"))
