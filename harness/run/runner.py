@@ -33,6 +33,7 @@ from gong.harness.faults.plan import Plan
 from gong.harness.faults.selection import never_injected
 from gong.harness.faults.traits import Need
 from gong.harness.files.log_times import timing_logs
+from gong.harness.planning.episodes.plans import FAILOVER_S
 from gong.harness.run.facts import declared_facts, why_facts_are_unused
 from gong.harness.run.job import Allowance
 from gong.harness.run.observations import DRAINING, Observed, Progress
@@ -309,6 +310,7 @@ class _Run:
                 with trio.move_on_at(min(end, early_end)):
                     if self._options.trials:
                         await all_injected.wait()
+                        await self._load_after_trials()
                     else:
                         await trio.sleep_forever()
                 if overtime_s:
@@ -318,6 +320,11 @@ class _Run:
             if early_end < end or self._observed.early_failure:
                 await self._schedule.end_early()
                 injecting.cancel_scope.cancel()
+
+    async def _load_after_trials(self) -> None:
+        """Give the node that has restarted last some writes to lose. A drill has sent its own."""
+        if Need.REQUESTS not in self._context.needs:
+            await trio.sleep(2 * FAILOVER_S)
 
     def _stop_loading(self) -> None:
         """Send no more requests. Those in flight may finish, or their outcomes would be unknown."""

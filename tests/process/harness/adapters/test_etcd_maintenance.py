@@ -51,3 +51,17 @@ def test_only_the_target_changes_its_identity_or_its_version(tmp_path, kind, ada
     assert [len(values) for values in seen.values()] == [1, 2, 1]
     assert ("only 1 of 3 nodes" in str(result["warnings"])) == (kind == "upgrade")
     assert result["bites"].get("upgrade", 0) == int(kind == "upgrade")
+
+
+def test_a_run_with_trials_writes_new_keys_and_goes_on_after_its_last_restart(tmp_path):
+    if missing := etcd.System().missing():
+        is_missing(missing)
+    test = gong.Test(etcd.System, "register", nodes=1, clients=4, rate=30, time_limit_s=1000)
+    plan = (PlannedFault(kind="kill", start_s=1, length_s=0.5, target=1),)
+    options = {"out": tmp_path, "trials": 1, "write_once_keys": 5, "keys": 1}
+    launch(prepare(options, plan=plan, test=test))
+    history = gong.load(next((tmp_path / "latest").glob("history.*")))
+    times = {each.f: each.time for each in history.annotations}
+    writes = [o for o in history.operations if o.f == "put" and o.outcome is gong.Outcome.OK]
+    assert len({each.key for each in writes}) >= 5
+    assert 5 < sum(each.call_time > times["restart"] for each in writes) < 500
