@@ -11,6 +11,8 @@ from contextlib import suppress
 from types import GetSetDescriptorType, MemberDescriptorType
 from typing import Any, Final
 
+from xxhash import xxh3_64_digest
+
 _MAY_HIDE: Final = sys.version_info[:2] == (3, 13)
 
 
@@ -28,14 +30,24 @@ def dictionary_of(value: object) -> dict[str, Any] | None:
     return None
 
 
-def parts_of(value: object) -> list[Any]:
+def parts_of(value: Any) -> list[Any]:  # noqa: ANN401 - any object
     """Return the values of the attributes, and the items. They change only if the object does."""
+    kind = type(value)
+    if kind is list:  # this and the next case are only for speed
+        return get_referents(value)
+    if kind is dict:
+        return [*value.values(), *value]
+    if kind is bytearray:
+        # Callers compare parts by identity, which equal integers below 256 share.
+        return list(xxh3_64_digest(bytes(value)))
     attributes = dictionary_of(value)
     referents = get_referents(value)
+    if issubclass(kind, dict):
+        referents += dict.keys(value)  # they were left out if all are strings
     if attributes is None:
         return referents
     values = list(attributes.values())
-    left_out = {id(attributes), id(type(value))}
+    left_out = {id(attributes), id(kind)}
     if _MAY_HIDE and id(attributes) not in map(id, referents):
         left_out.update(map(id, values))  # the instance has reported these instead
     return values + [one for one in referents if id(one) not in left_out]

@@ -6,6 +6,7 @@ parts, so it can miss a change that bypasses the proxy. It cannot tell which thr
 """
 
 import sys
+from argparse import Namespace
 from collections import ChainMap, Counter, UserDict, UserList, deque
 from collections.abc import Iterable, Sequence
 from datetime import date, timedelta
@@ -30,8 +31,8 @@ from gong.history.rich_values import fields_in
 
 _ATOMS: Final = frozenset({type(None), bool, int, float, str, bytes})
 _MUTABLE: Final = (list, dict, set, deque)
-_HOLDERS: Final = (SimpleNamespace, ChainMap, UserDict, UserList)
-"""These classes of the standard library keep their user's data in attributes."""
+_HOLDERS: Final = (SimpleNamespace, Namespace, ChainMap, UserDict, UserList, bytearray)
+"""These classes of the standard library also hold their user's data."""
 _METHODS: Final = (MethodType, BuiltinMethodType, MethodWrapperType)
 _CODE: Final = (type, ModuleType, FunctionType)
 
@@ -200,6 +201,8 @@ def _flattened(value: object) -> Sequence[object]:
             items = parts_of(one) if length <= _ITEMS_MAX else []
         elif type(one) is tuple:
             items = list(one[:_ITEMS_MAX])
+        elif type(one) is bytearray and len(one) > _ITEMS_MAX:
+            items = [len(one)]
         elif _has_data(one):
             items = parts_of(one)[:_ITEMS_MAX]
         else:
@@ -234,7 +237,7 @@ def _mutable_parts(values: Iterable[object]) -> list[object]:
 
 
 def _has_data(value: object) -> bool:
-    """Whether this is an object whose attributes or slots hold the user's data."""
+    """Whether this is an object that holds the user's data, such as in attributes or slots."""
     kind = type(value)
     has_fields = bool(kind.__dictoffset__) or hasattr(kind, "__slots__")
     return kind in _HOLDERS or (has_fields and _is_users(value))

@@ -1,5 +1,6 @@
 """A class gets each recorded call as the object got it, in memory and after saving."""
 
+import argparse
 import collections
 import contextlib
 import dataclasses
@@ -700,7 +701,7 @@ class Board:
         return list(self.counts)
 
 
-@pytest.mark.parametrize("kind", [Job, SlottedJob, types.SimpleNamespace])
+@pytest.mark.parametrize("kind", [Job, SlottedJob, types.SimpleNamespace, argparse.Namespace])
 def test_a_change_to_a_shared_argument_is_noticed_wherever_it_keeps_its_attributes(kind):
     class Derived(Board):
         """gong never convicts the model's own class if no calls overlap."""
@@ -712,6 +713,21 @@ def test_a_change_to_a_shared_argument_is_noticed_wherever_it_keeps_its_attribut
     board.last_name()
     with pytest.raises(OperationError, match="an argument of add, which the object shares"):
         gong.check(recording, gong.model_of(Board))
+
+
+@pytest.mark.parametrize(
+    ("value", "change"),
+    [({"a": 1}, lambda one: one.update(b=one.pop("a"))), (bytearray(b"ab"), bytearray.reverse)],
+)
+def test_a_renamed_key_and_a_reused_buffer_are_noticed(value, change):
+    recording, shelves = by_class(Overlapping(), Shelves)
+    shelves.put("b", value)
+    shelves.state()
+    assert "unseen_changes" not in str(recording.header)
+    change(value)
+    shelves.state()
+    with pytest.raises(OperationError, match="an argument of put, which the object shares"):
+        gong.check(recording, gong.model_of(Shelves))
 
 
 def test_an_attribute_counts_only_once_towards_the_parts_that_are_examined():
