@@ -8,7 +8,7 @@ import os
 import time
 import warnings
 from collections.abc import Callable, Mapping, Sequence
-from functools import wraps
+from functools import partial, wraps
 from typing import Any, Final, TypeVar
 
 from msgspec.structs import replace
@@ -218,17 +218,21 @@ def _call(f: str, method: Callable[..., Any], refuses: tuple[type[BaseException]
     takes, signature = _ARGUMENTS.get(f), Signature(method)
     if takes is None:
         return Call(f, refuses=refuses)
-
-    def key(*args: Any, **named: Any) -> Any:  # noqa: ANN401 - as the method takes them
-        given = _values(signature, args, named)
-        return given[0] if len(given) == takes + 1 else None
-
-    def value(*args: Any, **named: Any) -> Any:  # noqa: ANN401
-        given = _values(signature, args, named)
-        given = given[1:] if len(given) == takes + 1 else given
-        return given[0] if len(given) == 1 else given or None
-
+    # These are not closures, so that the proxy can be pickled for a worker process.
+    key = partial(_key_of, signature, takes)
+    value = partial(_value_of, signature, takes)
     return Call(f, key=key, value=value, refuses=refuses)
+
+
+def _key_of(signature: Signature, takes: int, /, *args: object, **named: object) -> Value:
+    given = _values(signature, args, named)
+    return given[0] if len(given) == takes + 1 else None
+
+
+def _value_of(signature: Signature, takes: int, /, *args: object, **named: object) -> Value:
+    given = _values(signature, args, named)
+    given = given[1:] if len(given) == takes + 1 else given
+    return given[0] if len(given) == 1 else given or None
 
 
 def _method_calls(

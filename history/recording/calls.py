@@ -41,6 +41,7 @@ class Signature:
     """The parameters of the method that is recorded."""
 
     def __init__(self, method: Callable[..., Any]) -> None:
+        self._method = method
         try:
             self._signature = signature_of(method)
         except (TypeError, ValueError):  # many built-in methods have no signature
@@ -50,6 +51,10 @@ class Signature:
             for name, one in self._signature.parameters.items()
             if one.kind not in (Parameter.VAR_POSITIONAL, Parameter.VAR_KEYWORD)
         }
+
+    def __reduce__(self) -> tuple[object, ...]:
+        """Pickle the method, because a default may be a sentinel that must keep its identity."""
+        return Signature, (self._method,)
 
     def bind(self, args: Sequence[Any], kwargs: Mapping[str, Any]) -> list[Given]:
         """Return the arguments and the defaults, in the order of the parameters."""

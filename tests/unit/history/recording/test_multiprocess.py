@@ -17,6 +17,7 @@ from typing import Any
 import pytest
 
 from gong.checker import VerdictKind, check, find_model
+from gong.harness.testing.recording import SharedRecording
 from gong.history import Call, Outcome, load, record
 
 pytestmark = pytest.mark.skipif(not hasattr(os, "fork"), reason="the system has no fork")
@@ -162,6 +163,19 @@ def test_a_child_keeps_its_process_across_an_exception() -> None:
     assert len({one.process for one in recording.operations}) == 1
 
 
+def test_the_proxy_of_the_pytest_fixture_can_be_sent_to_a_worker(tmp_path):
+    recording = SharedRecording()
+    store = recording(FileClient(tmp_path), model="kv")
+    sender, receiver = multiprocessing.Pipe()
+    with sender, receiver:
+        sender.send(store)
+        received = receiver.recv()
+    worker = multiprocessing.get_context("fork").Process(target=received.put, args=("a", b"1"))
+    worker.start()
+    worker.join()
+    assert [(each.key, each.value) for each in recording.operations] == [("a", b"1")]
+
+
 GLOBAL_RECORDING = """
 import multiprocessing, sys
 import gong
@@ -181,6 +195,8 @@ def work(passed):
     (recording.object if passed is None else passed).append(1)
     if "reads" in sys.argv:
         assert len(recording.operations) == 1
+    if "resumes" in sys.argv:
+        recording.object.append(2)
 
 if __name__ == "__main__":
     if "creates" in sys.argv:
@@ -189,6 +205,8 @@ if __name__ == "__main__":
     worker = multiprocessing.get_context(sys.argv[1]).Process(target=work, args=[passed])
     worker.start()
     worker.join()
+    if "repeats" in sys.argv:
+        create()
     print(len(recording.operations), "operations, and status", worker.exitcode)
 """
 
@@ -205,8 +223,10 @@ if __name__ == "__main__":
         ("spawn creates", "main.py:9 again"),
         ("fork creates", "main.py:9 again"),
         ("spawn creates reads", "0 operations, and status 0"),
+        ("fork creates repeats", "UserWarning: the recording lacks"),
+        ("spawn reads resumes", "main.py:5 again"),
         ("spawn passes", "1 operations, and status 0"),
-        ("spawn reads", "0 operations, and status 0"),
+        ("spawn reads", "UserWarning: the recording lacks"),
     ],
 )
 def test_the_operations_of_a_worker_are_not_lost_in_silence(tmp_path, arguments, expected):
