@@ -63,5 +63,5 @@ def test_a_run_with_trials_writes_new_keys_and_goes_on_after_its_last_restart(tm
     history = gong.load(next((tmp_path / "latest").glob("history.*")))
     times = {each.f: each.time for each in history.annotations}
     writes = [o for o in history.operations if o.f == "put" and o.outcome is gong.Outcome.OK]
-    assert len({each.key for each in writes}) >= 5
+    assert len({o.key for o in history.operations if o.f == "put"}) == 5
     assert 5 < sum(each.call_time > times["restart"] for each in writes) < 500
