@@ -10,6 +10,7 @@ import tempfile
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import ExitStack, contextmanager
 from functools import wraps
+from threading import Lock  # noqa: TID251 - a probe may run in a worker thread
 from typing import Final
 
 import msgspec
@@ -18,6 +19,8 @@ _FILES_MAX: Final = 8
 """A file has tens of megabytes. A search needs one, and a suite about one for each system."""
 _joined: Final[list[int]] = []
 """The descriptors of the table of results, and of the files."""
+_in_use: Final = Lock()
+"""This process holds the table, or waits for it."""
 
 
 class _Table(msgspec.Struct):
@@ -54,14 +57,14 @@ def join(descriptors: Sequence[int]) -> None:
 
 
 def shared(probe: Callable[..., str]) -> Callable[..., str]:
-    """Keep the results of a function in the cache, if there is one. It must not use the cache itself."""
+    """Keep the results of a function in the cache, if there is one."""
 
     @wraps(probe)
     def once(*arguments: object) -> str:
-        if not _joined:
-            return probe(*arguments)
         key = repr((probe.__module__, probe.__name__, arguments))
         with _locked_table() as table:
+            if table is None:
+                return probe(*arguments)
             if key not in table.texts:
                 table.texts[key] = probe(*arguments)
             return table.texts[key]
@@ -72,26 +75,34 @@ def shared(probe: Callable[..., str]) -> Callable[..., str]:
 @contextmanager
 def shared_file(key: str, fill: Callable[[int], str]) -> Iterator[tuple[int, str]]:
     """Yield the descriptor of a file that `fill` has written, and the text that it has returned."""
-    if _joined:
-        with _locked_table() as table:
-            if key not in table.files and len(table.files) < _FILES_MAX:
-                os.ftruncate(free := _joined[1 + len(table.files)], 0)
-                table.texts[key] = fill(free)
-                table.files.append(key)
-        if key in table.files:
-            yield _joined[1 + table.files.index(key)], table.texts[key]
-            return
+    with _locked_table() as table:
+        if table is not None and key not in table.files and len(table.files) < _FILES_MAX:
+            os.ftruncate(free := _joined[1 + len(table.files)], 0)
+            table.texts[key] = fill(free)
+            table.files.append(key)
+    if table is not None and key in table.files:
+        yield _joined[1 + table.files.index(key)], table.texts[key]
+        return
     with unnamed_file() as own:
         yield own, fill(own)
 
 
 @contextmanager
-def _locked_table() -> Iterator[_Table]:
-    """The table only grows. The kernel releases the lock of a process that is killed."""
-    fcntl.lockf(file := _joined[0], fcntl.LOCK_EX)
+def _locked_table() -> Iterator[_Table | None]:
+    """Yield the table, or None if there is no cache or this process is already using it.
+
+    Invariant: the table only grows, so each write covers the previous one. A nested use would break that,
+    because the kernel's lock belongs to the whole process. The kernel releases it if the process is killed.
+    """
+    if not _joined or not _in_use.acquire(blocking=False):
+        yield None
+        return
+    file = _joined[0]
     try:
+        fcntl.lockf(file, fcntl.LOCK_EX)
         table = msgspec.json.decode(contents_of(file) or b"{}", type=_Table)
         yield table
         os.pwrite(file, msgspec.json.encode(table), 0)
     finally:
         fcntl.lockf(file, fcntl.LOCK_UN)
+        _in_use.release()
