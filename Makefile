@@ -1,4 +1,4 @@
-# Two commands need nothing but Python >= 3.11 and make: `make demo` and `make test`.
+# Two commands need nothing but make and Python >= 3.11 with its module venv: `make demo` and `make test`.
 
 PYTHON ?= python3
 VENV := .venv
@@ -15,6 +15,11 @@ TEST := $(VENV)/.group-test
 LINT := $(VENV)/.group-lint
 PACKAGE := $(VENV)/.group-package
 DOCS := $(VENV)/.group-docs
+
+PACKAGES := On Debian or Ubuntu, run: sudo apt install g++ python3-dev python3-venv fuse3
+CHECK_VERSION := 'import sys; sys.exit(sys.version_info < (3, 11) and \
+  "gong needs Python 3.11 or newer, but %s is %s. Run `make clean`, and pass a newer one, as in `make demo PYTHON=python3.12`." \
+  % (sys.executable, sys.version.split()[0]))'
 
 # A shell command that succeeds if native parts are installed. make's own functions would miss a build in the same call.
 HAS_NATIVE := ls $(VENV)/lib/*/site-packages/gong/*/_native*.so >/dev/null 2>&1
@@ -35,7 +40,7 @@ unexport PYTHONDONTWRITEBYTECODE
 
 .DEFAULT_GOAL := help
 .NOTPARALLEL:  # two runs of pip must not share an environment
-.PHONY: help install native stubs demo test test-slow test-all simulate check format docs dist clean
+.PHONY: help venv install native stubs demo test test-slow test-all simulate check format docs dist clean
 .PHONY: $(addprefix test-,$(PROCESS_GROUPS) $(SLOW_GROUPS))
 
 help:
@@ -55,7 +60,7 @@ help:
 
 install: $(GONG) $(TEST) $(LINT) $(PACKAGE) $(DOCS)
 
-native: | $(BIN)/python
+native: | venv
 	@$(BIN)/python -m gong.native_parts >/dev/null 2>&1 || rm -f $(GONG)
 	@$(MAKE) --silent $(GONG)
 
@@ -118,21 +123,38 @@ dist: $(PACKAGE)
 	  { tail -n 50 build/dist.log; exit 1; }
 	@mv build/dist/*.tar.gz dist && ls dist/*
 
-stubs: | $(BIN)/python
+stubs: | venv
 	@$(BIN)/python src/editor_stubs.py build/stubs
 
 clean:
 	rm -rf $(VENV) build dist .mypy_cache .ruff_cache .pytest_cache .import_linter_cache .hypothesis
 
-$(BIN)/python:
-	@$(PYTHON) -c 'import sys; sys.exit(sys.version_info < (3, 11) and "gong needs Python 3.11 or newer, found " + sys.version.split()[0])'
-	@echo "Creating $(VENV)"
-	@$(PYTHON) -m venv $(VENV)
+# Creates the environment, or completes one that lacks pip. Debian leaves such an environment behind if python3-venv is
+# missing, and that has no `activate` either. An environment from uv may have another Python, which it keeps.
+venv:
+	@if $(BIN)/python -c 'import pip' 2>/dev/null; then \
+	  $(BIN)/python -c $(CHECK_VERSION); \
+	elif [ ! -e $(BIN)/activate ]; then \
+	  command -v $(PYTHON) >/dev/null || { echo "$(PYTHON) is missing. $(PACKAGES)" >&2; exit 1; }; \
+	  $(PYTHON) -c $(CHECK_VERSION) || exit; \
+	  $(PYTHON) -c 'import ensurepip' 2>/dev/null || { echo "$(PYTHON) cannot create a virtual environment. $(PACKAGES)" >&2; exit 1; }; \
+	  echo "Creating $(VENV)"; \
+	  rm -f $(BIN)/python $(BIN)/python3*; \
+	  $(PYTHON) -m venv $(VENV); \
+	elif [ -x $(BIN)/python ]; then \
+	  $(BIN)/python -c $(CHECK_VERSION) || exit; \
+	  echo "Adding pip to $(VENV)"; \
+	  $(BIN)/python -m ensurepip --default-pip >/dev/null 2>&1 || \
+	    { command -v uv >/dev/null && uv pip install --quiet --python $(BIN)/python pip; } || \
+	    { echo "$(BIN)/python -m ensurepip has failed. $(PACKAGES)" >&2; exit 1; }; \
+	else \
+	  echo "The Python of $(VENV) no longer exists. Run 'make clean', and try again." >&2; exit 1; \
+	fi
 
 # pip shows the compiler's progress only in its verbose output, so that goes to a log and the loop prints the steps.
 # pip begins on one core, which leaves another to compile gong's bytecode.
 # The folders are prerequisites too, so that removing a source file also causes a rebuild.
-$(GONG): pyproject.toml CMakeLists.txt $(shell find cmake $(NATIVE)) | $(BIN)/python stubs
+$(GONG): pyproject.toml CMakeLists.txt $(shell find cmake $(NATIVE)) | venv stubs
 	@echo "Installing gong and compiling its C++ modules (two to three minutes on two cores; log: build/install.log)"
 	@mkdir -p build && rm -f $@
 	@! $(HAS_NATIVE) || export GONG_KEEP_NATIVE=1; \
@@ -143,16 +165,18 @@ $(GONG): pyproject.toml CMakeLists.txt $(shell find cmake $(NATIVE)) | $(BIN)/py
 	    "Installing collected"*) echo "  installing Python packages";; \
 	  esac; done; }
 	@test -e $@ || { tail -n 40 build/install.log; exit 1; }
-	@$(BIN)/python -m gong.native_parts || echo "gong runs without these parts, but is slower or lacks features. See build/install.log."
+	@$(BIN)/python -m gong.native_parts || { \
+	  echo "gong runs without these parts, but is slower or lacks features. See build/install.log."; \
+	  echo "$(PACKAGES) && make native"; }
 
 # The demo imports only a part of what is installed, so pip does not compile the bytecode of all of it.
-$(PURE): pyproject.toml | $(BIN)/python
+$(PURE): pyproject.toml | venv
 	@echo "Installing gong without its C++ modules"
 	@$(PIP) install --quiet --no-compile --editable . --config-settings wheel.cmake=false
 	@pwd >$@
 
 # Dependency groups need pip >= 25.1, which Python 3.11 to 3.13 do not bundle.
-$(VENV)/.group-%: pyproject.toml | $(BIN)/python
+$(VENV)/.group-%: pyproject.toml | venv
 	@echo "Installing the $* tools"
 	@$(PIP) install --quiet --upgrade "pip>=25.1"
 	@$(PIP) install --quiet --group=$*

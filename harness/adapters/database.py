@@ -19,6 +19,7 @@ from types import NoneType
 from typing import Any, ClassVar, Final
 
 from gong.checker.models.predicates import RowCondition, predicate_of
+from gong.extras import install_command
 from gong.harness.adapters import DEFECTS, Node, StartError
 from gong.harness.adapters.settings import Configurable
 
@@ -287,7 +288,7 @@ class SqlClient:
 
 def missing_driver(module: str, extra: str) -> str:
     """Return how to install a database driver, or "" if it is installed."""
-    return "" if find_spec(module) else f"{module} is missing: pip install 'gong[{extra}]'"
+    return "" if find_spec(module) else f"{module} is missing: {install_command(extra)}"
 
 
 def _level_name(name: str) -> str:

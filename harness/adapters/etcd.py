@@ -25,6 +25,7 @@ from http.client import HTTPConnection, HTTPException
 from pathlib import Path
 from typing import Any, ClassVar, Final
 
+from gong.extras import install_command
 from gong.harness import adapters
 from gong.harness.adapters import Node, set_stamp
 from gong.harness.adapters.connection import (
@@ -363,7 +364,7 @@ class System(adapters.System):
         if find_program("etcd"):
             return ""
         return (
-            "etcd is missing: pip install 'gong[etcd]' (version 3.5.1), or apt install "
+            f"etcd is missing: {install_command('etcd')} (version 3.5.1), or apt install "
             "etcd-server (version 3.4)"
         )
 
@@ -461,7 +462,7 @@ class Upgrade(System):
             return ""
         return (
             "two releases of etcd are needed, at most one minor release apart: apt install "
-            "etcd-server (version 3.4), and pip install 'gong[etcd]' (version 3.5.1)"
+            f"etcd-server (version 3.4), and {install_command('etcd')} (version 3.5.1)"
         )
 
 

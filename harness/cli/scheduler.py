@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Any, TypeVar
 
 import click
 
+from gong.extras import install_command
 from gong.harness.errors import InputError
 
 if TYPE_CHECKING:
@@ -56,7 +57,7 @@ def connect(
 ) -> "AbstractContextManager[Workers]":
     """Connect to the workers, with the code of the named systems, models or protocols."""
     if find_spec("distributed") is None:
-        raise InputError("--scheduler needs Dask: install gong with the extra [dask]")
+        raise InputError(f"--scheduler needs Dask: {install_command('dask')}")
     from gong.harness.workers.dask.files import portable  # noqa: PLC0415 - optional, and slow to import
     from gong.harness.workers.dask.workers import open_workers  # noqa: PLC0415
 

@@ -50,8 +50,8 @@ def why_missing(part: str) -> str:
         return f"gong's native parts are not compiled yet; run `{command}`"
     if (log := _installed(f"{part}.failed")) is None:
         return (
-            "gong was installed without it; check that a C++20 compiler works, and reinstall gong "
-            "with `pip install --verbose --no-cache-dir`, which shows the build"
+            "gong was installed without it; install a C++20 compiler and Python's headers (apt "
+            "install g++ python3-dev), and reinstall gong (see docs/installing.md)"
         )
     lines = log.read_text(errors="replace").strip().splitlines() or ["it printed nothing"]
     if len(lines) == 1:

@@ -4,6 +4,7 @@ import os
 import shutil
 import subprocess
 import sys
+import venv
 
 import pytest
 from click.testing import CliRunner
@@ -70,6 +71,33 @@ def test_the_demo_repeats_a_rebuild_that_has_failed(make, tmp_path):
     assert make("demo", status=2) == ["native1"]
     (tmp_path / "broken").unlink()
     assert make("demo") == ["native1"]
+
+
+def make_venv(folder, python=sys.executable):
+    program = shutil.which("make") or is_missing("apt install make")
+    command = [program, "--file", ROOT / "Makefile", "venv", f"PYTHON={python}"]
+    return subprocess.run(command, cwd=folder, capture_output=True, text=True, check=False)
+
+
+def test_a_python_without_venv_gets_the_packages_and_leaves_nothing(tmp_path):
+    (tmp_path / "ensurepip.py").write_text("raise ImportError")
+    done = make_venv(tmp_path)
+    assert done.returncode == 2
+    assert "apt install g++ python3-dev python3-venv" in done.stderr
+    assert not (tmp_path / ".venv").exists()
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("is_half_made", [True, False])
+def test_an_environment_without_pip_is_completed(tmp_path, is_half_made):
+    venv.create(tmp_path / ".venv", symlinks=True)
+    programs = tmp_path / ".venv/bin"
+    if is_half_made:
+        (programs / "activate").unlink()
+    done = make_venv(tmp_path)
+    assert done.returncode == 0, done.stderr
+    assert (programs / "activate").exists()
+    subprocess.run([programs / "python", "-c", "import pip"], check=True)
 
 
 def test_commands_say_how_to_build_after_the_demo(tmp_path, monkeypatch):

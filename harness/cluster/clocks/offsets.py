@@ -8,6 +8,7 @@ In virtual time, the supervisor reads the file instead of the library, and so re
 import mmap
 import os
 import platform
+import re
 import struct
 import sys
 from collections.abc import Iterable, Iterator
@@ -190,7 +191,8 @@ def _obstacles(processes: Iterable[int]) -> Iterator[str]:
                 Path(f"/proc/{pid}/exe").open("rb") as file,
                 mmap.mmap(file.fileno(), 0, access=mmap.ACCESS_READ) as image,
             ):
-                is_go = image.find(_GO_MARK) >= 0
+                # Before Python 3.11.5, `mmap.find` can read past the mapping, and crash.
+                is_go = re.search(re.escape(_GO_MARK), image) is not None
         except (FileNotFoundError, ProcessLookupError):
             continue  # it has exited
         except PermissionError:

@@ -9,6 +9,7 @@ from importlib.util import find_spec
 from pathlib import Path
 from typing import Any, Final
 
+from gong.extras import install_command
 from gong.harness.adapters import Node
 from gong.harness.formatting.secret_values import SECRET_HEADER
 from gong.harness.stack.dependency import Dependency, OnlyServer
@@ -48,7 +49,7 @@ class Program(OnlyServer):
     def missing(self) -> str:
         """Say how to install the packages."""
         absent = " and ".join(name for name in self._packages if not find_spec(name))
-        return absent and f"a stand-in needs {absent}: pip install 'gong[stand-ins]'"
+        return absent and f"a stand-in needs {absent}: {install_command('stand-ins')}"
 
 
 class StandIn(Dependency):

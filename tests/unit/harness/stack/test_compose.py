@@ -376,7 +376,7 @@ def test_a_missing_driver_is_named_if_the_client_needs_it(read_with_images, monk
 
     monkeypatch.setattr("gong.harness.adapters.database.find_spec", lambda _: None)
     text = "  api: {image: app, command: x}\n  db: {image: mysql, command: mysqld}"
-    assert "gong[mariadb]" in read_with_images(text, {"client": Querying}, mysql={}).missing()
+    assert "PyMySQL>=" in read_with_images(text, {"client": Querying}, mysql={}).missing()
     assert read_with_images(text, mysql={}).missing() == ""
 
 
