@@ -20,6 +20,7 @@ from gong.checker.models.classes.model import ClassModel, class_model, is_match
 from gong.checker.models.classes.orders import Ascending, Descending
 from gong.checker.models.classes.results import Raised, readable
 from gong.checker.models.classes.snapshots import Snapshot, restored, snapshot
+from gong.checker.models.watching.purity import changes_nothing
 from gong.checker.values import Value, show, token
 from gong.history import Operation
 
@@ -105,18 +106,22 @@ def reject_false_copies(operations: Sequence[Operation], model: Model) -> None:
 def class_advice(operations: Sequence[Operation], model: ClassModel) -> Iterator[str]:
     """Yield the changes to a class that would shorten a search which was undecided."""
     states: dict[Hashable, Snapshot] = {}
-    changes: dict[str, bool] = {}
+    unmarked: dict[str, None] = {}
     for operation in sample(in_likely_order(operations, model)):
         action, part = replace(model.action(operation), output=UNKNOWN), model.partition(operation)
         state = states.get(part, model.initial)
         if (after := attempt(model, state, action)) is not ILLEGAL:
             states[part] = after
-            changes[action.f] = changes.get(action.f, False) or after != state
-    for f in (f for f in changes if not changes[f] and not model.is_observer(Action(f))):
-        yield (
-            f"{model.name}.{f} appears to change nothing. If so, mark it with @gong.read_only, "
-            f"which shortens the search ({model.place(f)})"
-        )
+        if not model.is_observer(action):
+            unmarked[action.f] = None
+    # Calls that have changed nothing are no evidence: each `delete` may have missed its key.
+    constants = [one for state in (model.initial, *states.values()) for one in state.constants]
+    for f in unmarked:
+        if changes_nothing(model.kind, f, constants):
+            yield (
+                f"{model.name}.{f} has no code that changes the object. Decorate it with "
+                f"@gong.read_only, which shortens the search ({model.place(f)})"
+            )
     start, ends = restored(model.initial), [restored(state) for state in states.values()]
     for name in model.iterated(operations):
         if any(list(getattr(end, name, None) or ()) != list(getattr(start, name)) for end in ends):

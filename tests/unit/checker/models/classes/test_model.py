@@ -377,9 +377,18 @@ def test_an_undecided_check_says_how_the_class_could_be_faster():
     history = in_turn(("book", ["1A", "Ann"], True), ("seats", None, ["1A"]))
     undecided = gong.Undecided("the time limit was reached")
     mark, order = lint(history, gong.model_of(Points), undecided)
-    assert mark.startswith("Points.seats appears to change nothing")
+    assert mark.startswith("Points.seats has no code that changes the object")
     assert "iterates over self.taken" in order
     assert lint(history[:1], gong.model_of(Seats), undecided) == []
+
+
+def test_an_update_whose_calls_happen_to_change_nothing_is_not_called_read_only():
+    class Store(Seats):
+        def delete(self, seat):
+            return self.taken.pop(seat, None)
+
+    history = in_turn(("book", ["1A", "Ann"], True), ("delete", "2B", None))
+    assert lint(history, gong.model_of(Store), gong.Undecided("the time limit was reached")) == []
 
 
 def test_a_state_is_shown_by_its_attributes():
