@@ -27,6 +27,7 @@ from gong.checker.explain.explanation import Anomaly
 from gong.checker.explain.hard_keys import HardKey, Suspicion
 from gong.checker.guarantee import GuaranteeModel
 from gong.checker.input.arguments import validate_operations
+from gong.checker.input.forwarded import with_forwarded
 from gong.checker.input.interpretation import interpreted
 from gong.checker.input.scope import client_history, place_of_incomparable, why_nothing_to_check
 from gong.checker.input.suspect_answers import reject_ambiguous_results
@@ -124,16 +125,16 @@ def plain_and_questioned(
         verdict = _check_guarantee(history, model, budget, options)
         return verdict, verdict
     names = ObjectNames(model)
+    header = getattr(history, "header", {})
     if is_built_in(model) or not options.distrusts_model:
         verdict = _run(history, model, budget, options, names)
-        return verdict, verdict
+        return verdict, with_forwarded(verdict, header)
     from gong.checker.input.outside import guarding  # noqa: PLC0415 - see above
     from gong.checker.input.recorded_calls import questioned  # noqa: PLC0415
 
-    header = getattr(history, "header", {})
     with guarding(model, lambda: _listed(names.history)):
         verdict = _run(history, model, budget, options, names)
-    return verdict, questioned(verdict, names.history, header, model)
+    return verdict, with_forwarded(questioned(verdict, names.history, header, model), header)
 
 
 def _run(

@@ -22,6 +22,9 @@ INSTANCE: Final = "instance"
 """The header field about an object of the model's class or of a subclass. `class` names the model, `first_state`
 has digests of the attributes before the first call, and `unseen_changes` lists the fields of each `unseen.Change`."""
 
+FORWARDED: Final = "forwarded"
+"""The header field that lists the methods and properties which were used without being recorded."""
+
 WAIT_PARAMETERS: Final = frozenset({"block", "blocking", "timeout"})
 """These usually say only how a method waits. They are not in `value`, and a model need not have them."""
 

@@ -5,7 +5,7 @@ one member, whose name gives the type: `{"tuple": [2, "b"]}`. A value of a type 
 `Opaque`, which only memory can hold.
 
 Files are untrusted. Decoding imports nothing, and creates only the types below, and the dataclasses,
-structs, named tuples and enumerations of modules that are already imported.
+structs, named tuples, enumerations and exceptions of modules that are already imported.
 """
 
 import copy
@@ -13,6 +13,7 @@ import dataclasses
 import sys
 from collections import Counter, OrderedDict, deque, namedtuple
 from collections.abc import Callable, Iterator
+from contextlib import suppress
 from datetime import date, datetime, timedelta, timezone
 from decimal import Decimal
 from enum import Enum
@@ -114,7 +115,7 @@ def encoded(value: Any, *, is_copied: bool, depth: int = 0) -> Encoded:  # noqa:
             return {kind.__name__: list(map(part, _PARTS[kind][0](value)))}
         if (form := _form_of(kind)) is not None:
             fields = [[name, part(item)] for name, item in _fields_of(value).items()]
-            return {form: [_name_of(kind), fields]}
+            return {form: [name_of_class(kind), fields]}
     return Opaque(value, is_copied=is_copied)
 
 
@@ -141,7 +142,8 @@ def _fields_of(value: Any) -> dict[str, Any]:  # noqa: ANN401 - an object of a u
     return {**getattr(value, "__dict__", {}), **(fields_in(value) or {})}
 
 
-def _name_of(kind: type) -> str:
+def name_of_class(kind: type) -> str:
+    """Return the name by which a `Decoder` finds the class."""
     name = f"{kind.__module__}:{kind.__qualname__}"
     while _CLASSES.setdefault(name, kind) is not kind:
         name += "'"
@@ -201,11 +203,26 @@ class Decoder:
         except (ArithmeticError, AttributeError, LookupError, StopIteration, TypeError) as why:
             raise ValueError(f"{value!r:.60} is not the encoding of an argument") from why
 
+    def exception(self, name: str) -> BaseException:
+        """Return an exception of the class with this name. It has no arguments."""
+        for kind in self._classes(name):
+            if issubclass(kind, BaseExceptionGroup):  # a group cannot be empty
+                return BaseExceptionGroup.__new__(kind, "", [Exception()])
+            if issubclass(kind, BaseException):
+                with suppress(TypeError):  # the class of an extension may need arguments
+                    return kind.__new__(kind)
+        self._note_missing(name)
+        return Exception()
+
+    def _note_missing(self, name: str) -> str:
+        short = name.rstrip("'").rpartition(":")[2].rpartition(".")[2]
+        self.missing[short] = None
+        return short
+
     def _object(self, form: str, name: str, fields: dict[str, Any]) -> object:
-        kind: Any = self._class(form, name)
+        kind: Any = next((k for k in self._classes(name) if _form_of(k) == form), None)
         if kind is None:
-            short = name.rstrip("'").partition(":")[2].rpartition(".")[2]
-            self.missing[short] = None
+            short = self._note_missing(name)
             if form == "namedtuple":
                 return namedtuple(short, fields, rename=True)(*fields.values())  # noqa: PYI024
             if form == "enum":
@@ -225,7 +242,7 @@ class Decoder:
                 vars(made)[field] = item
         return made
 
-    def _class(self, form: str, name: str) -> type | None:
+    def _classes(self, name: str) -> list[type]:
         module, _, path = name.rstrip("'").partition(":")
         candidates: list[object] = [_CLASSES.get(name)]
         for start in (module, self._home):
@@ -233,7 +250,7 @@ class Decoder:
             for step in path.split("."):
                 found = getattr(found, "__dict__", {}).get(step)
             candidates.append(found)
-        return next((k for k in candidates if isinstance(k, type) and _form_of(k) == form), None)
+        return [kind for kind in candidates if isinstance(kind, type)]
 
 
 def for_file(call: PythonCall | None) -> PythonCall | None:

@@ -12,7 +12,7 @@ from gong.checker.models.built_in import BUILT_IN, is_built_in
 from gong.checker.models.instances import INSTANCES
 from gong.checker.support.spelling import closest
 from gong.checker.support.user_code import described, module_from_file, place_in_user_code
-from gong.methods import public_methods
+from gong.methods import operations_of, public_methods
 
 BUILT_IN_NAMES: Final = tuple(BUILT_IN)
 
@@ -83,7 +83,7 @@ def _member(module: ModuleType, place: str, attribute: str) -> Any:  # noqa: ANN
         if isinstance(m, type) and issubclass(m, Model) and m.__module__ == module.__name__
     }
     if not (classes or instances):
-        classes = {n: m for n, m in members if _is_ordinary_class(m, module)}
+        classes = _ordinary_classes(module)
     defined = {**classes, **instances}
     meant = [m for n, m in defined.items() if _plain(n) == _plain(attribute)]
     if not attribute:
@@ -101,10 +101,15 @@ def _member(module: ModuleType, place: str, attribute: str) -> Any:  # noqa: ANN
     raise ModelError(f"{problem}; the models that it defines are: {', '.join(defined) or 'none'}")
 
 
-def _is_ordinary_class(member: object, module: ModuleType) -> bool:
-    if not isinstance(member, type) or member.__module__ != module.__name__:
-        return False
-    return bool(public_methods(member))
+def _ordinary_classes(module: ModuleType) -> dict[str, type]:
+    """A class that has only special methods counts only if no class has a public one."""
+    own = {
+        name: member
+        for name, member in vars(module).items()
+        if isinstance(member, type) and member.__module__ == module.__name__
+    }
+    public = {name: kind for name, kind in own.items() if public_methods(kind)}
+    return public or {name: kind for name, kind in own.items() if operations_of(kind)}
 
 
 def _instance(found: Any) -> Model:  # noqa: ANN401 - whatever the user named

@@ -23,6 +23,7 @@ from gong.history.formats.merge import in_one_order
 from gong.history.python_calls import WAIT_PARAMETERS
 from gong.history.recording.calls import Signature, listed
 from gong.history.recording.objects import MethodCall, Named
+from gong.methods import SPECIAL_METHODS, methods_for
 
 T = TypeVar("T")
 
@@ -185,7 +186,7 @@ class SharedRecording(Recording[Any]):
                 'recording(client, model="kv")'
             )
         known = self.model.operations
-        found = {name: name for name in known if callable(getattr(client, name, None))}
+        found = methods_for(client, known)
         if not found:
             raise Misuse(
                 f"recording: {type(client).__name__} has no method named after an operation of "
@@ -241,9 +242,12 @@ def _method_calls(
     refuses: tuple[type[BaseException], ...],
     model: ClassModel,
 ) -> dict[str, Call]:
-    """Record as `gong.record` does for a class. There are keys only if every method has one."""
+    """Record as `gong.record` does for a class. There are keys only if every public method has one."""
     keys = {name: _key_parameter(getattr(client, name), f, model) for name, f in names.items()}
-    has_keys = all(keys.values()) and not _ARGUMENTS.keys().isdisjoint(names.values())
+    public_keys = [keys[name] for name, f in names.items() if f not in SPECIAL_METHODS]
+    has_keys = all(public_keys) and not _ARGUMENTS.keys().isdisjoint(names.values())
+    if has_keys:  # `len` of the client says nothing about the object of one key
+        names = {name: f for name, f in names.items() if keys[name]}
     is_instance = model.kind in type(client).__mro__
     return {
         name: MethodCall(

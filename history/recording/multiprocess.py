@@ -63,3 +63,14 @@ def read(directory: Path) -> Iterator[tuple[list[Operation], list[Event]]]:
             for operation in history.operations
         ]
         yield operations, list(history.annotations)
+
+
+def note_forwarded(directory: Path, name: str) -> None:
+    """Tell the parent that this process has used an operation without recording it."""
+    directory.mkdir(mode=0o700, exist_ok=True)
+    (directory / f"{name}.forwarded").touch()
+
+
+def forwarded(directory: Path) -> set[str]:
+    """Return the names that any process has passed to `note_forwarded`."""
+    return {path.stem for path in directory.glob("*.forwarded")}

@@ -24,7 +24,7 @@ from pathlib import Path
 from typing import Any, Final, Generic, Protocol, TypeVar, cast
 from weakref import WeakSet, finalize
 
-from msgspec import UNSET, Struct, UnsetType
+from msgspec import UNSET, Struct, UnsetType, structs
 
 from gong.history.clocks import described
 from gong.history.errors import HistoryError
@@ -35,6 +35,7 @@ from gong.history.history import History
 from gong.history.operation import MISMATCH, Operation, Outcome, cas_output
 from gong.history.pairing import NEMESIS
 from gong.history.python_calls import (
+    FORWARDED,
     INSTANCE,
     OUTSIDE_STATE,
     SOLE_INSTANCE,
@@ -44,14 +45,14 @@ from gong.history.python_calls import (
     of_invocation,
 )
 from gong.history.ranks import ranks_of
-from gong.history.recording import multiprocess
+from gong.history.recording import forwarding, multiprocess
 from gong.history.recording.calls import DEFERRED_RESULTS, PlainData, Signature, listed
 from gong.history.recording.recorder import Recorder
 from gong.history.recording.reimports import Reimports
 from gong.history.recording.stamps import Stamping, StampSlot
 from gong.history.recording.unseen import UnseenChanges
-from gong.history.typed_values import for_file
-from gong.methods import public_methods
+from gong.history.typed_values import for_file, name_of_class
+from gong.methods import methods_for, operations_of
 from gong.outside_state import OutsideState, first_seen
 
 T = TypeVar("T")
@@ -60,10 +61,6 @@ _Ending = tuple[int | None, Outcome, Value, Value, PythonCall | None]
 
 _OPEN: Final = (None, Outcome.UNKNOWN, None, None, None)
 """The end of a call that has not returned: its time, outcome, output, error and further details."""
-
-
-_QUERIES: Final = ("__bool__", "__contains__", "__iter__", "__len__")
-"""The special methods that a proxy forwards. Others, even `__getitem__`, may change the object unseen."""
 
 
 class Call(Struct, frozen=True):
@@ -161,23 +158,24 @@ def record(
 ) -> "Recording[T]":
     """Wrap an object so that calls of `methods` on `recording.object` are recorded.
 
-    Other methods are forwarded without being recorded. The object may be the client of a server, in
-    which case the history consists of its requests and responses.
+    Other methods are forwarded without being recorded, and the verdict names them. The object may be the
+    client of a server, in which case the history consists of its requests and responses.
 
     `methods` maps each method name to an operation name, or to a `Call` for more control. It may also be
-    the class that is the model, whose public methods are then recorded under their own names. If a
+    the class that is the model, whose public methods, and special ones such as `__getitem__`, are then
+    recorded under their own names. If a
     method raises an exception, its outcome is recorded as unknown unless its `Call` says otherwise,
     because it may have taken effect. A class that raises the same exception checks it as a result. The
     exception always propagates to the caller. A coroutine is recorded until it has been awaited.
     """
     if isinstance(methods, type):
-        names = [name for name in public_methods(methods) if hasattr(target, name)]
+        names = methods_for(target, operations_of(methods))
         if not names:
             raise TypeError(
                 f"{type(target).__name__} has none of the methods of {methods.__name__}"
             )
         is_instance = methods in type(target).__mro__
-        calls = {name: MethodCall(name, is_instance=is_instance) for name in names}
+        calls = {name: MethodCall(f, is_instance=is_instance) for name, f in names.items()}
         recording = Recording(target, calls, clock=clock)
         recording._watch(methods, target)  # noqa: SLF001 - in this module
         return recording
@@ -204,6 +202,8 @@ class Recording(Generic[T]):
         self._sole: tuple[type, object] | None = None
         """The model's class and its instance, as long as no other object is recorded."""
         self._unseen: UnseenChanges | None = None
+        self._forwarded: set[str] = set()
+        """The operations that this process has used without recording them."""
         self._directory = multiprocess.new_directory()
         """The directory in which other processes write their histories."""
         self._is_in_child = False
@@ -285,6 +285,7 @@ class Recording(Generic[T]):
             OUTSIDE_STATE: self._outside and self._outside.changes(),
             SOLE_INSTANCE: self._sole_class(),
             INSTANCE: self._instance(),
+            FORWARDED: sorted(self._forwarded | multiprocess.forwarded(self._directory)),
         }
         return {**described(self._clock), **{name: v for name, v in found.items() if v}}
 
@@ -346,12 +347,11 @@ class Recording(Generic[T]):
         # Create a class for this object, because Python looks up special methods such as __enter__
         # and __setitem__ in the class.
         members: dict[str, Any] = {
-            name: self._recorded(getattr(target, name), how if isinstance(how, Call) else Call(how))
+            name: self._recorded(getattr(target, name), _call_of(how, target))
             for name, how in methods.items()
         }
-        for name in _QUERIES:
-            if name not in members and hasattr(type(target), name):
-                members[name] = staticmethod(getattr(target, name))
+        members |= forwarding.special_members(type(target), methods, partial(self._look_up, target))
+        forwarding.keep_proxy_in_blocks(members, target)
         members["__getattr__"] = lambda _, name: self._look_up(target, name)
         members["__setattr__"] = lambda _, name, value: self._assign(target, name, value)
         members["__repr__"] = lambda _: f"<recorded {target!r}>"
@@ -362,7 +362,12 @@ class Recording(Generic[T]):
 
     def _look_up(self, target: T, name: str) -> object:
         value = getattr(target, name)
-        if self._unseen is not None and self._unseen.target is target:
+        if name not in self._forwarded and forwarding.is_operation(target, name, value):
+            self._forwarded.add(name)
+            if self._is_in_child:
+                multiprocess.note_forwarded(self._directory, name)
+        may_change = name not in forwarding.QUERIES
+        if may_change and self._unseen is not None and self._unseen.target is target:
             self._unseen.after_look_up(name, value, self._clock())
         return value
 
@@ -472,8 +477,8 @@ class Recording(Generic[T]):
         end = self._clock()
         ending: _Ending = _OPEN
         try:
-            self._follow(entry, found)
             output = found if entry.call.output is None else entry.call.output(found)
+            self._follow(entry, output if isinstance(entry.call, MethodCall) else found)
             ending = _returned_with(output, entry, end)
         finally:
             self._end(entry, ending)
@@ -533,6 +538,20 @@ class Recording(Generic[T]):
         with self._lock:
             self._process_count += 1
             return self._process_count - 1
+
+
+def _call_of(how: str | Call, target: object) -> Call:
+    """Complete the description of a method. Those of `with` pass objects that are not data."""
+    call = how if isinstance(how, Call) else Call(how)
+    if call.f == "__enter__" and call.output is None:
+        return structs.replace(call, output=lambda found: None if found is target else found)
+    if call.f == "__exit__" and call.value is None:
+        return structs.replace(
+            call,
+            value=lambda kind=None, *_: None if kind is None else name_of_class(kind),
+            output=lambda is_handled: True if is_handled else None,
+        )
+    return call
 
 
 def _are_plain(methods: Mapping[str, str | Call]) -> bool:

@@ -2,13 +2,22 @@
 
 import inspect
 import sys
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from types import FunctionType
 from typing import Final, TypeVar
 
 _F = TypeVar("_F", bound=Callable[..., object])
 
 _MARK: Final = "__gong_read_only__"
+
+CONTAINER_METHODS: Final = ("__getitem__", "__setitem__", "__delitem__", "__contains__", "__len__")
+
+SPECIAL_METHODS: Final = (
+    *CONTAINER_METHODS, "__bool__", "__call__", "__next__", "__enter__", "__exit__",
+)  # fmt: skip
+"""The special methods that can be operations. `__iter__` cannot, because iterating is not one call."""
+
+_ASYNC_FORMS: Final = {"__enter__": "__aenter__", "__exit__": "__aexit__"}
 
 
 def read_only(method: _F) -> _F:
@@ -30,10 +39,28 @@ def is_read_only(kind: type, name: str) -> bool:
 
 def public_methods(kind: type) -> tuple[str, ...]:
     """Return the names of the methods that do not begin with `_`, in the order of their definitions."""
+    return tuple(name for name in _methods(kind) if not name.startswith("_"))
+
+
+def operations_of(kind: type) -> tuple[str, ...]:
+    """Return the names of the public methods, followed by those of the class's `SPECIAL_METHODS`."""
+    special = [name for name in _methods(kind) if name in SPECIAL_METHODS]
+    return (*public_methods(kind), *special)
+
+
+def methods_for(target: object, operations: Iterable[str]) -> dict[str, str]:
+    """Map the object's methods to the operations of the same names. `async with` counts as `with`."""
+    found = {}
+    for f in operations:
+        for name in (f, _ASYNC_FORMS.get(f, f)):
+            if callable(getattr(target, name, None)):
+                found[name] = f
+    return found
+
+
+def _methods(kind: type) -> list[str]:
     members = {name: m for base in reversed(kind.__mro__) for name, m in vars(base).items()}
-    return tuple(
-        name for name, member in members.items() if not name.startswith("_") and _is_method(member)
-    )
+    return [name for name, member in members.items() if _is_method(member)]
 
 
 def signature_of(

@@ -174,6 +174,23 @@ class Parameters:
         return None
 
 
+class ExitParameters(Parameters):
+    """Those of `__exit__`, whose value is null or names the class of the exception that left the block."""
+
+    def __init__(self, function: Callable[..., Any], decoder: Decoder) -> None:
+        super().__init__("__exit__", function)
+        self._decoder = decoder
+
+    def arguments(self, value: Value) -> Arguments:
+        """Return the arguments that a `with` statement passes, but no traceback."""
+        if value is None:
+            return [None, None, None], {}
+        if not isinstance(value, str):
+            return super().arguments(value)
+        error = self._decoder.exception(value)
+        return [type(error), error, None], {}
+
+
 def _copied(value: Value) -> Value:
     if type(value) in _IMMUTABLE:
         return value

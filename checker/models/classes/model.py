@@ -20,7 +20,7 @@ from gong.checker.model import (
     copy_with,
 )
 from gong.checker.models.classes.binding import Binder
-from gong.checker.models.classes.calls import Bound, Parameters, returns_nothing
+from gong.checker.models.classes.calls import Bound, ExitParameters, Parameters, returns_nothing
 from gong.checker.models.classes.locks import WouldWait
 from gong.checker.models.classes.orders import observed, without_order
 from gong.checker.models.classes.results import (
@@ -30,6 +30,7 @@ from gong.checker.models.classes.results import (
     Response,
     UnrecordableError,
     as_recorded,
+    block_result,
     readable,
 )
 from gong.checker.models.classes.snapshots import Snapshot, UncopyableError, restored, snapshot
@@ -39,7 +40,7 @@ from gong.history import Operation, Outcome
 from gong.history.formats.structs import is_zero
 from gong.history.python_calls import PythonCall
 from gong.history.rich_values import fields_in
-from gong.methods import is_read_only, public_methods
+from gong.methods import is_read_only, operations_of
 
 _BUGS: Final = (
     AttributeError, ImportError, MemoryError, NameError, NotImplementedError, RecursionError,
@@ -87,7 +88,7 @@ class ClassModel(Model):
     def __init__(self, kind: type, arguments: tuple[object, ...], named: dict[str, object]) -> None:
         self.kind: Final = kind
         self.arguments: Final = arguments, named
-        names = public_methods(kind)
+        names = operations_of(kind)
         vars(self).update(name=kind.__name__, operations=names)
         if not names:
             raise ModelError(f"the class {self.name} has no public method, so it has no operations")
@@ -105,6 +106,8 @@ class ClassModel(Model):
         sample = restored(self.initial)
         self._parameters = {f: Parameters(f, getattr(sample, f)) for f in names}
         self.binder: Final = Binder(kind.__module__)
+        if "__exit__" in names:
+            self._parameters["__exit__"] = ExitParameters(sample.__exit__, self.binder.decoder)
         self._observers = frozenset(f for f in names if is_read_only(kind, f))
         self._silent = frozenset(f for f in names if returns_nothing(getattr(kind, f)))
 
@@ -375,6 +378,8 @@ class ClassModel(Model):
     def _performed(self, value: object, action: Action) -> Value:
         arguments, named = self._parameters[action.f].arguments(action.value)
         result = getattr(value, action.f)(*arguments, **named)
+        if action.f in ("__enter__", "__exit__"):
+            result = block_result(action.f, result, value)
         if type(result) in _SCALARS:
             return result
         # Reading a view can change the object, as it does an LRU cache. A recording reads it once too.

@@ -68,6 +68,17 @@ class Elements(list[Value]):
     """The elements of a view such as `keys()`, which match in any order as those of a set do."""
 
 
+class Entered(Struct, frozen=True):
+    """The result of an `__enter__` that returns its object. It matches null, and the true of a lock."""
+
+
+def block_result(f: str, result: Value, owner: object) -> Value:
+    """Return what the result of `__enter__` or `__exit__` means to a `with` statement."""
+    if f == "__exit__":
+        return True if result else None
+    return Entered() if result is owner else result
+
+
 class UnrecordableError(Exception):
     """No history can hold this result. The message is the name of its type."""
 
@@ -78,6 +89,8 @@ def as_recorded(result: Value, like: Value) -> Value:
     Raises:
         UnrecordableError: the result is or contains an object without public data.
     """
+    if type(result) is Entered:
+        return True if like is True else None
     if type(like) is Acknowledgement:
         found = as_recorded(result, like.data)
         return like if found is True or token(found) == token(like.data) else found

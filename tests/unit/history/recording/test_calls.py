@@ -463,11 +463,11 @@ def test_two_objects_or_a_patched_one_can_fail_against_their_own_class(check):
 
 
 def test_a_proxy_answers_queries_as_its_object_does_and_makes_no_unseen_change():
-    _, entries = by_class({}, dict)
+    entries = gong.record({}, {"update": "update"}).object
     assert not entries
     entries.update(a=1)
     assert (len(entries), "a" in entries, list(entries)) == (1, True, ["a"])
-    with pytest.raises(TypeError, match="does not support item assignment"):
+    with pytest.raises(TypeError, match="Define __setitem__ in the model"):
         entries["b"] = 2
 
 
