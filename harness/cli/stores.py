@@ -1,9 +1,9 @@
 """Check a whole store, or any other directory of runs, with one line for each run."""
 
 from collections import Counter
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
-from typing import Final
+from typing import Any, Final
 
 from gong.harness.cli import ExitCode
 from gong.harness.cli.files import FileReport, HistoryFile
@@ -22,8 +22,6 @@ _OUTCOMES: Final = {
     ExitCode.WRONG_INPUT: "not checked",
     ExitCode.VALID: "valid",
 }
-_LINKS: Final = (("report", "page"), ("history", "file"))
-"""The label of each link of the index, and the field of a result that has its path."""
 
 
 def runs_of(arguments: Sequence[str]) -> tuple[list[str], list[Skipped]]:
@@ -36,19 +34,26 @@ def runs_of(arguments: Sequence[str]) -> tuple[list[str], list[Skipped]]:
 def _headline(report: FileReport) -> str:
     """Return the verdict of one run in a line."""
     result = report.result
-    if error := result.get("error"):
-        return visible(f"not checked: {error.removeprefix(result['file']).lstrip(':, ')}")
+    if result.get("error"):
+        return visible(f"not checked: {'; '.join(_findings(result))}")
     parts = [report.words.partition("\n")[0]]
     if result.get("is_model_inferred") and result["operations"]:
         parts.append(f"inferred model {result['model']}")
+    return visible("; ".join([*parts, *_findings(result)]))
+
+
+def _findings(result: Mapping[str, Any]) -> Iterator[str]:
+    """Yield what the terminal and the index say after a verdict, starting with its anomaly or reason."""
+    if error := result.get("error"):
+        yield error.removeprefix(result["file"]).lstrip(":, ")
+        return
+    if reason := result.get("reason") or (result.get("counterexample") or {}).get("anomaly"):
+        yield reason.partition("\n")[0]
     is_decided = result.get("is_model_inferred") and result["valid"] is not None
     if is_decided and "probable_initial" in result:
-        parts.append(f"inferred initial value {value_text(result['probable_initial'])}")
-    if reason := result.get("reason") or (result.get("counterexample") or {}).get("anomaly"):
-        parts.append(reason.partition("\n")[0])
+        yield f"inferred initial value {value_text(result['probable_initial'])}"
     if warnings := result.get("warnings"):
-        parts.append(count_of(len(warnings), "warning"))
-    return visible("; ".join(parts))
+        yield count_of(len(warnings), "warning")
 
 
 def line_of(report: FileReport) -> str:
@@ -78,18 +83,24 @@ def write_index(
     page: Path, title: str, reports: Sequence[FileReport], skipped: Sequence[Skipped]
 ) -> None:
     """Write the page that lists the runs. A result's `page` is its report. Raises InputError."""
-    rows = [
-        StoredVerdict(
-            run=Path(_run_name(result["file"])),
-            outcome=_OUTCOMES[report.code],
-            model=result.get("model") or "",
-            operations=result.get("operations"),
-            details=_headline(report),
-            files={name: Path(result[field]) for name, field in _LINKS if field in result},
-        )
-        for report in reports
-        for result in [report.result]
-    ]
+    rows = [_row(report) for report in reports]
     rows += (StoredVerdict(run=Path(r.name), outcome="skipped", details=r.reason) for r in skipped)
     with as_input_error(ReportError):
         write_page(page, render_store(title, rows, page.parent))
+
+
+def _row(report: FileReport) -> StoredVerdict:
+    result = report.result
+    findings = list(_findings(result))
+    if report.code is ExitCode.VALID:
+        findings.insert(0, result["consistency"])
+    model = result.get("model") or ""
+    return StoredVerdict(
+        run=Path(_run_name(result["file"])),
+        outcome=_OUTCOMES[report.code],
+        details=visible("; ".join(findings)),
+        model=f"{model} (inferred)" if model and result.get("is_model_inferred") else model,
+        counts=[result[outcome] for outcome in ("ok", "fail", "info") if outcome in result],
+        report=result.get("page"),
+        history=result["file"],
+    )

@@ -20,9 +20,11 @@ class StoredVerdict(Struct, kw_only=True):
     outcome: str
     details: str
     model: str = ""
-    operations: int | None = None
-    files: dict[str, Path] = {}
-    """The files to link to, by their labels."""
+    counts: Sequence[int] = ()
+    """The numbers of operations that succeeded, failed and have an unknown outcome."""
+    report: str | None = None
+    history: str | None = None
+    """The paths of the files to link to."""
 
 
 def render_store(title: str, rows: Sequence[StoredVerdict], directory: Path) -> str:
