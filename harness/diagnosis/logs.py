@@ -66,15 +66,23 @@ def log_lines(
     If there are too many logs, those of `nodes` are kept.
     """
     found: list[LogLine] = []
+    for name, path, arrivals in named_logs(directories, nodes):
+        parts = _parts(arrivals, path.stat().st_size)
+        with path.open("rb") as file:
+            found += _closest(file, name, parts, sorted(moments), most)
+    return found
+
+
+def named_logs(
+    directories: Sequence[Path], nodes: Collection[str | None]
+) -> Iterator[tuple[str, Path, Sequence[Arrival]]]:
+    """Yield the name, the path and the arrivals of each log, starting with those of `nodes`."""
     for directory in directories:
         arrivals = read_arrivals(directory)
         paths = filter(Path.is_file, directory.glob("*.log"))
         for path in sorted(paths, key=lambda path: (path.stem not in nodes, path))[:LOGS_MAX]:
             name = path.stem if len(directories) == 1 else f"{directory.parent.name}/{path.stem}"
-            parts = _parts(arrivals.get(path.name, ()), path.stat().st_size)
-            with path.open("rb") as file:
-                found += _closest(file, log_text(name), parts, sorted(moments), most)
-    return found
+            yield log_text(name), path, arrivals.get(path.name, ())
 
 
 def timed_lines(directory: Path) -> Iterator[LogLine]:

@@ -11,6 +11,7 @@ from markupsafe import Markup
 from msgspec.structs import replace
 
 from gong.harness.diagnosis.logs import LINES_MAX, LogRow
+from gong.harness.diagnosis.mentions import AT_EACH_END, MEGABYTES_MAX, mentions_of
 from gong.harness.formatting.text import name_text, visible
 from gong.harness.report.anomalies import drawings
 from gong.harness.report.assembly import asset, content_hash, data_block, script_of, template
@@ -182,7 +183,6 @@ def render(history: History, judged: Mapping[str, Any], subject: Subject) -> str
         verdict=read_verdict(judged, subject.model),
         figures=read_figures(figures, judged),
         remarks=remarks_of({**judged, "warnings": warnings}),
-        has_basis=bool(judged.get("is_model_inferred")) or "probable_initial" in judged,
         anomalies=drawings(judged),
         picture=picture(suspects),
         lines=table(suspects, shown.origin, timeline.faults, has_times=history.has_times),
@@ -202,6 +202,7 @@ def render(history: History, judged: Mapping[str, Any], subject: Subject) -> str
         calls=(judged.get("calls") or {}).get("calls", ()),
         logs=_logs(shown, timeline, judged, subject),
         log_lines_max=LINES_MAX,
+        **_mentions(shown, subject),
         explained=subject.explained,
         style=Markup(style),  # noqa: S704 - our own file
         script=Markup(script),  # noqa: S704 - our own files
@@ -315,6 +316,17 @@ def _logs(
     return log_rows(
         subject.logs, steps, faults, origin=shown.origin, end=shown.end, moments=subject.moments
     )
+
+
+def _mentions(shown: Shown, subject: Subject) -> dict[str, Any]:
+    """Return the template's variables about the log lines with the values of the violation."""
+    named = [index for index in shown.suspects if index in shown.steps] or shown.suspects
+    steps = [shown.history.operations[index] for index in named[:ANCHORS_MAX]]
+    return {
+        "mentions": mentions_of(steps, subject.logs, since=shown.origin),
+        "mention_limits": {"lines": AT_EACH_END, "megabytes": MEGABYTES_MAX},
+        "origin": shown.origin,
+    }
 
 
 def _data(

@@ -1,16 +1,32 @@
-"""A long explanation leaves room for the timeline on the screen of a laptop."""
+"""The first screen of a laptop shows the evidence."""
+
+import colorsys
+import json
 
 import pytest
 
+from gong.harness.files.log_times import times_file
 from gong.harness.report.history_page import write_report
+from gong.harness.report.run import write_run_report
+from gong.harness.timeline.declared import FAMILIES
+from gong.history import load
 from tests.browser.chromium import find_chromium
 from tests.browser.hands import open_hands
+from tests.browser.sample import write_sample
 from tests.support.harness.jepsen_histories import history_of, nemesis, operation
+from tests.support.harness.scripted_run import ScriptedRun
 
 pytestmark = [
     pytest.mark.browser,
     pytest.mark.skipif(find_chromium() is None, reason="chromium is not installed"),
 ]
+
+
+ROWS_TOP_MAX = 768 - 10 * 18  # ten rows
+
+
+def edge(hands, selector, side):
+    return hands.look(f"document.querySelector('{selector}').getBoundingClientRect().{side}")
 
 
 def test_the_rows_begin_on_the_first_screen(tmp_path):
@@ -21,5 +37,65 @@ def test_the_rows_begin_on_the_first_screen(tmp_path):
     write_report(tmp_path / "page.html", history, "set-full")
     with open_hands(tmp_path / "page.html", tmp_path / "profile") as hands:
         hands.resize(1366, 768)
-        top = hands.look("document.getElementById('scroller').getBoundingClientRect().top")
-        assert top < 768 - 10 * 18  # ten rows
+        assert edge(hands, "#scroller", "top") < ROWS_TOP_MAX
+
+
+def test_notices_fold_into_one_line(tmp_path):
+    run = write_sample(tmp_path / "run", 100, violated=False)
+    result = json.loads((run / "result.json").read_text())
+    result["warnings"] = [f"doubt {n}, " * 40 for n in range(5)]
+    result["failures"] = ["n2 exited"]
+    (run / "result.json").write_text(json.dumps(result))
+    with open_hands(write_run_report(run), tmp_path / "profile") as hands:
+        hands.resize(1366, 768)
+        shown = "document.getElementById('remarks').innerText"
+        assert hands.look(shown) == "1 other failure, 5 warnings: n2 exited"
+        assert edge(hands, "#remarks", "height") < 40
+        assert edge(hands, "#scroller", "top") < ROWS_TOP_MAX
+        hands.click(100, edge(hands, "#remarks", "top") + 15)
+        assert "doubt 4" in hands.look(shown)
+
+
+def test_log_lines_with_the_values_and_many_faults_leave_room_for_the_rows(tmp_path):
+    with ScriptedRun(tmp_path) as run:
+        run.put("v1")
+        run.put("v2")
+        run.get("v1")
+        for number in range(20):
+            run.mark(f"event-{number}")
+    (tmp_path / "logs").mkdir()
+    times_file(tmp_path / "logs").touch()
+    (tmp_path / "logs/n2.log").write_text("<i>dropped v2\n" + "heartbeat\nserved v1\n" * 500)
+    write_report(tmp_path / "page.html", load(run.history), "kv")
+    with open_hands(tmp_path / "page.html", tmp_path / "profile") as hands:
+        hands.resize(1366, 768)
+        lines = hands.document().text["mentions"]
+        assert "<i>dropped v2" in lines
+        assert "heartbeat" not in lines
+        assert edge(hands, "#mentions", "bottom") < edge(hands, "#scroller", "top") < ROWS_TOP_MAX
+
+
+def test_a_cycle_shows_what_its_transactions_did(tmp_path):
+    steps = [f"[[:r {n} []] [:append {(n + 1) % 3} 1]]" for n in range(3)]
+    history = history_of(*(operation(0, "txn", each, process=n) for n, each in enumerate(steps)))
+    write_report(tmp_path / "page.html", history, "txn-list-append")
+    with open_hands(tmp_path / "page.html", tmp_path / "profile") as hands:
+        hands.resize(1366, 768)
+        assert "append 1 to key 2" in hands.look("document.querySelector('.anomaly').textContent")
+        assert 0 < edge(hands, ".anomaly svg", "bottom") < 768
+
+
+def hue_of(hands, name):
+    colour = hands.look(f"getComputedStyle(document.body).getPropertyValue('--{name}')")
+    return 360 * colorsys.rgb_to_hsv(*bytes.fromhex(colour.removeprefix("#")))[0]
+
+
+def test_no_fault_resembles_an_unknown_outcome(tmp_path):
+    write_report(tmp_path / "page.html", history_of(operation(0, "write", 1)), "register")
+    with open_hands(tmp_path / "page.html", tmp_path / "profile") as hands:
+        for scheme in ("light", "dark"):
+            feature = {"name": "prefers-color-scheme", "value": scheme}
+            hands.call("Emulation.setEmulatedMedia", features=[feature])
+            for family in FAMILIES:
+                degrees = (hue_of(hands, f"fault-{family}") - hue_of(hands, "unknown")) % 360
+                assert 60 < degrees < 300, (scheme, family)

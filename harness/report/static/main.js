@@ -7,7 +7,6 @@ const grouping = element("grouping");
 const STACK_MARGINS = 40;
 const ROWS_HEIGHT_MIN = 144;
 const ROWS_HEIGHT_MAX = 560;
-const FAULTS_KEPT_MAX = 110; // how much of the fault panel stays on the screen above the rows
 const KEYS_MAX = 500; // the maximum number of keys to suggest; other keys can be typed
 
 const keyIds = new Map();
@@ -16,7 +15,7 @@ for (const id of operations.key) if (id >= 0) keyIds.set(text(id), id);
 /** Give the rows the height that leaves room on the screen for the table below them, and return it. */
 function resizeRows() {
   const charts = element("charts").offsetHeight + OVERVIEW_HEIGHT + STACK_MARGINS;
-  const others = element("toolbar").offsetHeight + charts + Math.min(FAULTS_HEIGHT, FAULTS_KEPT_MAX) + AXIS_HEIGHT;
+  const others = element("toolbar").offsetHeight + charts + FAULTS_HEIGHT + AXIS_HEIGHT;
   const room = window.innerHeight - others - (element("panels")?.offsetHeight ?? 0);
   const most = Math.min(Math.max(room, ROWS_HEIGHT_MIN), ROWS_HEIGHT_MAX);
   const height = Math.min(Math.max(shown.lanes * PITCH, PITCH) + 2, most);
@@ -103,7 +102,7 @@ function scrollToLane(i) {
 /** Scroll the page to the rows and the table below them, but no further than to the end of that table. */
 function scrollToRows() {
   resizeRows();
-  const above = Math.min(FAULTS_HEIGHT, FAULTS_KEPT_MAX) + AXIS_HEIGHT + element("toolbar").offsetHeight;
+  const above = AXIS_HEIGHT + element("toolbar").offsetHeight;
   const end = scroller.parentElement.getBoundingClientRect().bottom - window.innerHeight + 4;
   window.scrollBy(0, Math.min(scroller.getBoundingClientRect().top - above, end));
 }

@@ -256,8 +256,10 @@ def test_a_store_has_a_line_and_a_page_for_each_run(gong):
     assert gong("report", "store").out == "store/index.gong.html\n"
     page = Path("store/index.gong.html").read_text()
     assert "<b>/2" not in page
-    links = re.findall(r'href="\./(.*?)">report', page)
+    links = re.findall(r'href="\./([^"]*)">[^<]*/\d</a>', page)
     assert links == ["%3Cb%3E/2/history.html", "a/1/history.html", "c/4/history.html"]
+    assert re.search(r"not valid</span></td>\s*<td[^>]*>stale read</td>", page)
+    assert "operations" not in page.partition("<tbody>")[2].partition("c/4")[0]
     assert "Stale read" in Path("store/a/1/history.html").read_text()
 
 
@@ -427,10 +429,10 @@ def test_an_action_with_an_unknown_effect_may_delay_a_recovery(gong, has_thrown,
     assert gong("stats", "history.edn", "--max-recovery=2").code == code
 
 
-def test_the_timeline_of_transactions_precedes_their_anomalies(gong):
+def test_the_anomalies_of_transactions_precede_their_timeline(gong):
     saved([*STALE_LIST, SEEN_LIST], log=" :consistency-models [:strict-serializable]")
     page = Path(gong("report", RUN).out.strip()).read_text()
-    assert page.index('id="timeline') < page.index('id="anomalies"')
+    assert page.index('id="timeline') > page.index('id="anomalies"')
 
 
 def test_advised_commands_repeat_the_options(gong):

@@ -6,6 +6,7 @@ from itertools import count
 import pytest
 
 from gong.harness.diagnosis.logs import LINES_MAX, log_lines
+from gong.harness.diagnosis.mentions import mentions_of
 from gong.harness.files.log_times import read_arrivals, times_file, timing_logs
 from gong.harness.report.history_page import write_report
 from gong.history import load
@@ -94,3 +95,40 @@ def test_the_page_shows_log_lines_as_text_among_the_operations(tmp_path, logs):
     assert "<script>" not in section
     places = [section.index(text) for text in ("#1 put 1", "&lt;script&gt;", "#2 get → 0 at n1")]
     assert places == sorted(places)
+
+
+def mentions(logs, *values):
+    with ScriptedRun(logs.parent) as run:
+        for value in values:
+            run.put(value)
+    return mentions_of(load(run.history).operations, [logs], since=0)
+
+
+@pytest.mark.parametrize(
+    ("value", "found", "ignored"),
+    [
+        ("v15", b'set "v15"\nv15\nv14,v15.\n', b"v150\nrev15\nv15.2.0\n"),
+        ("v15", b"\x1b[32mv15\x1b[0m\n$3\\r\\nv15\\r\n\\x03v15\n\\003v15\n", b""),
+        ("v2;", b"v1;v2;v3;\n", b"v21;\n"),
+        ("a.(", b"\xff a.(\n", b"ab(\n"),
+        ([{"seat": 417}, 7, True], b"[416,417]\n", b"12:00:01.417 seat 7 True\n"),
+    ],
+)
+def test_a_value_is_found_as_a_whole_word(logs, value, found, ignored):
+    log(logs, -1, found)
+    log(logs, 1, ignored)
+    log(logs, 2, found)
+    assert [line.time for line in mentions(logs, value)] == [2] * found.count(b"\n")
+
+
+def test_a_frequent_value_does_not_hide_a_rare_one_or_its_own_last_line(logs):
+    for time in range(100):
+        log(logs, time, b"v2 replaces v1\n" if time in (0, 50) else b"state v1\n")
+    times = [line.time for line in mentions(logs, "v1", "v2")]
+    assert times == [*range(10), 50, *range(90, 100)]
+
+
+def test_a_long_line_is_cut_around_the_value(logs):
+    (logs / "n1.log").write_text("a " * 100_000 + "v1" + " b" * 100_000)
+    (line,) = mentions(logs, "v1")
+    assert (line.time, line.before, line.after) == (None, "…" + "a " * 70, " b" * 70 + "…")
