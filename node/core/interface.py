@@ -292,7 +292,11 @@ class Status:
 
 
 class Core(Protocol[MessageT, RecordT]):
-    """A protocol as a deterministic state machine."""
+    """A protocol as a deterministic state machine.
+
+    A core may also have the property `idle_ticks`: the number of coming ticks that will cause no
+    work unless another event arrives. The driver may deliver those together, before the next event.
+    """
 
     def step(self, event: Received[MessageT] | Input, /) -> None:
         """Process one event. The only exception that a message can cause is `ProtocolViolation`."""

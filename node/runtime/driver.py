@@ -38,6 +38,7 @@ from gong.node.runtime.network.outbox import PeerOutbox
 from gong.node.runtime.network.replies import Replies
 from gong.node.runtime.persistence.snapshotter import Snapshotter
 from gong.node.runtime.persistence.storage import Release, StorageStage, Work
+from gong.node.runtime.ticker import Ticker
 from gong.node.state_machine.sessions import SessionedStateMachine
 from gong.node.types import ReplicaId, ReplicaInfo, Role
 from gong.node.wire.codec import Codec
@@ -88,12 +89,11 @@ class Driver:
         counters: Counters,
         snapshots: Snapshotter,
         turn_to: Callable[[tuple[ReplicaInfo, ...]], None],
-        due: Callable[[], Tick | None],
+        ticker: Ticker,
     ) -> None:
         """`codec` encodes the core's messages to peers.
 
-        `turn_to` opens and closes `outboxes` when the set of peers changes. `due` returns the tick
-        that is due, if any.
+        `turn_to` opens and closes `outboxes` when the set of peers changes.
         """
         self._replica = replica
         self._core = core
@@ -106,7 +106,9 @@ class Driver:
         self._counters = counters
         self._snapshots = snapshots
         self._turn_to = turn_to
-        self._due = due
+        self._ticker = ticker
+        self._may_be_idle = False
+        """Whether to ask the core for its idle ticks. Under load, this saves time in each turn."""
         self._hint: LeaderHint | None = None
         self._encoded: tuple[object, bytes] = (None, b"")
         self._waiting: dict[ReplicaId, PeerOutbox] = {}
@@ -170,7 +172,9 @@ class Driver:
         """
         while self.storage.has_room and not self._is_stopping:
             events = self._inbox.take_all()
-            tick = self._due()
+            if self._ticker.idle_ticks:
+                events[:0] = self._ticker.slept()
+            tick = self._ticker.due()
             if tick is not None:
                 # The tick goes last, because the events may include a heartbeat from the leader.
                 events.append(tick)
@@ -187,6 +191,14 @@ class Driver:
                 if not ready.looks_again:
                     break
                 ready = self._core.take_ready(more_comes=more_comes)
+            if self._may_be_idle:
+                self._sleep_if_idle()
+
+    def _sleep_if_idle(self) -> None:
+        """Tell the ticker which ticks need no alarm. Deferred messages wait for the next one."""
+        ticks = 0 if self._waiting else getattr(self._core, "idle_ticks", 0)
+        self._ticker.sleep_through(ticks)
+        self._may_be_idle = ticks > 0
 
     def _step(self, event: Event) -> None:
         if isinstance(event, Stop):
@@ -198,6 +210,7 @@ class Driver:
         self._core.step(event)
         if isinstance(event, Tick) and self._stands_still():
             self._send_what_waits()
+            self._may_be_idle = True
 
     def _stands_still(self) -> bool:
         """Return whether nothing was executed since the previous tick.

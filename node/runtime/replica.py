@@ -348,7 +348,7 @@ class Replica:
             counters=self.counters,
             snapshots=self._snapshots,
             turn_to=self.peers.turn_to,
-            due=self._ticker.due,
+            ticker=self._ticker,
         )
         driver.filling = self._protocol.filling
         driver.comparison = self.comparison

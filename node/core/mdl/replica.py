@@ -126,6 +126,11 @@ class Mdl(MultiPaxos):
                 if isinstance(event, Tick) and self.clock.now % self._limits.ask_ticks == 0:
                     self._retransmit()
 
+    @property
+    def idle_ticks(self) -> int:
+        """No tick is idle, because the coordination of shards has its own timers."""
+        return 0
+
     def take_ready(self, *, more_comes: bool = False) -> Ready[Message, Record] | None:
         """Return all outstanding work, once. Executing it may lead to another `Ready`."""
         news = self._machine.take_news()

@@ -145,6 +145,12 @@ class Leadership:
         if self.reads:
             self._advance_reads()
 
+    @property
+    def is_idle(self) -> bool:
+        """Whether `do_pending_work` has nothing to do, however much time passes."""
+        has_requests = bool(self.proposals.pending or self.reads)
+        return self.is_steady and self.transfer is None and not has_requests
+
     def switch_members(self) -> None:
         """Switch every quorum to the new members, keeping what is known about those that stay."""
         members = self._membership.members

@@ -298,6 +298,29 @@ class MultiPaxos:
         """Whether commands are held back for the next requests of the last slot's clients."""
         return self.leadership is not None and self.leadership.waits_for_batch
 
+    @property
+    def idle_ticks(self) -> int:
+        """How many of the next ticks will cause no work. A subclass with timers overrides this."""
+        if self.settings.lease_ticks:
+            return 0  # a grant runs from the clock reading of the next tick
+        interval = self.settings.heartbeat_ticks
+        if self.leadership is not None:
+            if not self.leadership.is_idle or self.log.chosen_upto > self._chosen_recorded:
+                return 0
+            return interval - 1 - self.clock.now % interval
+        has_periodic_work = (
+            self.leader is None
+            or self.lost_disk is not None
+            or self.membership.is_removed
+            or self.log.chosen_upto > self._chosen_recorded
+        )
+        if has_periodic_work:
+            return 0
+        # The next heartbeat wakes a follower anyway. If it slept for much longer, it would count a
+        # pause of its own process as the leader's silence.
+        until_timeout = self.elections.timeout_at - self.clock.now - 1
+        return max(0, min(until_timeout, interval + 1))
+
     def status(self) -> Status:
         """Return the replica's current status."""
         leadership, membership = self.leadership, self.membership

@@ -34,6 +34,7 @@ from gong.node.runtime.network.outbox import PeerOutbox
 from gong.node.runtime.network.replies import Replies
 from gong.node.runtime.persistence.snapshotter import Snapshotter
 from gong.node.runtime.persistence.storage import StorageStage, Work
+from gong.node.runtime.ticker import Ticker
 from gong.node.settings import Limits
 from gong.node.state_machine.kv import KeyValueStore
 from gong.node.state_machine.sessions import SessionedStateMachine
@@ -203,6 +204,8 @@ class Stage:
         self.ticks: list[Tick] = []
         self.counters = Counters()
         self.outboxes = {TWO: DiaryOutbox(self.diary.append), THREE: DiaryOutbox(lambda _: None)}
+        ticker = Ticker(0.01)
+        ticker.due = lambda: self.ticks.pop(0) if self.ticks else None
         self.driver = Driver(
             replica=ONE,
             core=self.core,
@@ -215,7 +218,7 @@ class Stage:
             replies=self.replies,
             counters=self.counters,
             snapshots=NoSnapshots(),
-            due=lambda: self.ticks.pop(0) if self.ticks else None,
+            ticker=ticker,
         )
 
     async def run(self, *events: object) -> None:

@@ -122,6 +122,25 @@ async def test_three_replicas_elect_a_leader_and_serve(
     assert network.listeners == {}
 
 
+async def test_an_idle_replica_gets_every_tick_in_few_turns(
+    network, autojump_clock, tmp_path, monkeypatch
+):
+    async with running(config(tmp_path, replicas=1), FakeDisk(), ONE) as (replica,):
+        await wait(lambda: replica.status().leader == ONE)
+        core = replica._core
+        turns = []
+        take_ready = core.take_ready
+
+        def counted(**options):
+            turns.append(core.clock.now)
+            return take_ready(**options)
+
+        monkeypatch.setattr(core, "take_ready", counted)
+        await trio.sleep(1.025)
+        assert len(turns) in (20, 21)
+        assert turns == list(range(turns[0], turns[-1] + 1, 5))
+
+
 async def test_a_leader_that_stops_hands_over_first(
     network: FakeNetwork, autojump_clock: MockClock, tmp_path: Path
 ) -> None:

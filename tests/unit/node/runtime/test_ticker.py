@@ -74,3 +74,22 @@ async def test_constant_polling_neither_loses_nor_duplicates_ticks(
         assert len(clocks) == len(set(clocks)) == 10
         nursery.cancel_scope.cancel()
     assert ticker.due() is None
+
+
+async def test_idle_ticks_ring_no_alarm_and_none_is_lost(autojump_clock):
+    inbox = Inbox()
+    ticker = Ticker(0.1)
+    async with trio.open_nursery() as nursery:
+        nursery.start_soon(ticker.run, inbox)
+        await trio.sleep(0.01)
+        ticker.sleep_through(6)
+        await trio.sleep(0.3)
+        assert (len(inbox), len(ticker.slept()), ticker.due()) == (0, 3, None)
+        await trio.sleep(0.4)
+        assert len(inbox.take_all()) == 4
+
+        ticker.sleep_through(6)
+        ticker.sleep_through(0)  # An event has given the core something to do.
+        await trio.sleep(0.1)
+        assert len(inbox) == 1
+        nursery.cancel_scope.cancel()
