@@ -5,12 +5,20 @@ Start with `client` and `kv`. `session` retries requests safely, and `routing` p
 `commands` has `gong kv` and `gong admin`, and `admin` has the logic of the latter.
 """
 
+from typing import TYPE_CHECKING
+
 from gong.clients.client import BlockingClient, Client, open_client
 from gong.clients.errors import ClientError, Indeterminate, NoRoom, NoSpace, Overloaded, Rejected
 from gong.clients.handle import Handle
 from gong.clients.kv import BlockingKvClient, KvClient, KvSession
-from gong.clients.recording import RecordingClient, RecordingSession
 from gong.clients.shards import shard_of
+from gong.on_demand import names_of
+
+if TYPE_CHECKING:
+    from gong.clients.recording import RecordingClient, RecordingSession
+else:
+    # Recording imports the formats of histories, which would slow down the start of `gong kv`.
+    __getattr__, __dir__, _ = names_of(__name__, {"recording": "RecordingClient RecordingSession"})
 
 __all__ = [
     "BlockingClient",

@@ -117,7 +117,7 @@ def run_process(
             trio.run(check_is_new, config, replica)
     name = f"{name} of {config.cluster}"
     with with_repair_advice(config, hosted[0]):
-        _serve(server, name, until_stdin_closes=until_stdin_closes, told=told)
+        serve(server, name, until_stdin_closes=until_stdin_closes, told=told)
 
 
 class _Identity:
@@ -157,7 +157,7 @@ def run_master(config_path: Path, *, until_stdin_closes: bool, log_format: str =
     raise_limit()
     check_room_for(config.limits.connections_max)
     name = f"master of {config.cluster}"
-    _serve(open_master(config), name, until_stdin_closes=until_stdin_closes)
+    serve(open_master(config), name, until_stdin_closes=until_stdin_closes)
 
 
 def _log_access_policy(config: ClusterConfig) -> None:
@@ -179,7 +179,7 @@ def run_simplesvr(config_path: Path, address: Address, *, until_stdin_closes: bo
     log_to_stderr("text", f"simplesvr-{config.selfid}")
     raise_limit()
     name = f"simplesvr {config.selfid} at {address}"
-    _serve(open_simplesvr(config, address), name, until_stdin_closes=until_stdin_closes)
+    serve(open_simplesvr(config, address), name, until_stdin_closes=until_stdin_closes)
 
 
 def _with_metrics(config: ClusterConfig, hosted: tuple[ReplicaId, ...], text: str) -> ClusterConfig:
@@ -202,7 +202,7 @@ def _with_metrics(config: ClusterConfig, hosted: tuple[ReplicaId, ...], text: st
     return msgspec.structs.replace(config, replicas=tuple(members))
 
 
-def _serve(
+def serve(
     server: AbstractAsyncContextManager[object],
     name: str,
     *,

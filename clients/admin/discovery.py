@@ -7,7 +7,9 @@ from collections.abc import Iterable
 from contextlib import suppress
 from dataclasses import dataclass
 from functools import partial
-from typing import Any
+from typing import Any, Final
+
+import trio
 
 from gong.clients.admin.errors import AdminError
 from gong.clients.connection import CannotConnect, Distrust, locate
@@ -42,6 +44,8 @@ __all__ = [
     "status_of",
 ]
 
+_RETRY_S: Final = 0.1
+
 
 @dataclass(frozen=True, slots=True)
 class Contact:
@@ -55,6 +59,8 @@ class Contact:
     """The option or environment variable that named the replicas, for error messages."""
     cluster: str = ""
     """The name that the cluster must have, if it is known."""
+    start_timeout_s: float = 0
+    """How long to wait for replicas that may just have been started."""
 
     @classmethod
     def of_replicas(cls, addresses: Iterable[Address], source: str = "--replica") -> "Contact":
@@ -71,7 +77,14 @@ class Contact:
         """
         if self.is_master:
             return await self._ask_master()
-        return await self._ask_replicas(includes_other_clusters=includes_other_clusters)
+        deadline = trio.current_time() + self.start_timeout_s
+        while True:
+            try:
+                return await self._ask_replicas(includes_other_clusters=includes_other_clusters)
+            except CannotConnect:
+                if trio.current_time() >= deadline:
+                    raise
+            await trio.sleep(_RETRY_S)
 
     async def check(self) -> None:
         """Like `find`, but tolerate an address that does not respond yet.

@@ -1,6 +1,7 @@
 """The options with which `gong kv` and `gong admin` name a cluster."""
 
 import os
+import socket
 from collections.abc import Callable
 from dataclasses import dataclass, replace
 from pathlib import Path
@@ -8,16 +9,20 @@ from typing import Any, Final, TypeVar
 
 import click
 
-from gong.clients.admin.discovery import Contact
+from gong.clients.admin.discovery import ANSWER_TIMEOUT_S, Contact
 from gong.clients.trust import speaking_tls
 from gong.command_line import SECONDS
 from gong.input_errors import InputError, as_input_error
+from gong.node import local_cluster
 from gong.node.config import load_config
 from gong.node.errors import ConfigError
 from gong.node.types import Address
 
 ENDPOINTS_VARIABLE: Final = "GONG_ENDPOINTS"
 TLS_VARIABLE: Final = "GONG_TLS"
+
+_START_TIMEOUT_S: Final = 5.0
+"""`gong node` prints its addresses about a second before its replicas serve them."""
 
 CommandT = TypeVar("CommandT", bound=Callable[..., Any])
 
@@ -73,10 +78,31 @@ class Options:
             return _parse_endpoints("--endpoints", ",".join(self.endpoints))
         if text := os.environ.get(ENDPOINTS_VARIABLE):
             return _parse_endpoints(ENDPOINTS_VARIABLE, text)
+        return replace(_local_contact(), start_timeout_s=min(self.timeout_s, _START_TIMEOUT_S))
+
+
+def _local_contact() -> Contact:
+    """Find the cluster that `gong node` runs without a configuration file. Raises InputError."""
+    # Unlike `Path.exists`, this does not raise if the directory belongs to another user.
+    if os.access(local_cluster.CONFIG, os.R_OK):
+        return _contact_in(local_cluster.CONFIG)
+    replicas = range(1, local_cluster.REPLICAS_MAX + 1)
+    addresses = [local_cluster.client_address(replica) for replica in replicas]
+    listening = [address for address in addresses if _is_listening(address)]
+    if not listening:
         raise InputError(
             "no cluster was specified; pass --endpoints HOST:PORT[,HOST:PORT...], "
-            f"--config FILE or --master HOST:PORT, or set {ENDPOINTS_VARIABLE}"
+            f"--config FILE or --master HOST:PORT, set {ENDPOINTS_VARIABLE}, "
+            "or start a local cluster with `gong node`"
         )
+    contact = Contact.of_replicas(listening, "the default endpoints")
+    return replace(contact, cluster=local_cluster.NAME)
+
+
+def _is_listening(address: Address) -> bool:
+    with socket.socket() as probe:
+        probe.settimeout(ANSWER_TIMEOUT_S)
+        return probe.connect_ex(address) == 0
 
 
 def _contact_in(path: Path) -> Contact:
@@ -124,7 +150,7 @@ def cluster_options(*, timeout_s: float) -> Callable[[CommandT], CommandT]:
             metavar="HOST:PORT,...",
             multiple=True,
             help="The client addresses of one or more replicas, separated by commas. One of them "
-            f"must be reachable.  [default: ${ENDPOINTS_VARIABLE}]",
+            f"must be reachable.  [default: ${ENDPOINTS_VARIABLE}, or the local `gong node`]",
         ),
         shared_option(
             "--config",

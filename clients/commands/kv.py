@@ -105,7 +105,7 @@ def _listing_options(command: CommandT) -> CommandT:
     return limit(after(command))
 
 
-@click.group("kv", epilog="Example: gong kv --endpoints 127.0.0.1:7412 put colour blue")
+@click.group("kv", epilog="Example: gong kv put colour blue")
 @_options
 def command() -> None:
     """Read, write and list the keys of a running cluster.

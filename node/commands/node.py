@@ -1,5 +1,6 @@
-"""`gong node`: run one replica, or all replicas that share a process, in the foreground."""
+"""`gong node`: run one server process, or a whole local cluster, in the foreground."""
 
+import os
 from pathlib import Path
 from typing import Any
 
@@ -8,26 +9,32 @@ import click
 from gong.command_line import ExitCode
 from gong.input_errors import InputError
 from gong.node.cli import run_process
-from gong.node.commands.options import (
-    config_option,
-    log_format_option,
-    until_stdin_closes_option,
-)
+from gong.node.commands import local
+from gong.node.commands.options import log_format_option, until_stdin_closes_option
 from gong.node.errors import ConfigError, NodeError, Removed
+from gong.node.local_cluster import CONFIG, REPLICAS_MAX
 
 
 @click.command(
     "node",
-    epilog="Example: gong node --config cluster.toml --id 1",
+    epilog="Example: gong node --local 3",
 )
-@config_option
+@click.option(
+    "--local",
+    "size",
+    type=click.IntRange(1, REPLICAS_MAX),
+    metavar="N",
+    help="Run a cluster of N processes on this machine, without a configuration file.",
+)
+@click.option(
+    "--config", type=click.Path(path_type=Path), help="The cluster's configuration file (TOML)."
+)
 @click.option(
     "--id",
     "process",
     type=int,
-    required=True,
-    help="The id of the replica to run. If replicas in the file have this number as their "
-    "`process`, all of them are run.",
+    help="With --config, the id of the replica to run. If replicas in the file have this number "
+    "as their `process`, all of them are run.",
 )
 @until_stdin_closes_option
 @click.option(
@@ -47,8 +54,16 @@ from gong.node.errors import ConfigError, NodeError, Removed
     "--metrics", metavar="HOST:PORT", help="Serve Prometheus metrics at /metrics on this address."
 )
 @log_format_option
-def command(config: Path, process: int, **options: Any) -> ExitCode:  # noqa: ANN401
-    """Run one replica, or all replicas of one server process.
+def command(
+    size: int | None,
+    config: Path | None,
+    process: int | None,
+    **options: Any,  # noqa: ANN401
+) -> ExitCode:
+    """Run one replica, or a whole cluster on this machine.
+
+    Without --config, the replicas listen only on loopback and keep their data in ./gong-data, and
+    `gong kv` and `gong admin` need no address.
 
     The replica logs to stderr when it is ready to serve, and keeps its journal in the configured
     data directory. SIGTERM or SIGINT shuts it down, and a second signal ends it immediately. It
@@ -57,18 +72,56 @@ def command(config: Path, process: int, **options: Any) -> ExitCode:  # noqa: AN
     Exit status: 0 stopped on request or removed from the cluster, 1 the disk failed, 254 invalid
     configuration, 255 a bug in gong.
     """
-    if options["lost_disk"] and options["joins"]:
-        raise InputError(
-            "--lost-disk and --join cannot be combined: a new replica has no earlier data to "
-            "recover"
-        )
+    _check_options(size, config, process, options)
     try:
-        run_process(config, process, **options)
+        if config is not None and process is not None:
+            run_process(config, process, **options)
+        else:
+            _run_without_config(size or 1, options)
     except ConfigError as error:
         raise InputError(str(error)) from error
     except Removed as error:
         click.echo(f"gong: {error}", err=True)
     except NodeError as error:
-        click.echo(f"gong: replica {process} stopped: {error}", err=True)
+        name = "the local cluster" if process is None else f"replica {process}"
+        click.echo(f"gong: {name} stopped: {error}", err=True)
         return ExitCode.NOT_VALID
     return ExitCode.VALID
+
+
+def _check_options(
+    size: int | None, config: Path | None, process: int | None, options: dict[str, Any]
+) -> None:
+    if options["lost_disk"] and options["joins"]:
+        raise InputError(
+            "--lost-disk and --join cannot be combined: a new replica has no earlier data to "
+            "recover"
+        )
+    if config is not None:
+        if size is not None:
+            raise InputError("--local and --config cannot be combined; pass one of them")
+        if process is None:
+            raise InputError("--config needs --id, which says which of its replicas to run")
+    elif process is not None or options["lost_disk"] or options["joins"]:
+        raise InputError(
+            f"--id, --join and --lost-disk need --config; the file of a local cluster is {CONFIG}"
+        )
+    elif options["metrics"] is not None and size not in (None, 1):
+        raise InputError(
+            f"--metrics: {size} replicas cannot share an address; set a metrics_address for each "
+            f"of them in {CONFIG} instead"
+        )
+
+
+def _run_without_config(size: int, options: dict[str, Any]) -> None:
+    config = local.prepare(size)
+    if size == 1:
+        (member,) = config.replicas
+        local.announce(member, os.getpid())
+        run_process(CONFIG, member.host, **options)
+    else:
+        local.run_replicas(
+            config,
+            until_stdin_closes=options["until_stdin_closes"],
+            log_format=options["log_format"],
+        )

@@ -45,7 +45,6 @@ NOBODY = "127.0.0.1:1"
         (["admin", "--master", NOBODY, "status"], 1, "the master does not answer"),
         (["admin", "--replica", NOBODY, "status"], 1, "cannot connect to 127.0.0.1:1: Connection"),
         (["admin", "--replica", "x", "--replica", NOBODY, "status"], 254, "'x' is not HOST:PORT"),
-        (["admin", "status"], 254, "no cluster was specified; pass --endpoints"),
         (["admin", "--master", NOBODY, "--replica", NOBODY, "status"], 254, "pass one of them"),
         (["kv", "--master", NOBODY, "--replica", NOBODY, "get", "k"], 254, "pass one of them"),
         (["kv", "--replica", NOBODY, "get", "k"], 1, "not done: cannot connect to 127.0.0.1:1"),
