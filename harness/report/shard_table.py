@@ -6,6 +6,7 @@ from typing import Final
 
 from gong.harness.formatting.plurals import count_of
 from gong.harness.formatting.text import name_text
+from gong.harness.timeline.bands import NUMBERED_SHARD
 from gong.harness.timeline.shard_summaries import ShardSummary
 
 _LEADERS_SHOWN: Final = 8
@@ -23,6 +24,7 @@ def shard_rows(shards: Mapping[str, ShardSummary]) -> list[dict[str, str]]:
             ),
         }
         for name, each in shards.items()
+        if not name.startswith(NUMBERED_SHARD)  # several leaders may just as well be a split brain
     ]
 
 

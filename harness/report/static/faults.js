@@ -25,8 +25,10 @@ function faultRows() {
   for (const mark of data.marks) rowsOf(mark.f)[0].marks.push(mark);
   const shards = [...new Set(data.leaders.map((leader) => leader.shard))];
   shards.sort((a, b) => a.localeCompare(b, undefined, { numeric: true }));
+  // gong has numbered the leaders if the adapter names no shards. They may be a split brain.
+  const nameOf = (shard) => (shard.startsWith("#") ? `leader ${shard}` : `shard ${shard} leader`);
   const leaders = shards.map((shard) => ({
-    ...emptyRow(shards.length > 1 && shard ? `shard ${shard} leader` : "leader"),
+    ...emptyRow(shards.length > 1 && shard ? nameOf(shard) : "leader"),
     leaders: data.leaders.filter((leader) => leader.shard === shard),
   }));
   const outages = Object.entries(data.outages).map(([kind, periods]) => ({ ...emptyRow(`${kind} unavailable`), periods }));

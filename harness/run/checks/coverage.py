@@ -216,15 +216,14 @@ def _no_new_leader(shards: Collection[str], event: str) -> str:
     """Say that these shards had no failover. There are none if the system has only one leader."""
     if not shards:
         return f"gong saw no new leader after {event}, so it tested no failover"
-    text = (
+    if any(shard.startswith(NUMBERED_SHARD) for shard in shards):
+        return (
+            f"gong saw no new leader after {event}; several nodes claimed to lead at once, and if "
+            "one can take over from another, the adapter's `leads` must return the shards of a node"
+        )
+    return (
         f"gong saw no new leader of {_listed(shards)} after {event}, so it tested no failover there"
     )
-    if any(shard.startswith(NUMBERED_SHARD) for shard in shards):
-        text += (
-            "; several nodes lead at once, and if one of them can take over another's shard, the "
-            "adapter's `leads` must return the shards of a node"
-        )
-    return text
 
 
 def _listed(shards: Collection[str]) -> str:
@@ -238,14 +237,22 @@ def _about_shards(run: EndedRun) -> Iterator[Finding]:
     shards = {leader.shard for leader in run.timeline.leaders}
     if len(shards) < 2:
         return
+    of_keys = {*filter(None, shards_of(run.history) or ())}
+    is_numbered = any(shard.startswith(NUMBERED_SHARD) for shard in shards)
+    if is_numbered and not of_keys:
+        first = {each.shard: each.name for each in reversed(run.timeline.leaders)}
+        text = (
+            f"{' and '.join(in_order(first.values()))} claimed to lead at the same time, before any "
+            "fault. If they lead different shards, let the adapter's `leads` return a node's shards"
+        )
+        yield Finding(Level.WARNING, text)
+        return
     for name, turns in run.observed.fault_stats.turns.items():
         missed = shards - turns.keys()
         # In a search, other runs hit the other shards.
         if missed and name in run.options.named_faults and not run.options.vary:
             text = f"{name} never hit the leader of {_listed(missed)}; {run.more_time}"
             yield _gap_in(name, text, f"{name} on {_listed(missed)}")
-    of_keys = {*filter(None, shards_of(run.history) or ())}
-    is_numbered = any(shard.startswith(NUMBERED_SHARD) for shard in shards)
     if of_keys and of_keys.isdisjoint(shards) and not is_numbered:
         text = (
             f"the keys are in {_listed(of_keys)}, but the adapter's `leads` names "

@@ -35,7 +35,8 @@ def test_the_verdict_and_the_figures_of_each_shard_are_true(run, seed):
     failed_over = [truth.without_failover.isdisjoint(lost) for lost in system.lost]
     assert [kill.new_leader_s is not None for kill in result.kills] == failed_over
     assert result.leader_changes == sum(len(leaders) - 1 for leaders in system.terms)
-    assert any("whole system" in note for note in result.notes) != truth.has_shard_of
+    lacks_keys = truth.names_shards and not truth.has_shard_of
+    assert any("whole system" in note for note in result.notes) == lacks_keys
 
     terms = [[f"n{node}" for node in leaders] for leaders in system.terms]
     if truth.names_shards:
@@ -60,6 +61,15 @@ def test_a_node_that_leads_already_is_a_successor_only_if_it_names_its_shards(ru
     assert "`leads` must return the shards" in result.reason
     result = run(replace(truth, names_shards=True).system(), time_limit_s=9)
     assert result.outcome == "passed"
+
+
+def test_two_leaders_are_not_called_shards_unless_the_adapter_names_some(run):
+    result = run(Truth(replicas=PAIRS, names_shards=False).system(), time_limit_s=9, rate=4)
+    text = " ".join(summary(result, is_verbose=True).split())
+    assert result.outcome == "passed"
+    assert "n1 and n2 claimed to lead at the same time" in text
+    assert "2 shards" not in text
+    assert "shard #" not in text
 
 
 def test_a_pass_names_the_shards_that_no_kill_has_hit(run):
