@@ -26,15 +26,15 @@ from gong.harness.run.factories.adapter import Adapted
 from gong.harness.run.preparation import prepare
 from gong.node.runtime.nursery import bare_errors
 
-_OF_SYSTEM: Final = ("system", "replicas", "network")
-_TAKEN: Final = {*_OF_SYSTEM, "conformance", "out", "as_json"}
+_OF_SYSTEM: Final = ("test", "system", "replicas", "network")
+_TAKEN: Final = {*_OF_SYSTEM, "file", "conformance", "out", "as_json"}
 _WIDTH: Final = 100
 
 
 def check_conformance(
     context: click.Context, options: Mapping[str, Any], *, as_json: bool
 ) -> ExitCode:
-    """Examine the adapter that `--system` names, and print what was found."""
+    """Examine the adapter of a test file or of `--system`, and print what was found."""
     given = {
         name
         for name in context.params
@@ -44,10 +44,14 @@ def check_conformance(
         if parameter.name in given - _TAKEN:
             raise InputError(f"{parameter.opts[0]} cannot be combined with --conformance")
     chosen: dict[str, Any] = {name: options[name] for name in _OF_SYSTEM if name in given}
+    if "file" in given:
+        chosen["test"] = context.params["file"]
     run = prepare({**chosen, "nemesis": ()})
+    network = options["network"] or run.test.options.get("network")
+    nodes = options["replicas"] or run.test.options.get("replicas")
     prepared = run.system
     if not isinstance(prepared, Adapted) or run.options.system.startswith(MAELSTROM_TEST + ":"):
-        raise InputError("--conformance: name the adapter with --system")
+        raise InputError("--conformance: name the adapter with --system, or pass a test file")
     if prepared.needs_sandbox:
         raise InputError("--conformance cannot start containers; try the system with a short run")
     out: Path = options["out"] or OPTIONS["out"].default
@@ -59,9 +63,7 @@ def check_conformance(
         raise InputError(f"--out: {error.filename}: {error.strerror}") from error
     conforms = True
     try:
-        findings = trio.run(
-            _examine, prepared.adapter, directory, options["replicas"], options["network"]
-        )
+        findings = trio.run(_examine, prepared.adapter, directory, nodes, network)
         conforms = all(finding.result != "wrong" for finding in findings)
     finally:
         if conforms:  # or interrupted
@@ -69,7 +71,7 @@ def check_conformance(
     if as_json:
         found = [asdict(finding) for finding in findings]
         kept = None if conforms else str(directory)
-        result = {"system": options["system"], "conforms": conforms, "kept": kept, "rules": found}
+        result = {"system": run.options.system, "conforms": conforms, "kept": kept, "rules": found}
         echo(msgspec.json.encode(result))
     else:
         echo(_text(findings))

@@ -24,6 +24,7 @@ from random import Random
 from typing import Any, ClassVar, Final, Literal
 
 from gong.harness.cluster.network.interface import Ability, Network
+from gong.harness.cluster.node_log import NodeLog
 
 MAIN: Final = "main"
 """The name of a node's default port."""
@@ -43,6 +44,7 @@ MISREADINGS: Final = (LookupError, ValueError, *DEFECTS)
 """What Python raises when an adapter misreads a response. That may also be a server's error page."""
 
 _CONNECT_TIMEOUT_S: Final = 1.0
+_NO_LOG: Final = NodeLog(Path(os.devnull))
 
 
 class NotExecuted(Exception):
@@ -96,6 +98,7 @@ class Node:
     """Returns the current value of `version`."""
     addresses: Mapping[str, int] = field(default_factory=dict, repr=False, compare=False)
     """The number of the node behind each `host:port` that gong has handed out so far."""
+    output: NodeLog = field(default=_NO_LOG, repr=False, compare=False)
 
     def __post_init__(self) -> None:
         if not self.name:
@@ -115,6 +118,18 @@ class Node:
     def version(self) -> str:
         """The entry of `System.versions` that the node must run now, or "" if there are none."""
         return self.versions()
+
+    @property
+    def log(self) -> Path:
+        """The file with the standard output and error of the node's server, from all its starts."""
+        return self.output.path
+
+    def last_logged(self, pattern: str) -> str:
+        """Return the last match of a regular expression in the log of the running server, or "".
+
+        Lines from before the server's latest start do not count.
+        """
+        return self.output.last_match(pattern)
 
     def port(self, name: str = MAIN) -> int:
         """Return a port on `host` that is reserved for this node. Each name gets its own port."""
@@ -237,7 +252,8 @@ class System(ABC):
     def command(self, node: Node) -> Sequence[str]:
         """Return the command that runs the node's server in the foreground.
 
-        The command runs in `node.data`, and gong writes its output to the node's log.
+        The command runs in `node.data`, and gong writes its output to the node's log. A relative
+        program, script or module is also looked for beside the adapter and in the current directory.
         """
         raise NotImplementedError
 
@@ -304,7 +320,8 @@ class System(ABC):
     ) -> bool | Collection[str | int] | Awaitable[bool | Collection[str | int]]:
         """Return whether the node believes that it is the leader, or the shards that it leads.
 
-        Faults that target leaders are available only if the adapter implements this method.
+        Without this method, gong injects faults on the leader only if the test names one. It then
+        takes the only node that acknowledges writes for the leader.
         """
         raise NotImplementedError
 

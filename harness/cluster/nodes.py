@@ -41,12 +41,16 @@ from gong.harness.cluster.network.ports import free_ports
 from gong.harness.cluster.network.proxies import Proxies
 from gong.harness.cluster.network.routed import READ_TIMEOUTS_S, RoutedProxies
 from gong.harness.cluster.network.traffic import traffic_of
+from gong.harness.cluster.node_log import NodeLog
 from gong.harness.cluster.polling import polling
 from gong.harness.cluster.processes import ChangeRefused, Member, Supervisor
+from gong.harness.cluster.project_files import Project
 from gong.harness.cluster.roles import layout_of
 from gong.harness.cluster.run_keys import new_run_id
 from gong.harness.cluster.servers import Launch, LocalServer, Server, launch_of, prepare
 from gong.harness.cluster.session import Session
+from gong.harness.cluster.sole_writer import SoleWriter
+from gong.harness.cluster.start_advice import describe_launch
 from gong.harness.cluster.terms import terms_of
 from gong.harness.concurrency.waiting import note_disturbance, notify
 from gong.harness.containers.images import Image
@@ -77,6 +81,8 @@ class SystemCluster(Supervisor):
 
     disks: Mapping[int, Disk] = {}
     """gong's disks, for the nodes that have their data on one."""
+    sole_writer: SoleWriter | None = None
+    """It takes the place of `leads` in a run that needs a leader."""
 
     def __init__(
         self,
@@ -159,6 +165,8 @@ class SystemCluster(Supervisor):
     @property
     def has_leaders(self) -> bool:
         """Whether gong can tell which node leads. Maelstrom nodes must have shown a leader first."""
+        if self.sole_writer is not None:
+            return True
         traffic = traffic_of(self.network)
         return self.system.implements("leads") and (traffic is None or traffic.has_leaders)
 
@@ -222,7 +230,11 @@ class SystemCluster(Supervisor):
         pending = {node: self._sign_of_start(node) for node in nodes}
 
         async def wait(node: int) -> None:
-            await self._wait_first_health(node)
+            try:
+                await self._wait_first_health(node)
+            except StartError as error:
+                error.args = (f"{error}{self._describe_launch(node)}",)
+                raise
             del pending[node]
             note_wait(", ".join(pending.values()))
 
@@ -231,6 +243,17 @@ class SystemCluster(Supervisor):
             async with trio.open_nursery() as waiting:
                 for node in nodes:
                     waiting.start_soon(wait, node)
+
+    def _describe_launch(self, node: int) -> str:
+        """Return the lines about a command that the user has written, after it has failed."""
+        server = self._members[node].server
+        project = Project.of(self.system, self.places[node - 1])
+        launch = server.last_launch if isinstance(server, LocalServer) else None
+        if launch is None or launch.container or not project.directories:
+            return ""
+        return describe_launch(
+            launch, project, logged=server.last_words(), status=server.exit_status()
+        )
 
     def _container(self, node: int) -> Instance | None:
         server = self._members[node].server
@@ -312,6 +335,7 @@ class SystemCluster(Supervisor):
         if node in self._with_orphans and await ask(self._listens, self.places[node - 1]):
             self._end_orphans(node)  # the main process was only a wrapper around the server
         is_running = bool(self._hooks) and not self._members[node].was_launched
+        self._forget_role(node)
         await super().launch(node)
         if not is_running:
             self._after_start.call_soon(self.places[node - 1])
@@ -326,7 +350,14 @@ class SystemCluster(Supervisor):
 
     def _mark_down(self, node: int) -> Server:
         self._after_start.cancel(node)
+        self._forget_role(node)
         return super()._mark_down(node)
+
+    def _forget_role(self, node: int) -> None:
+        place = self.places[node - 1]
+        place.output.forget()
+        if self.sole_writer is not None:
+            self.sole_writer.forget(place.name)
 
     def kill(self, node: int) -> None:
         """End all processes of the node, as a crash would. See `settle`."""
@@ -474,6 +505,8 @@ class SystemCluster(Supervisor):
         return bool(await self._led_by(node))
 
     async def _led_by(self, node: int) -> Led | None:
+        if self.sole_writer is not None:
+            return led_shards(self.sole_writer.leader == self._members[node].name)
         return await self._probe(self.system.leads, node, led_shards)
 
     async def _can_connect(self, node: Node) -> bool:
@@ -688,6 +721,7 @@ async def open_system(
                 host=network.host(number),
                 data=directory / "data" / node_name,
                 name=node_name,
+                output=NodeLog(logs / f"{node_name}.log"),
                 run_id=run_id,
                 ports=partial(book.port, number),
                 links=book.link,

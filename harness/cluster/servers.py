@@ -30,6 +30,7 @@ from gong.harness.cluster.in_image import NodeContainers
 from gong.harness.cluster.interface import Node, System, search_path
 from gong.harness.cluster.log_excerpt import excerpt
 from gong.harness.cluster.network.interception import interception_prefix
+from gong.harness.cluster.project_files import Project
 from gong.harness.cluster.shutdown import Shutdown, shutdown_of
 from gong.harness.cluster.terms import terms_of
 from gong.harness.containers.instance import OUTPUT, Instance
@@ -160,6 +161,13 @@ async def launch_of(
         assert container.container.image is not None
         shutdown = replace(shutdown, signal=container.container.image.config.stop_signal)
     environment = environment_in(container) | {str(k): str(v) for k, v in given.items()}
+    if container is None:
+        project = Project.of(system, node)
+        command = project.resolve(command, environment.get("PATH"))
+        if root := project.import_root(command):
+            roots = filter(None, [environment.get("PYTHONPATH"), str(root)])
+            environment["PYTHONPATH"] = os.pathsep.join(roots)
+            environment.setdefault("PYTHONDONTWRITEBYTECODE", "1")  # the project stays unchanged
     streams = await ask(system.streams, node) or ()
     return Launch(command, environment, node.data, streams, shutdown, container)
 
@@ -228,6 +236,7 @@ class LocalServer:
         self.shutdown = Shutdown()
         """That of the last launch."""
         self.container: Instance | None = None
+        self.last_launch: Launch | None = None
         self.has_own_sdk_output = False
         """Whether its adapter sends the assertions to a file that gong does not read."""
         self._describe = describe
@@ -247,7 +256,7 @@ class LocalServer:
         if platform.system() != "Linux":  # the keeper uses /proc and prctl
             raise StartError(f"starting servers needs Linux, and this is {platform.system()}")
         await self._reap()
-        launch = await self._describe(is_first=is_first)
+        launch = self.last_launch = await self._describe(is_first=is_first)
         command, environment, streams = launch.command, dict(launch.environment), launch.streams
         self.shutdown, self.container = launch.shutdown, launch.container
         self._command_name = Path(command[0]).name

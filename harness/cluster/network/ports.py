@@ -17,6 +17,9 @@ _LOWEST: Final = 10_000
 _HIGHEST_WHEN_UNKNOWN: Final = 30_000
 _BLOCK: Final = 200
 """The number of ports per block: enough for several runs, with blocks for about 100 processes."""
+_OFFSETS: Final = tuple(11 + 12 * turn % 179 for turn in range(179))
+"""The order in which a block is used. Many servers also listen on their port + 1, + 10 or + 100. Any 15
+consecutive offsets are more than 10 from each other and from other blocks, and no two are 100 apart."""
 
 
 def free_ports(count: int, random: Random) -> list[int]:
@@ -49,13 +52,13 @@ class _Ports:
                 found.append(self._own[-1])
         return found
 
-    def _reserve_block(self, random: Random) -> range:
+    def _reserve_block(self, random: Random) -> list[int]:
         """Reserve a block by binding its first port, which stays bound until this process exits."""
         lowest, highest = self._range
-        firsts = range(lowest, highest, _BLOCK)
+        firsts = range(lowest, highest - max(_OFFSETS), _BLOCK)
         for first in random.sample(firsts, len(firsts)):
             if _bind(first, keep=True):
-                return range(first + 1, min(first + _BLOCK, highest + 1))
+                return [first + offset for offset in _OFFSETS]
         raise AssertionError(f"all ports from {lowest} to {highest} are reserved by other runs")
 
 

@@ -20,12 +20,20 @@ from gong.harness.cluster.interface import System
 from gong.harness.cluster.network.interface import Ability, Network
 from gong.harness.cluster.network.opening import Kind, open_network
 from gong.harness.cluster.nodes import SystemCluster, open_system
+from gong.harness.cluster.sole_writer import SoleWriter
 from gong.harness.errors import InputError, StartError, as_input_error
 from gong.harness.faults.fault import Lacks, Need
 from gong.harness.faults.kinds import KINDS
 from gong.harness.faults.selection import SWARM
+from gong.harness.faults.traits import why_not
 from gong.harness.planning.declarations import Declared, declared_by
-from gong.harness.planning.faults import NO_CALLS, NO_MESSAGES, best_network, lacks_of_network
+from gong.harness.planning.faults import (
+    NO_CALLS,
+    NO_MESSAGES,
+    best_network,
+    lacks_of_network,
+    registry_for,
+)
 from gong.harness.planning.options import PartialOptions, RunOptions, partial_options, validate
 from gong.harness.planning.recipes.servers import FOR_DATABASES
 from gong.harness.run.checks.findings import IF_FAILED, EndedRun, Finding, Level, findings
@@ -39,10 +47,12 @@ from gong.harness.run.phases.adapter import AdapterRun, concurrency_of
 from gong.harness.run.system_under_test import RunContext, SystemFactory
 from gong.harness.run.user_tests.definition import Test
 from gong.harness.streams import stream
+from gong.harness.user_code import is_users
 from gong.harness.virtual.supervisor import why_no_sandbox
 
 _NOT_IN_MAELSTROM: Final = frozenset({Need.KILL, Need.DISK, Need.CLOCK, Ability.DUPLICATE})
 """Correct Maelstrom nodes need not survive faults with these needs."""
+_NO_LEADS: Final = "the adapter does not implement `leads`, so the leader is unknown"
 
 
 def _hints(run: EndedRun, value_bytes_max: int = System.value_bytes_max) -> Iterator[Finding]:
@@ -154,8 +164,8 @@ class Adapted(SystemFactory):
             lacks[Need.VERSIONS] = "the adapter must name an old and a new version in `versions`"
         if not (adapter.implements("remove_node") and adapter.implements("add_node")):
             lacks[Need.MEMBERSHIP] = "the adapter must implement `remove_node` and `add_node`"
-        if not adapter.implements("leads"):
-            lacks[Need.LEADER] = "the adapter does not implement `leads`, so the leader is unknown"
+        if not (adapter.implements("leads") or self._infers_leader(options)):
+            lacks[Need.LEADER] = _NO_LEADS
         if adapter.implements("streams"):
             lacks[Need.CHILDREN] = f"the nodes of {options.system} are killed as a whole; use kill"
             lacks[Need.TERMINATE] = f"the nodes of {options.system} can only be killed; use kill"
@@ -171,6 +181,14 @@ class Adapted(SystemFactory):
         if self.needs_sandbox and not options.virtual_time:
             lacks[Need.CLOCK] = "gong can set the clocks of containers only in virtual time"
         return lacks if isinstance(adapter, Program) else lacks | {Need.MESSAGES: NO_MESSAGES}
+
+    def _infers_leader(self, options: RunOptions) -> bool:
+        """Return whether the test says that there is a leader, by naming a fault that needs one."""
+        if self.adapter.implements("leads") or not is_users(type(self.adapter)):
+            return False
+        kinds = registry_for(options, self.test.own_faults, self.topology)
+        named = [kinds[name] for name in options.named_faults if name in kinds]
+        return any(why_not(kind, {Need.LEADER: _NO_LEADS}) for kind in named)
 
     def _lacks_here(self, options: RunOptions, wanted: Kind | None) -> Lacks:
         adapter = self.adapter
@@ -232,6 +250,8 @@ class Adapted(SystemFactory):
             ) as cluster,
             self._refusing_outside_connections(cluster, context.observed),
         ):
+            if self._infers_leader(options):
+                cluster.sole_writer = SoleWriter([node.name for node in cluster.places])
             yield self._running(cluster, context)
 
     def _open_network(self, context: RunContext) -> AbstractAsyncContextManager[Network]:

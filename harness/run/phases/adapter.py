@@ -37,6 +37,7 @@ from gong.harness.run.phases.value_probe import longest_value
 from gong.harness.run.system_under_test import NodePlace, RunContext
 from gong.harness.run.topology import Topology
 from gong.harness.streams import stream
+from gong.harness.timeline.access import Access
 from gong.harness.user_code import with_place
 from gong.harness.workloads import (
     Played,
@@ -614,6 +615,8 @@ class AdapterRun(Loading):
             *self.cluster.start_warnings,
             *self.cluster.unread_assertions(),
         )
+        if self.cluster.sole_writer is not None and self._regulars:
+            observed.warnings += self.cluster.sole_writer.warnings()
         found = [*self.cluster.defects, *(d for client in self._clients for d in client.defects)]
         observed.defects += list(dict.fromkeys(found))[:3]  # clients repeat a bug with other values
         for client in self._clients:
@@ -661,11 +664,26 @@ class AdapterRun(Loading):
         self._clients.append(client)
         return client
 
+    def _note_writer(
+        self, client: Client, request: Request, response: Response, called: float
+    ) -> None:
+        if (sole_writer := self.cluster.sole_writer) is None:
+            return
+        accesses = self.workload.accesses
+        if accesses.has_only_read(request.f, request.value, response):
+            return
+        if accesses.of(request.f, request.value) is Access.WRITE:
+            writer = response.node if isinstance(response, Ok) else None
+            now = trio.current_time()
+            sole_writer.note_write(client.node.name, writer=writer, called=called, now=now)
+
     def _worker(self, client: Client) -> Worker:
         send = self._rate_limits.following(client)
 
         async def perform(request: Request) -> Response:
+            called = trio.current_time()
             response = await send(request)
+            self._note_writer(client, request, response, called)
             self._note_response(client, request, response)
             if isinstance(response, Ok) and not self._context.observed.fault_stats.faults:
                 self._served.add(client.node.number)

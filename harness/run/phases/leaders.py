@@ -33,11 +33,11 @@ _QUIET_PAUSES: Final = 20
 
 @asynccontextmanager
 async def recording_leaders(cluster: SystemCluster, context: RunContext) -> AsyncIterator[None]:
-    """Record the leader changes during the block, if the adapter implements `leads`."""
+    """Record the leader changes during the block, if gong can tell which node leads."""
     if not cluster.has_leaders:
         context.progress.leader = ""
     async with trio.open_nursery() as watching:
-        if cluster.system.implements("leads"):
+        if cluster.has_leaders or cluster.system.implements("leads"):
             watching.start_soon(_record, cluster, context)
             watching.start_soon(_note_first_fault, cluster, context)
             watching.start_soon(

@@ -82,7 +82,30 @@ async def test_a_failed_start_shows_the_error_that_precedes_the_last_lines(tmp_p
             await cluster.start_all()
     shown = [line.strip() for line in str(raised.value).splitlines()]
     assert shown[0] == "n1 did not start: n1.log says:"
-    assert shown[1:] == ["[ERROR] no provider", "…", "49", "50", "Aborting"]
+    assert shown[1:6] == ["[ERROR] no provider", "…", "49", "50", "Aborting"]
+    assert shown[6].startswith("command: sh -c ")
+    assert shown[7] == f"working directory: {tmp_path}/data/n1"
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("command", "cure"),
+    [
+        ("./absent", "Build or install it"),
+        ("./test_starting.py", "not an executable file"),
+        ("cat test_starting.py", "If the nodes may share it"),
+        ("echo Address already in use", "port of another node"),
+        ("true", "in the foreground"),
+    ],
+)
+async def test_a_failed_start_names_the_likely_cure(tmp_path, command, cure):
+    class Failing(Aborts):
+        def first_command(self, node):
+            return command
+
+    async with open_system(Failing(), directory=tmp_path, random=Random()) as cluster:
+        with pytest.raises(StartError, match=cure):
+            await cluster.start_all()
 
 
 class SlowToRecover(Joining):

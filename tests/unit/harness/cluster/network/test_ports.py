@@ -60,3 +60,9 @@ sys.stdin.read()
 def test_the_same_process_gives_a_port_again_as_late_as_it_can() -> None:
     found = [free_ports(10, Random(1)) for _ in range(10)]
     assert len({port for ports in found for port in ports}) == 100
+
+
+def test_a_server_may_use_the_ports_near_its_own() -> None:
+    found = ports._Ports(10_000, 30_000).take(15, Random(1))
+    distances = {first - second for first in found for second in found}
+    assert distances.isdisjoint([*range(1, 11), 100])

@@ -1,0 +1,37 @@
+"""Let an adapter look at what a server has logged since its latest start."""
+
+import re
+from pathlib import Path
+
+from gong.harness.cluster.log_excerpt import plain_text
+
+
+class NodeLog:
+    """The log of one node. `leads` is called often, so each line is searched only once."""
+
+    def __init__(self, path: Path) -> None:
+        self.path = path
+        self._start = 0
+        self._searches: dict[str, tuple[int, str]] = {}
+        """For each pattern, the offset up to which it was searched for, and its last match."""
+
+    def forget(self) -> None:
+        """Ignore the lines so far, because their server has ended."""
+        self._start = self.path.stat().st_size if self.path.exists() else 0
+        self._searches = {}
+
+    def last_match(self, pattern: str) -> str:
+        """Return the last text that matches within a complete line, or "". Any thread may ask."""
+        searches = self._searches  # a search that overlaps `forget` must not outlive it
+        offset, found = searches.get(pattern, (self._start, ""))
+        expression = re.compile(pattern)
+        with self.path.open("rb") as file:
+            file.seek(offset)
+            for line in file:
+                if not line.endswith(b"\n"):
+                    break
+                offset += len(line)
+                for match in expression.finditer(plain_text(line)):
+                    found = match[0]
+        searches[pattern] = offset, found
+        return found
