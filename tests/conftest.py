@@ -93,6 +93,20 @@ def _private_directories(tmp_path_factory):
         yield
 
 
+@pytest.fixture(scope="session", autouse=True)
+def _strict_proofs():
+    """A proof that the verifier rejects fails the test, also in the commands that it starts."""
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setenv("GONG_STRICT_PROOFS", "1")
+        yield
+
+
+@pytest.fixture
+def wrong_proofs(monkeypatch):
+    """Lets the verifier reject a proof as it does for users, in a test whose model or engine is wrong."""
+    monkeypatch.delenv("GONG_STRICT_PROOFS")
+
+
 @pytest.fixture(autouse=True)
 def _imports_before_pytester(request):
     """Imports gong first. pytester forgets what its test imports, which would leave two copies."""

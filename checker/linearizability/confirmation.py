@@ -5,6 +5,7 @@ test has tried, or make a false declaration. The independent verifier therefore 
 pass has been replayed already, but proves nothing if the model accepts everything.
 """
 
+import os
 from collections import Counter
 from collections.abc import Callable, Hashable, Iterator, Sequence
 from contextlib import suppress
@@ -33,6 +34,9 @@ from gong.checker.verifier.verify import CONFIGURATIONS_MAX, Flaw, flaw_of_core
 from gong.history import Operation, Outcome
 
 T = TypeVar("T")
+
+STRICT_PROOFS: Final = "GONG_STRICT_PROOFS"
+"""gong's tests and benchmarks set this variable. Their models are right, so a rejected proof is a bug."""
 
 _CORE_WORK: Final = 1_000_000
 """The work for verifying a core. One of a dozen operations takes about a thousandth of it."""
@@ -88,6 +92,8 @@ def confirmed(
         is_valid = _within(_WHOLE_WORK, meter, lambda: _has_order(found, operations, model))
         if is_valid:
             flaw = Flaw("it found a valid order")
+        if os.environ.get(STRICT_PROOFS):
+            assert flaw is None, f"the verifier rejected a proof: {flaw.reason}"
         if flaw is not None and is_valid is False and unshrunk is not None:
             verdict = replace(verdict, counterexample=unshrunk)  # only the shrinking was wrong
         elif is_traced and flaw is None and is_valid is None and not is_proved:

@@ -36,7 +36,7 @@ from gong.checker.input.outside import guarding
 from gong.checker.input.scope import without_annotations
 from gong.checker.input.trials import in_likely_order, sample
 from gong.checker.limits import LimitReached, limited
-from gong.checker.model import Model, Running
+from gong.checker.model import UNKNOWN, Model, Running
 from gong.checker.models.classes.model import ClassModel, class_model
 from gong.checker.models.source.agreement import disagreement
 from gong.checker.models.source.projection import Projection, Traces
@@ -291,6 +291,13 @@ def _flaw_of_entries(
     model, reads = rest.model, step.operations or ()
     if not isinstance(model, ClassModel) or step.layout is None or rest.initial != model.initial:
         return Flaw("the rule entries needs a layout, and an ordinary class in its initial state")
+    # No order needs a read with an unknown outcome, so a proof may leave one out without naming it.
+    idle = {
+        index
+        for index, item in rest.items.items()
+        if item.action.output is UNKNOWN and model.is_observer(item.action)
+    }
+    reads = (*reads, *sorted(idle.difference(reads, core.operations)))
     if rest.items.keys() - set(reads) != set(core.operations):
         return Flaw("the steps do not lead to the operations of the core")
     kept = [rest.items[index] for index in sorted(set(core.operations))]

@@ -304,6 +304,7 @@ def test_a_violation_of_a_users_model_says_that_it_was_confirmed(shrink):
 
 
 @pytest.mark.parametrize("shrink", [True, False])
+@pytest.mark.usefixtures("wrong_proofs")
 def test_a_false_violation_of_an_engine_is_not_reported(shrink, monkeypatch):
     check_key = all_keys.check_key
     monkeypatch.setattr(all_keys, "check_key", lambda _part, *rest: check_key(STALE, *rest))
@@ -311,6 +312,14 @@ def test_a_false_violation_of_an_engine_is_not_reported(shrink, monkeypatch):
     assert "independent verifier rejected it" in verdict.reason
 
 
+def test_a_rejected_proof_fails_any_other_test(monkeypatch):
+    check_key = all_keys.check_key
+    monkeypatch.setattr(all_keys, "check_key", lambda _part, *rest: check_key(STALE, *rest))
+    with pytest.raises(AssertionError, match="the verifier rejected a proof"):
+        gong.check(CORRECT, model_of(register))
+
+
+@pytest.mark.usefixtures("wrong_proofs")
 def test_a_violation_that_rests_on_a_false_declaration_is_not_reported():
     def step(self, state, action):
         return state + action.value if action.f == "add" else register(self, state, action)
@@ -347,7 +356,7 @@ def unsound_shrinker(monkeypatch):
     monkeypatch.setattr(cut_down, "_with_core", spoilt)
 
 
-@pytest.mark.usefixtures("unsound_shrinker")
+@pytest.mark.usefixtures("unsound_shrinker", "wrong_proofs")
 def test_a_core_that_the_verifier_rejects_is_never_reported(monkeypatch):
     verdict = gong.check(STALE, model_of(register))
     assert (verdict.is_confirmed, verdict.counterexample.core) == (True, ())
