@@ -156,7 +156,7 @@ def with_crashes(
 
     The last crash also undoes `undone` operations. That usually makes the history invalid.
     """
-    slots = _slots(rng, operations, clients, crashes)
+    slots = slots_of(rng, operations, clients, crashes)
     last_crash = max(slot.point for slot in slots if slot.call is None)
     states, done = [workload.model.initial], []
     for number, slot in enumerate(sorted(slots, key=lambda one: one.point)):
@@ -176,7 +176,8 @@ def with_crashes(
     return Crashed(history, sum(one.call < last_crash for one in done))
 
 
-def _slots(rng: random.Random, operations: int, clients: int, crashes: int) -> list[_Slot]:
+def slots_of(rng: random.Random, operations: int, clients: int, crashes: int) -> list[_Slot]:
+    """Return the times of the crashes, and of the operations of clients that never pause."""
     slots: list[_Slot] = []
     start = 0.0
     for period in range(crashes + 1):

@@ -163,4 +163,6 @@ def write(history: Sequence[Operation], path: Path) -> None:
     with path.open("w") as file:
         for o in history:
             row = {"process": o.process, "f": o.f, "value": o.value, "call": o.call}
+            if o.key is not None:
+                row["key"] = o.key
             print(json.dumps(row | {"return": o.return_, "output": o.output}), file=file)

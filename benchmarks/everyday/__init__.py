@@ -1,0 +1,1 @@
+"""Everyday checks: ten models with few clients, in gong and in Porcupine. Start with `__main__`."""
