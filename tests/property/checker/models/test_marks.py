@@ -21,7 +21,7 @@ READS = {
 def marked(kind):
     def forwarding(name):
         method = getattr(kind, name)
-        return gong.read_only(lambda self, *arguments: method(self, *arguments))
+        return gong.read_only(lambda self, *arguments: method(self, *arguments))  # noqa: PLW0108 - the mark needs a new function
 
     return type(kind.__name__, (kind,), {name: forwarding(name) for name in READS[kind]})
 
