@@ -22,9 +22,11 @@ AT_EACH_END: Final = 10
 MEGABYTES_MAX: Final = 64
 """Of a larger log, only the beginning is searched."""
 _VALUES_MAX: Final = 8
+_PREFIX: Final = 40
+"""A longer value is found by this many of its first characters, because logs abbreviate it."""
 _CONTEXT_BYTES: Final = 140
 """How much of a long line is kept on each side of the value."""
-_SEARCHABLE: Final = re.compile(r"(?!-?\d{1,2}$).{2,80}")
+_SEARCHABLE: Final = re.compile(r"(?!-?\d{1,2}$).{2,}")
 """A single character or a number below 100 occurs in most logs by coincidence."""
 
 
@@ -98,11 +100,11 @@ def _as_whole_word(value: str) -> re.Pattern[bytes]:
 
     The pattern begins with the value and then looks back, because `re` finds a literal prefix quickly.
     """
-    text = re.escape(value)
+    text = re.escape(value[:_PREFIX])
     starts_word = rf"(?<!\w{text})(?<!\d\.{text})"
     # Logs have colour codes, and escape the separators of binary messages.
     after_escape = rf"(?<=\dm{text})|(?<=\\[nrt]{text})|(?<=\\x..{text})|(?<=\\\d\d\d{text})"
-    ends_word = r"(?!\w|\.\d)" if value[-1].isalnum() else ""
+    ends_word = r"(?!\w|\.\d)" if len(value) <= _PREFIX and value[-1].isalnum() else ""
     pattern = rf"({text})(?:{starts_word}|{after_escape}){ends_word}.*"
     return re.compile(pattern.encode(errors="surrogatepass"))
 

@@ -110,6 +110,7 @@ def mentions(logs, *values):
         ("v15", b'set "v15"\nv15\nv14,v15.\n', b"v150\nrev15\nv15.2.0\n"),
         ("v15", b"\x1b[32mv15\x1b[0m\n$3\\r\\nv15\\r\n\\x03v15\n\\003v15\n", b""),
         ("v2;", b"v1;v2;v3;\n", b"v21;\n"),
+        ("v7" + "A" * 99, b"v7" + b"A" * 50 + b"...\n", b"v8" + b"A" * 99 + b"\n"),
         ("a.(", b"\xff a.(\n", b"ab(\n"),
         ([{"seat": 417}, 7, True], b"[416,417]\n", b"12:00:01.417 seat 7 True\n"),
     ],
