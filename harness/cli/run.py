@@ -76,7 +76,8 @@ def command(**parameters: Any) -> ExitCode:  # noqa: ANN401
     newest one. `gong search` performs many varied runs, and `gong replay` repeats one.
 
     FILE.py defines a `gong.Test` in the variable NAME, by default `test`. Options override its
-    fields. FILE.yaml is a Compose file whose images have test templates for Antithesis.
+    fields, and an adapter may have other defaults. FILE.yaml is a Compose file whose images have
+    test templates for Antithesis.
     """
     return perform(**parameters)
 

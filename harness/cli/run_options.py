@@ -12,6 +12,7 @@ from click.core import ParameterSource
 from gong.harness.cli.common_options import OneSpelling, list_option
 from gong.harness.cli.numbers import POSITIVE, SECONDS
 from gong.harness.errors import InputError
+from gong.harness.formatting.terminal import echo
 from gong.harness.planning.options import (
     COMMON,
     OPTIONS,
@@ -29,7 +30,8 @@ _FIRST: Final = (
     *("system", "workload", "nemesis", "replicas", "clients", "time_limit_s", "seed"),
     *("rate", "settings", "max_unavailable_s", "out"),
 )
-_COMMON: Final = (*_FIRST, "verbose", "as_json")
+_COMMON: Final = (*_FIRST, "verbose", "as_json", "help_all")
+_SHOWS_ALL: Final = "gong.help_all"
 _OF_OTHER_FORMS: Final = (
     *("search", "rounds", "cpu", "failures", "record", "keep_going", "jobs", "scheduler", "send"),
     *("replay", "own_environment", "test"),
@@ -47,12 +49,30 @@ keep_option = click.option(
 )
 
 
+def _show_all(context: click.Context, _option: click.Parameter, is_given: bool) -> None:
+    if is_given:
+        context.meta[_SHOWS_ALL] = True
+        echo(context.get_help())
+        context.exit()
+
+
+_help_all_option = click.option(
+    "--help-all",
+    is_flag=True,
+    is_eager=True,
+    expose_value=False,
+    callback=_show_all,
+    help="Show all options, such as --virtual-time and --hosts.",
+)
+
+
 class SectionedCommand(click.Command):
-    """A command whose help begins with examples, and lists the options of a run by subject."""
+    """A command whose help has examples and the common options. `--help-all` adds the others."""
 
     def __init__(self, *args: Any, examples: str, **named: Any) -> None:  # noqa: ANN401 - click's
         super().__init__(*args, **named)
         self.help = f"{cleandoc(self.help or '')}\n\n{examples}"
+        _help_all_option(self)
         for parameter in self.params:
             if isinstance(parameter, click.Option) and parameter.name in _OF_OTHER_FORMS:
                 parameter.hidden = True
@@ -65,9 +85,9 @@ class SectionedCommand(click.Command):
                 declared = OPTIONS.get(str(parameter.name))
                 section = declared.section if declared else RUNS
                 sections[COMMON if parameter.name in _COMMON else section].append(record)
-        for title, records in sections.items():
+        for title in SECTIONS if _SHOWS_ALL in ctx.meta else [COMMON]:
             with formatter.section(title):
-                formatter.write_dl(records)
+                formatter.write_dl(sections[title])
 
 
 def run_options(*names: str) -> Callable[[_Function], _Function]:

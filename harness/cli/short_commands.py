@@ -28,7 +28,7 @@ def _options_of_run(*, without: Collection[str], shown: Collection[str]) -> list
     """Return the options of `gong run`. The help lists only those that are `shown`."""
     options: list[click.Parameter] = []
     for option in map(copy, run.command.params):
-        if isinstance(option, click.Option) and option.name not in without:
+        if isinstance(option, click.Option) and option.name not in (*without, "help_all"):
             option.hidden = option.name not in shown
             options.append(option)
     return options
@@ -40,7 +40,7 @@ def _options_of_run(*, without: Collection[str], shown: Collection[str]) -> list
     params=_options_of_run(
         without=("search",),
         shown=(
-            *("system", "rounds", "cpu", "failures", "record"),
+            *("system", "nemesis", "virtual_time", "rounds", "cpu", "failures", "record"),
             *("keep_going", "jobs", "scheduler", "send"),
         ),
     ),
@@ -58,10 +58,10 @@ def _options_of_run(*, without: Collection[str], shown: Collection[str]) -> list
     help="How long to search, in real time. With --cpu or --rounds, the default does not apply.",
 )
 def search(**parameters: Any) -> ExitCode:  # noqa: ANN401 - those of `gong run`
-    """Try one seed after another on all cores, until a run fails or the time is over.
+    """Try different faults on all cores, until a run fails or the time is over.
 
-    It also takes the options of `gong run`, and each run chooses those that you do not give. The
-    runs are in virtual time if possible, and only those that the result names are kept.
+    It also takes the options in `gong run --help-all`, and each run chooses those that you do not
+    give. The runs are in virtual time if possible, and only those that the result names are kept.
     """
     return run.perform(**parameters)
 
@@ -86,6 +86,6 @@ search.params.sort(key=lambda each: each.name != "search")  # the help begins wi
 def replay(**parameters: Any) -> ExitCode:  # noqa: ANN401 - those of `gong run`
     """Repeat a stored run, or check a fix of its failure.
 
-    It also takes the options of `gong run`, which replace the stored ones.
+    It also takes the options in `gong run --help-all`, which replace the stored ones.
     """
     return run.perform(file=None, **parameters)

@@ -78,14 +78,13 @@ class Options:
         COMMON,
         "The number of nodes. For gong's own store, it is the number of replicas per shard.",
         alias="--nodes",
-        shown_default="5, or the adapter's recommendation",
         maximum=15,
     )
     time_limit_s: float = option(
         20.0,
         COMMON,
         "The duration of the workload in seconds, counted from the first successful response.",
-        shown_default="20, or the adapter's recommendation; 60 for a stack",
+        shown_default="20; 60 for a stack",
     )
     seed: int = option(
         lambda: SystemRandom().randrange(1_000_000),
@@ -110,7 +109,7 @@ class Options:
         COMMON,
         "The number of concurrent clients. Each has one operation in flight at a time, except with "
         "--protocol mdl, where it has up to 12.",
-        shown_default="20, or the adapter's recommendation; 6 for a stack",
+        shown_default="20; 6 for a stack",
         maximum=1000,
     )
     keys: int = option(
@@ -125,7 +124,7 @@ class Options:
         LOAD,
         "The maximum number of operations per second, over all clients.",
         metavar="OPS",
-        shown_default="no limit, or the adapter's recommendation; 5 for a stack",
+        shown_default="no limit; 5 for a stack",
     )
     commands: Sequence[str] = option(
         (),
@@ -264,8 +263,8 @@ class Options:
     start_from: Stage | None = option(  # noqa: RUF009 - it returns a field
         None,
         SERVERS,
-        "In virtual time, the saved files from which a stack starts: none, those after its "
-        "migrations, or those after its whole set-up, which lack what that left only in memory.",
+        "In virtual time, reuse the application's files as they were after `migrations` or after "
+        "`set-up`, or reuse `nothing`. State in memory is not restored.",
         shown_default="migrations; some runs of a search start from nothing",
     )
     hosts: Sequence[str] = option(
@@ -323,7 +322,6 @@ class RunOptions(Options):
         "The operations that clients send: a name from `gong list workloads`, or your own as "
         "FILE.py:NAME.",
         metavar="NAME",
-        shown_default="kv, or the adapter's recommendation",
     )
     nemesis: tuple[str, ...] = option(
         (),
@@ -333,7 +331,7 @@ class RunOptions(Options):
         "`swarm` for a few of them, injected densely. `all,-NAME` leaves one out.",
         alias="--faults",
         metavar="A,B,…",
-        shown_default="none, or the adapter's recommendation",
+        shown_default="none",
     )
     settings: tuple[str, ...] = option(
         (),

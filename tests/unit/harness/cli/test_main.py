@@ -132,19 +132,27 @@ def test_the_help_lists_all_commands_and_costs_none_of_their_modules(
         assert line.split(maxsplit=1)[0] in text
 
 
-def test_the_help_of_a_run_begins_with_the_common_options(
+def test_the_help_of_a_run_has_only_the_common_options(
     capsys: pytest.CaptureFixture[str],
 ) -> None:
     assert exit_code("run", "--help") == 0
-    section = capsys.readouterr().out.partition("Common options:")[2].partition("\n\n")[0]
+    text = capsys.readouterr().out
+    assert len(text.splitlines()) <= 62
     common = ["system", "workload", "faults", "nodes", "clients", "time-limit", "seed"]
-    common += ["rate", "setting", "max-unavailable", "out", "verbose", "json"]
-    assert re.findall(r"(?m)^  (?:-v, )?--([\w-]+)", section) == common
+    common += ["rate", "setting", "max-unavailable", "out", "verbose", "json", "help-all"]
+    assert re.findall(r"(?m)^  (?:-v, )?--([\w-]+)", text) == common
 
 
-@pytest.mark.parametrize("command", ["run", "search", "suite"])
+def test_help_all_has_every_option_of_a_run(capsys):
+    assert exit_code("run", "--help-all") == 0
+    shown = re.findall(r"(?m)^  (-[\w-]+)", capsys.readouterr().out)
+    options = [each for each in group.get_command(None, "run").params if each.name != "file"]
+    assert {*shown} == {"--help", *(each.opts[0] for each in options if not each.hidden)}
+
+
+@pytest.mark.parametrize("command", ["run --help-all", "search --help", "suite --help"])
 def test_the_help_has_one_spelling_of_each_option(capsys, command):
-    assert exit_code(command, "--help") == 0
+    assert exit_code(*command.split()) == 0
     assert not re.findall(r"--(?:nemesis|replicas|search|replay|test)\b", capsys.readouterr().out)
 
 
