@@ -1,4 +1,4 @@
-# Runs the stages of every commit and those of the changed paths, or all stages once a week and on request. CONTRIBUTING.md lists them.
+# Runs the stages of every commit and those of the changed paths, or all stages once a week and on request. .ci/README.md lists them.
 name: Tests
 
 on:

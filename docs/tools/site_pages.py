@@ -18,7 +18,7 @@ OUTSIDE: Final = "project/"
 """The folder of the site that holds the files from outside `docs/`."""
 SOURCES: Final = (
     *("*.md", "LICENSE", "docs/**/*", "examples/**/*"),
-    *("benchmarks/README.md", "benchmarks/*/README.md"),
+    *("benchmarks/README.md", "benchmarks/*/README.md", "tests/generated/README.md"),
     "checker/linearizability/search/wing_gong.py",  # the README links to it
 )
 LINK: Final = re.compile(r"(?<=\]\()[\w./-]+(?=[#)])")
