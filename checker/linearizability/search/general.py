@@ -22,6 +22,7 @@ from gong.checker.linearizability.search.culprit import find_culprit, known_culp
 from gong.checker.linearizability.search.exhaustive import ExhaustiveSearch
 from gong.checker.linearizability.search.guided import AdditiveSearch
 from gong.checker.linearizability.search.in_parts import with_proven_part
+from gong.checker.linearizability.search.live.search import LiveSearch, suits
 from gong.checker.linearizability.search.lowering import (
     Lowered,
     NativeSearch,
@@ -88,21 +89,21 @@ def search_key(
         with limited(meter):
             if native is not None and defines(model, "partition"):
                 by_keys = check_by_keys(
-                    part, model, lambda few, one: _search_key(few, one, meter, native)
+                    part, model, lambda few, one: _search_key(few, one, meter, native, engine)
                 )
                 if by_keys is not None:
                     return by_keys
-            return _search_key(part, model, meter, native)
+            return _search_key(part, model, meter, native, engine)
     except LimitReached as why:
         return _name(native), OutOfBudget(f"{why} before the search ended")
 
 
 def _search_key(
-    part: list[Operation], model: Model, meter: Meter, native: NativeSearch | None
+    part: list[Operation], model: Model, meter: Meter, native: NativeSearch | None, choice: str
 ) -> tuple[str, Accepted | Refuted | OutOfBudget]:
     engine = _name(native)
     problem = prepare(part, model)
-    found = search(problem, meter) if native is None else _search(native, problem, meter)
+    found = _live_first(native, problem, meter, is_live=choice == "auto" and suits(model))
     match found:
         case SearchAccepted(order):
             return engine, Accepted([problem.operations[number].index for number in order])
@@ -117,6 +118,18 @@ def _search_key(
             if missing is None:
                 missing = _undeclared(problem.table)
             return engine, OutOfBudget(reason, stuck_at, event > 0, missing, found.suspicion)
+
+
+def _live_first(
+    native: NativeSearch | None, problem: Problem, meter: Meter, *, is_live: bool
+) -> Result | SearchStopped:
+    live = LiveSearch(problem)
+    try:
+        if is_live and (order := live.run()) is not None:
+            return order
+    except LimitReached as why:
+        return SearchStopped(str(why), live.reached)
+    return search(problem, meter) if native is None else _search(native, problem, meter)
 
 
 def _undeclared(table: TransitionTable) -> dict[str, list[str]]:

@@ -91,6 +91,9 @@ class Parameters:
         )
         self._by_name = [one.name for one in all_of if one.kind is Parameter.KEYWORD_ONLY]
         self._has_named_rest = len(self._listed) < len(all_of)
+        self._is_positional = not self._by_name
+        self._fitting: set[tuple[int | str, ...]] = set()
+        """The numbers and names of arguments that are known to fit."""
         self.are_none: Final = not all_of
         self.signature: Final = None if signature is _ANY_ARGUMENTS else signature
 
@@ -126,12 +129,16 @@ class Parameters:
 
     def arguments(self, value: Value) -> Arguments:
         """Return the arguments. They are copies, because the method may keep or change them."""
+        if value is None and not self._needs_one:
+            return [], {}
+        if self._is_positional and type(value) in _IMMUTABLE:
+            return [value], {}
+        if self._is_positional and type(value) is list:
+            return [_copied(value)] if self._is_single else _copied(value), {}
         if type(value) is Bound:
             return value.decoded()
         if type(value) is Named:
             return [], {name: _copied(item) for name, item in value.items()}
-        if value is None and not self._needs_one:
-            return [], {}
         value = _copied(value)
         if self._is_single:
             given = [value]
@@ -160,6 +167,8 @@ class Parameters:
         if type(value) is Bound:
             return value.problem and f"the call of {self._name} {value.problem}"
         by_position, by_name = self.arguments(value)
+        if (shape := (len(by_position), *by_name)) in self._fitting:
+            return None
         try:
             self._signature.bind(*by_position, **by_name)
         except TypeError:
@@ -171,6 +180,7 @@ class Parameters:
                 f"the value {show(value)} does not fit the parameters of {self._name}({names}); "
                 f"expected {expected}"
             )
+        self._fitting.add(shape)
         return None
 
 
@@ -194,7 +204,12 @@ class ExitParameters(Parameters):
 def _copied(value: Value) -> Value:
     if type(value) in _IMMUTABLE:
         return value
-    return [_copied(item) for item in value] if type(value) is list else copy.deepcopy(value)
+    if type(value) is not list:
+        return copy.deepcopy(value)
+    for item in value:
+        if type(item) not in _IMMUTABLE:
+            return list(map(_copied, value))
+    return value.copy()
 
 
 def returns_nothing(function: object) -> bool:

@@ -2,13 +2,14 @@
 
 import builtins
 import inspect
+from collections import Counter
 from collections.abc import Hashable, ItemsView, Iterable, Iterator, KeysView, ValuesView
 from contextlib import suppress
 from dataclasses import dataclass
 from typing import Any, Final, NoReturn
 
 from gong.checker.errors import CheckerError, ModelError, StepError, VariantError
-from gong.checker.limits import LimitReached, spend, watched
+from gong.checker.limits import LimitReached, check_time, spend, watched
 from gong.checker.model import (
     ILLEGAL,
     UNKNOWN,
@@ -31,6 +32,7 @@ from gong.checker.models.classes.results import (
     UnrecordableError,
     as_recorded,
     block_result,
+    plain_match,
     readable,
 )
 from gong.checker.models.classes.snapshots import Snapshot, UncopyableError, restored, snapshot
@@ -54,7 +56,14 @@ _BYTES_PER_WORK: Final = 10
 
 _REMEMBERED_MAX: Final = 500
 
+_PREDICTING_MAX: Final = 300
+"""The number of calls of each method that predict whether it iterates over a dictionary."""
+
+_UNKNOWN_OUTCOME: Final = Outcome.UNKNOWN
+"""Before Python 3.12, each access to the member of an enumeration is a call."""
+
 _SCALARS: Final = frozenset({type(None), bool, int, str})
+_DATA: Final = _SCALARS | {list, tuple, dict}
 
 
 @dataclass(slots=True)
@@ -110,6 +119,7 @@ class ClassModel(Model):
             self._parameters["__exit__"] = ExitParameters(sample.__exit__, self.binder.decoder)
         self._observers = frozenset(f for f in names if is_read_only(kind, f))
         self._silent = frozenset(f for f in names if returns_nothing(getattr(kind, f)))
+        self._async = frozenset(f for f in names if inspect.iscoroutinefunction(getattr(kind, f)))
 
     def __reduce__(self) -> tuple[object, ...]:
         return _variant, (self.kind, *self.arguments, self._unordered)
@@ -157,12 +167,16 @@ class ClassModel(Model):
         """Return the `dictionaries` over which a method iterates in one run of the operations."""
         start, seen = self.without_orders(tuple(self.dictionaries())).initial, list[str]()
         objects: dict[Hashable, object] = {}
+        calls = Counter[tuple[str, type]]()
         for one in watched(sorted(operations, key=lambda one: one.return_ or one.call)):
+            if calls[family := (one.f, type(one.output))] >= _PREDICTING_MAX:
+                continue
             if one.outcome is not Outcome.FAILED and one.f in self._parameters:
+                calls[family] += 1
                 if (part := self.partition(one)) not in objects:
                     objects[part] = restored(start)
                 with suppress(StepError):  # this need not be a valid order
-                    self._call(objects[part], self.action(one), seen)
+                    self._watched_call(objects[part], self.action(one), seen)
                     self._reject_held_lock(objects[part], one.f)
         return list(dict.fromkeys(seen))
 
@@ -196,26 +210,29 @@ class ClassModel(Model):
 
     def action(self, operation: Operation) -> Action:
         """Leave out what recorders merely repeat: a result as the argument, or an argument as the result."""
-        action = super().action(operation)
-        f, value, output = action.f, action.value, action.output
+        f, value, key = operation.f, operation.value, operation.key
+        output = UNKNOWN if operation.outcome is _UNKNOWN_OUTCOME else operation.output
         if (parameters := self._parameters.get(f)) is None:
-            return action
+            return Action(f, value, output, key)
         call = operation.pycall
         if call is not None and operation.outcome is Outcome.OK:
-            output = self._exact_result(call, action)
-        if f in self._silent and output is not UNKNOWN and acknowledges(output, value):
+            output = self._exact_result(call, Action(f, value, output, key))
+        has_result = output is not None and output is not UNKNOWN
+        if has_result and f in self._silent and acknowledges(output, value):
             output = None
         if call is not None and call.arguments is not None:
             value = self.binder.value(parameters, call.arguments, value)
+        elif value is None:
+            pass
         elif parameters.is_request(value):
-            value = parameters.unpacked(value, action.key)
+            value = parameters.unpacked(value, key)
             if f in self._silent and output is not UNKNOWN and is_zero(output):
                 output = None
             elif isinstance(output, dict):
                 output = Response(output)
         elif parameters.are_none and (value in ([], {}) or token(value) == token(operation.output)):
             value = None
-        return Action(f, value, output, action.key)
+        return Action(f, value, output, key)
 
     def _exact_result(self, call: PythonCall, action: Action) -> Value:
         if call.raised is not None:
@@ -237,9 +254,10 @@ class ClassModel(Model):
         """Check the arguments, and that the method can have a result if one was recorded."""
         f, output = action.f, action.output
         problem = self._parameters[f].problem(action.value)
-        if output == Raised("TypeError"):  # the arguments may not have fitted the object either
+        # The arguments may not have fitted the object either.
+        if problem and output == Raised("TypeError"):
             problem = None
-        if inspect.iscoroutinefunction(getattr(self.kind, f)):
+        if f in self._async:
             problem = f"{self.name}.{f} is async, but a model's methods must be ordinary methods"
         elif f in self._silent and output not in (None, UNKNOWN) and not self._is_error(f, output):
             problem = (
@@ -308,10 +326,18 @@ class ClassModel(Model):
 
     def step(self, state: State, action: Action) -> State:
         """Call the method on a copy, and compare its result with the recorded one."""
-        return self.compared(state, action)[0]
+        known = self._transition(state, action)
+        if not self._matches(known.result, action):
+            return ILLEGAL
+        known.after = known.after or self._snapshot(known.value, action.f)
+        return known.after
 
     def compared(self, state: Snapshot, action: Action) -> tuple[State, Value]:
         """Return the result of `step`, and what the method returned, in the form of the recorded result."""
+        result = self._recorded(self._transition(state, action).result, action)
+        return self.step(state, action), result
+
+    def _transition(self, state: Snapshot, action: Action) -> _Transition:
         spend(_STEP_WORK + len(state.data) // _BYTES_PER_WORK)
         name = state, action.f, _identity_of(action.value)
         if (known := self._transitions.get(name)) is None:
@@ -323,11 +349,19 @@ class ClassModel(Model):
             if len(self._transitions) >= _REMEMBERED_MAX:
                 self._transitions.clear()
             self._transitions[name] = known
-        result = self._recorded(known.result, action)
-        if not is_match(result, action.output):
-            return ILLEGAL, result
-        known.after = known.after or self._snapshot(known.value, action.f)
-        return known.after, result
+        return known
+
+    def allows(self, value: object, action: Action) -> bool:
+        """Call the method on this very object, which began as `created`. Return whether its result fits."""
+        result = self._call(value, action)
+        if type(result) is type(action.output) and type(result) in _SCALARS:
+            return bool(result == action.output)
+        return self._matches(result, action)
+
+    def _matches(self, result: Value, action: Action) -> bool:
+        if (found := plain_match(result, action.output)) is not None:
+            return found
+        return is_match(self._recorded(result, action), action.output)
 
     def call(self, value: object, action: Action) -> Value:
         """Call the method on this very object. Return a copy of its result, or `Raised`.
@@ -350,7 +384,7 @@ class ClassModel(Model):
         """Like `call`, but return the result itself, which may be a part of the object."""
         seen: list[str] = []
         try:
-            return self._call(value, action, seen)
+            return self._watched_call(value, action, seen)
         finally:
             if seen:
                 self._iterated.update(seen)
@@ -380,15 +414,22 @@ class ClassModel(Model):
         result = getattr(value, action.f)(*arguments, **named)
         if action.f in ("__enter__", "__exit__"):
             result = block_result(action.f, result, value)
-        if type(result) in _SCALARS:
+        if type(result) in _DATA:
             return result
         # Reading a view can change the object, as it does an LRU cache. A recording reads it once too.
         if isinstance(result, KeysView | ItemsView):
             return Elements(result)
         return list(result) if isinstance(result, Iterator | ValuesView) else result
 
-    def _call(self, value: object, action: Action, seen: list[str]) -> Value:
+    def _watched_call(self, value: object, action: Action, seen: list[str]) -> Value:
+        """Add the `Unordered` dictionaries over which the method iterates to `seen`."""
         outer = observed.set(seen)
+        try:
+            return self._call(value, action)
+        finally:
+            observed.reset(outer)
+
+    def _call(self, value: object, action: Action) -> Value:
         try:
             return self._performed(value, action)
         except LimitReached:
@@ -405,8 +446,6 @@ class ClassModel(Model):
             ) from why
         except Exception as why:
             return Raised(type(why).__name__)
-        finally:
-            observed.reset(outer)
 
     def _snapshot(self, value: object, f: str) -> Snapshot:
         try:
@@ -455,11 +494,11 @@ class ClassModel(Model):
 
 class _RunningObject(Running):
     def __init__(self, model: ClassModel) -> None:
-        self._own, self._value = model, restored(model.initial)
+        self._own, self._value = model, restored(model.created)
 
     def play(self, action: Action) -> bool:
-        spend(_STEP_WORK)
-        return is_match(self._own.call(self._value, action), action.output)
+        check_time()
+        return self._own.allows(self._value, action)
 
 
 def _variant(

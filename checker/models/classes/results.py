@@ -31,6 +31,15 @@ from gong.history.schema.fields import plain
 
 _PLAIN: Final = frozenset({type(None), bool, int, float, str, bytes})
 
+_EXACT: Final = frozenset({type(None), bool, int, str})
+"""Two values of these types match if their types and their values are equal."""
+
+_OWN_TOKENS: Final = _EXACT - {bool}
+"""Among these, `==` suffices. It does not tell true from 1."""
+
+_SHORT: Final = 8
+"""Up to this length, a loop compares two lists faster."""
+
 _COLLECTIONS: Final = (list, tuple, set, frozenset)
 
 _SHOWN_DEPTH_MAX: Final = 4
@@ -99,7 +108,38 @@ def as_recorded(result: Value, like: Value) -> Value:
     return result if type(result) in _PLAIN else _converted(result, like)
 
 
+def plain_match(result: Value, like: Value) -> bool | None:
+    """Return whether `like` is a record of a result that is plain data, or None to leave that to `as_recorded`."""
+    kind, recorded = type(result), type(like)
+    if kind in _EXACT:
+        if recorded in _EXACT:
+            return kind is recorded and result == like
+        return False if recorded in (list, dict) else None
+    if kind is dict and recorded is dict:
+        keys = set(map(type, result))
+        if keys == {int}:
+            result = {str(name): item for name, item in result.items()}
+        if keys not in ({int}, {str}) or result.keys() != like.keys():
+            return None
+        result, like = list(result.values()), [like[name] for name in result]
+    elif kind not in (list, tuple) or recorded is not list:
+        return None
+    if len(result) != len(like):
+        return False
+    if len(like) > _SHORT and _OWN_TOKENS.issuperset(map(type, chain(result, like))):
+        return bool(list(result) == like)
+    for item, other in zip(result, like):  # noqa: B905 - for speed
+        if type(item) is type(other) and type(item) in _EXACT:
+            if item != other:
+                return False
+        elif not (found := plain_match(item, other)):
+            return found
+    return True
+
+
 def _converted(result: Value, like: Value) -> Value:
+    if type(result) in (list, tuple):
+        return _list(list(result), like)
     if isinstance(result, Enum):
         return _member(result, like)
     if isinstance(result, str | bytes | bytearray | Number | date | UUID):
