@@ -13,6 +13,7 @@ from collections.abc import Hashable, Iterator, Sequence
 from contextlib import suppress
 from enum import Enum
 from typing import Final, NamedTuple, NoReturn
+from weakref import WeakKeyDictionary
 
 from msgspec import Struct, structs
 
@@ -21,7 +22,7 @@ from gong.checker.input.class_mistakes import reject_class_mistakes
 from gong.checker.input.trials import in_likely_order, sample
 from gong.checker.limits import LimitReached, current_meter, watched
 from gong.checker.model import ILLEGAL, Action, Model, Several, State, as_written
-from gong.checker.models.classes.model import class_model
+from gong.checker.models.classes.model import ClassModel, class_model
 from gong.checker.support.user_code import place_of_definition
 from gong.history import Operation, Outcome
 
@@ -30,6 +31,14 @@ _TRIALS_PER_KIND: Final = 10
 
 _TRIALS_WORK: Final = 100_000
 """The work after which no further operation is tried."""
+
+_EXAMINED_MAX: Final = 100
+"""After this many calls of each method in one process, a class is examined only if it reports a violation.
+
+That is enough for a right verdict, because a pass is replayed on one object, without any copies.
+"""
+
+_examined: Final = WeakKeyDictionary[type, Counter[str]]()
 
 _SCALARS: Final = (str, int, float, bytes, type(None), Enum)
 
@@ -46,9 +55,9 @@ def reject_mistakes(operations: Sequence[Operation], model: Model) -> None:
     Raises:
         ModelError: `step` returns a pair, changes its state, or gives different results for one input.
     """
-    if class_model(model) is not None:
+    if (own := class_model(model)) is not None:
         with suppress(LimitReached):
-            reject_class_mistakes(sample(in_likely_order(operations, model), 0), model)
+            _examine_class(operations, own)
         return
     try:
         hash(model.initial)
@@ -59,6 +68,15 @@ def reject_mistakes(operations: Sequence[Operation], model: Model) -> None:
         trials = list(_trials(operations, model))
         _reject_pairs(trials, model)
         _reject_hidden_state(trials, model)
+
+
+def _examine_class(operations: Sequence[Operation], model: ClassModel) -> None:
+    examined = _examined.setdefault(model.kind, Counter())
+    if all(examined[one.f] >= _EXAMINED_MAX for one in operations):
+        return
+    tried = sample(in_likely_order(operations, model), 0)
+    reject_class_mistakes(tried, model)
+    examined.update(one.f for one in tried)
 
 
 def _reject_hidden_state(trials: list[_Trial], model: Model) -> None:

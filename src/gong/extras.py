@@ -2,7 +2,6 @@
 
 import shlex
 import sys
-from importlib.metadata import requires
 from importlib.util import find_spec
 from pathlib import Path
 
@@ -13,6 +12,8 @@ def install_command(extra: str) -> str:
     It names the packages of the extra, and never gong. Installing gong from its source again would
     take minutes, and the name `gong` on PyPI does not belong to this project.
     """
+    from importlib.metadata import requires  # noqa: PLC0415 - it would delay every `gong check`
+
     packages = []
     for requirement in requires("gong") or ():
         package, _, marker = requirement.partition(";")

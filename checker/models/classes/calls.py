@@ -4,9 +4,10 @@ import copy
 import dis
 import inspect
 from collections.abc import Callable
+from functools import lru_cache
 from inspect import Parameter
 from itertools import pairwise
-from types import FunctionType
+from types import CodeType, FunctionType
 from typing import Any, Final
 
 from gong.checker.models.classes.results import readable
@@ -216,7 +217,12 @@ def returns_nothing(function: object) -> bool:
     """Return whether the function is written in Python, and None is all that it can return."""
     if not isinstance(function, FunctionType) or inspect.isgeneratorfunction(function):
         return False
-    for before, one in pairwise(dis.get_instructions(function)):
+    return _returns_only_none(function.__code__)
+
+
+@lru_cache(maxsize=1024)
+def _returns_only_none(code: CodeType) -> bool:
+    for before, one in pairwise(dis.get_instructions(code)):
         if one.opname == "RETURN_CONST" and one.argval is not None:
             return False
         is_none = before.opname in _LOADS_OF_CONSTANT and before.argval is None

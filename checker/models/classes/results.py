@@ -105,6 +105,8 @@ def as_recorded(result: Value, like: Value) -> Value:
         return like if found is True or token(found) == token(like.data) else found
     if type(like) is Response:
         return _response(result, dict(like))
+    if type(result) in (list, tuple):
+        return _list(list(result), like)
     return result if type(result) in _PLAIN else _converted(result, like)
 
 
@@ -121,13 +123,15 @@ def plain_match(result: Value, like: Value) -> bool | None:
             result = {str(name): item for name, item in result.items()}
         if keys not in ({int}, {str}) or result.keys() != like.keys():
             return None
-        result, like = list(result.values()), [like[name] for name in result]
-    elif kind not in (list, tuple) or recorded is not list:
-        return None
+        return _items_match(list(result.values()), [like[name] for name in result])
+    return _items_match(result, like) if kind in (list, tuple) and recorded is list else None
+
+
+def _items_match(result: Sequence[Value], like: list[Value]) -> bool | None:
     if len(result) != len(like):
         return False
     if len(like) > _SHORT and _OWN_TOKENS.issuperset(map(type, chain(result, like))):
-        return bool(list(result) == like)
+        return list(result) == like
     for item, other in zip(result, like):  # noqa: B905 - for speed
         if type(item) is type(other) and type(item) in _EXACT:
             if item != other:
@@ -138,8 +142,6 @@ def plain_match(result: Value, like: Value) -> bool | None:
 
 
 def _converted(result: Value, like: Value) -> Value:
-    if type(result) in (list, tuple):
-        return _list(list(result), like)
     if isinstance(result, Enum):
         return _member(result, like)
     if isinstance(result, str | bytes | bytearray | Number | date | UUID):

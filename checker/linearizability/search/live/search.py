@@ -14,7 +14,8 @@ from gong.checker.models.built_in import is_built_in
 from gong.checker.models.classes.snapshots import UncopyableError
 from gong.checker.models.source.projection import Projection
 
-_PATIENCE: Final = 300_000
+_PATIENCE_MIN: Final = 20_000
+_PATIENCE_MAX: Final = 300_000
 _PATIENCE_PER_OPERATION: Final = 200
 """The work for one repair. A short history gets less, because the other searches would not take long."""
 
@@ -73,7 +74,7 @@ class LiveSearch:
     def _extend(self, walk: Walk) -> bool:
         path = self._path = [walk.root]
         repairs, meter = Repairs(walk, path), current_meter()
-        patience = min(_PATIENCE, _PATIENCE_PER_OPERATION * walk.end)
+        patience = min(_PATIENCE_MAX, _PATIENCE_MIN + _PATIENCE_PER_OPERATION * walk.end)
         started, thinned = meter.spent, 0
         while (last := path[-1]).event < walk.end:
             if (found := walk.child(last, last.event)) is not None:

@@ -65,7 +65,8 @@ def test_a_copy_that_differs_only_late_convicts_nobody():
 
     history = in_turn(*(("add", None, n) for n in range(1, 300)))
     with pytest.raises(ModelError, match="valid for one Forgetful, but not for the copies"):
-        gong.check(history, gong.model_of(Forgetful), shrink=False)
+        gong.check(history, gong.model_of(Forgetful), shrink=False, engine="reference")
+    assert gong.check(history, gong.model_of(Forgetful))  # the live search needs no copy here
 
 
 class Box:
