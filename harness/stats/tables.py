@@ -13,6 +13,7 @@ from gong.harness.stats.comparison import Group, Recoveries, Spread
 from gong.harness.stats.summary import ANY, FaultSummary, Operations, Outages, Summary
 from gong.harness.timeline.availability import KINDS
 from gong.harness.timeline.bands import nodes_text
+from gong.history.analysis import UNAVAILABLE_S
 
 _PERCENTILES: Final = ("p50", "p90", "p99", "max")
 _OPERATIONS_COMPARED_MAX: Final = 6
@@ -175,8 +176,8 @@ def _recoveries(summary: Summary) -> list[Table]:
     ]
     headings = ("fault", "target", "at")
     note = (
-        "A recovery lasts from the fault's start to the end of its outage, if any. The last column "
-        "is the part after the fault's end."
+        "A fault shows the longest outage that overlaps it. The last column is how long an outage "
+        "went on after the fault's end."
     )
     if any(_NO_END in recovery(each.recovery_s, each.met_requests) for each in summary.faults):
         note += f' A recovery has "{_NO_END}" if the load stopped during the outage.'
@@ -237,20 +238,17 @@ def _errors(summary: Summary) -> Table:
 
 
 def _outages_without_fault(summary: Summary, kind: str) -> str:
-    """Return a sentence about the outages that are not part of any recovery, if there are some."""
+    """Return a sentence about the outages that overlap no fault, if there are some."""
     starts = [fault.start_s for fault in summary.faults]
     ends = (
-        fault.start_s + (fault.recovery_s[kind] or 0)
-        if fault.recovery_s[kind] is not None or not fault.met_requests[kind]
-        else inf
+        inf if fault.seconds is None else fault.start_s + max(fault.seconds, UNAVAILABLE_S)
         for fault in summary.faults
     )
     reached = [-inf, *accumulate(ends, max)]
-    # The times are rounded, so the middle of an outage is a safer test than its end.
     others = [
         (end - start, start)
         for start, end in summary.outages[kind]
-        if reached[bisect_left(starts, end)] < (start + end) / 2
+        if reached[bisect_left(starts, end)] < start
     ]
     if not others:
         return ""

@@ -46,7 +46,7 @@ def clients_of(
 
 
 class LoneFailures:
-    """Shortens or drops the waits of some operations."""
+    """Drops the waits that have only such errors. It shortens none, because they may be a part of it."""
 
     def __init__(self, timings: Timings, sources: Sources) -> None:
         self._timings = timings
@@ -60,7 +60,7 @@ class LoneFailures:
         self._streaks: dict[int, tuple[float, float]] = {}
 
     def without(self, waits: Sequence[Wait], threshold: float) -> Iterator[tuple[Wait, float]]:
-        """Yield the waits that remain longer than `threshold`, from their first request that counts.
+        """Yield the waits that are outages, from their first failed or slow request.
 
         Each comes with the last time at which a request was known to be unserved.
         """
@@ -75,10 +75,9 @@ class LoneFailures:
             seen = called
             troubled = [p for p in waiting if not is_ok[p] or returns[p] - calls[p] > threshold]
             ending = [p for p in waiting if is_ok[p] and returns[p] == wait.end]
-            first = self._first_counting(troubled, ending, wait)
-            if first is None:
+            if not self._is_outage(troubled, ending, wait):
                 continue
-            start = max(wait.start, calls[first])
+            start = max(wait.start, calls[troubled[0]])
             if wait.end - start > threshold:
                 yield wait._replace(start=start), min(wait.end, max(returns[p] for p in troubled))
 
@@ -89,19 +88,17 @@ class LoneFailures:
             return not self._is_alone(place, time)
         return end > time or self._timings.calls[place] >= time
 
-    def _first_counting(
-        self, troubled: Sequence[int], ending: Sequence[int], wait: Wait
-    ) -> int | None:
-        """Return the first failed or slow request that shows more than the trouble of its node."""
+    def _is_outage(self, troubled: Sequence[int], ending: Sequence[int], wait: Wait) -> bool:
+        """Return whether a failed or slow request shows more than the trouble of its node."""
         if len(troubled) == 1 and self._is_alone(troubled[0], inf):
-            return None
+            return False
         # Nodes fail and recover one after another, so in a real outage each may seem to be alone.
         # The errors of the node that ends the wait show that its success was overdue.
         overdue = [self._sources[place] for place in ending]
-        for place in troubled:
-            if self._sources[place] in overdue or not self._is_alone(place, wait.start):
-                return place
-        return None
+        return any(
+            self._sources[place] in overdue or not self._is_alone(place, wait.start)
+            for place in troubled
+        )
 
     def _is_alone(self, place: int, until: float) -> bool:
         """Return whether, by `until`, another request was served while this one's node was not."""

@@ -183,7 +183,7 @@ RULES = {
         (servers, "check_outages", "if each.is_confirmed", "if each.kind is None"),
     ],
     timeouts_that_outlast_an_outage_do_not_hide_it: [
-        (LoneFailures, "_first_counting", "(place, wait.start)", "(place, inf)"),
+        (LoneFailures, "_is_outage", "(place, wait.start)", "(place, inf)"),
     ],
     a_dead_follower_is_no_outage: [
         (LoneFailures, "_is_alone", "return served < end", "return False and served < end"),

@@ -58,14 +58,14 @@ class Naive:
         return found
 
     def first_affected(self, waiting, start, end, rows):
-        """Return the first call of a failed or slow request that is not just the trouble of its node."""
+        """Return the first call of a failed or slow request, unless each is just the trouble of its node."""
         troubled = [r for r in waiting if r.outcome != "ok" or r.end - r.call > THRESHOLD]
         troubled = [row for row in troubled if not self.is_given_up(row, start, rows)]
         if len(troubled) == 1 and self.is_alone(troubled[0], inf, rows):
             return inf
         ending = [row.node for row in waiting if row.outcome == "ok" and row.end == end]
-        calls = (r.call for r in troubled if r.node in ending or not self.is_alone(r, start, rows))
-        return min(calls, default=inf)
+        counts = any(r.node in ending or not self.is_alone(r, start, rows) for r in troubled)
+        return min(row.call for row in troubled) if counts else inf
 
     def is_given_up(self, row, time, rows):
         return row.end is None and self.is_alone(row, time, rows)
@@ -84,29 +84,16 @@ class Naive:
         return [(a - self.start, b - self.start) for a, b in parts if b - a > THRESHOLD]
 
     def recoveries(self, rows):
-        def may_cause(fault, wait):
-            if not fault[0] - THRESHOLD <= wait[0] <= max(fault[1], fault[0] + THRESHOLD):
-                return False
-            has_served = any(  # all generated faults are pauses
-                row.outcome == "ok" and fault[0] + 1000 * MS < row.end <= wait[0] for row in rows
-            )
-            outlasts = wait[0] < fault[1] - THRESHOLD and (wait[1] >= fault[1] or not wait[2])
-            return outlasts or not has_served
-
         found, waits = [], self.waits(rows)
         for fault in self.faults:
-            start = fault[0]
-            later = [other for other in self.faults if other[0] > start + THRESHOLD]
-            begun = [
-                wait
-                for wait in waits
-                if may_cause(fault, wait)
-                and (wait[0] <= start + THRESHOLD or not any(may_cause(f, wait) for f in later))
-            ]
-            ongoing = [wait for wait in waits if wait[0] < start < wait[1]]
-            _, end, has_ended = [*begun, *ongoing, (start, start, True)][0]
-            until = max(fault[1], start + THRESHOLD)
+            start, until = fault[0], max(fault[1], fault[0] + THRESHOLD)
             has_met = any(row.call <= until and (row.end or row.call) >= start for row in rows)
+            overlapping = [(max(a, start), b, c) for a, b, c in waits if a <= until and b > start]
+            began, end, has_ended = max(
+                overlapping, key=lambda wait: wait[1] - wait[0], default=(start, start, True)
+            )
+            if any(row.outcome == "ok" and start + THRESHOLD < row.end <= began for row in rows):
+                start = began
             found.append((end - start) / 1e9 if has_ended and (has_met or end > start) else None)
         return found
 

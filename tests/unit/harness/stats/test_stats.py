@@ -215,7 +215,7 @@ def test_each_column_has_one_type_that_arrow_can_hold(tmp_path, keys):
         assert ({*map(type, columns[name])}, len({*columns[name]})) == ({str}, 2)
 
 
-def test_an_outage_that_no_fault_began_is_mentioned(gong, tmp_path):
+def test_an_outage_that_overlaps_no_fault_is_mentioned(gong, tmp_path):
     with ScriptedRun(tmp_path) as run:
         run.put(1)
         run.mark("kill", node="n1")
@@ -223,6 +223,7 @@ def test_an_outage_that_no_fault_began_is_mentioned(gong, tmp_path):
             run.recorder.fail(run.recorder.invoke(0, "put", 2, key="x"), "down")
             run.wait(seconds)
             run.put(1)
+            run.mark("restart", node="n1")
             run.wait(3)
             run.put(1)
     text = " ".join(gong("stats", str(run.history)).out.split())

@@ -54,41 +54,29 @@ def test_failing_writes_are_an_outage_although_reads_succeed(run):
     assert writes.recoveries_s == [0, pytest.approx(10, abs=0.01), None]
 
 
-def test_an_outage_belongs_to_the_latest_fault_that_is_in_place(run):
+def test_an_outage_shows_at_each_fault_that_is_in_place(run):
     serve(run, 1)
     run.mark("slow", starts=1)
     serve(run, 1)
     run.mark("kill", node="n1", starts=2)
     serve(run, 2, writes=False)
     serve(run, 1)
-    assert figures_of(run).by_kind["writes"].recoveries_s == [0, pytest.approx(2, abs=0.01)]
+    assert figures_of(run).by_kind["writes"].recoveries_s == pytest.approx([2, 2], abs=0.01)
 
 
-@pytest.mark.parametrize(
-    ("fault", "served_s", "afterwards_s", "recovery_s"),
-    [
-        ("kill", 0, 1, 1),
-        ("kill", 2, 1, 0),
-        ("pause", 7, 1, 0),
-        ("partition", 3, 1, 4),  # the leader serves until its lease runs out
-        ("partition", 7, 1, 0),
-        ("partition", 7, 0, 8),  # only the healing ends the outage
-        ("kill", 7, 0, 8),
-    ],
-)
-def test_a_late_outage_belongs_to_a_fault_only_if_it_lasts_as_long(
-    run, fault, served_s, afterwards_s, recovery_s
-):
+@pytest.mark.parametrize("outages_s", [(1, 4), (4, 1)])
+@pytest.mark.parametrize(("served_s", "afterwards_s"), [(0, 1), (7, 1), (7, 0)])
+def test_a_fault_shows_the_longest_outage_that_overlaps_it(run, outages_s, served_s, afterwards_s):
     serve(run, 1)
-    run.mark(fault, node="n1", starts=1)
+    run.mark("partition", node="n1", starts=1)
     serve(run, served_s)
-    serve(run, 1, writes=False)
+    serve(run, outages_s[0], writes=False)
+    serve(run, 1)
+    serve(run, outages_s[1], writes=False)
     serve(run, afterwards_s)
     run.mark("heal", ends=1)
     serve(run, 1)
-    writes = figures_of(run).by_kind["writes"]
-    assert writes.recoveries_s == [pytest.approx(recovery_s, abs=0.01)]
-    assert len(writes.outages.windows) == 1
+    assert figures_of(run).by_kind["writes"].recoveries_s == [pytest.approx(4, abs=0.01)]
 
 
 def test_an_outage_that_the_restart_begins_is_not_the_recovery_from_the_kill(run):
@@ -100,14 +88,13 @@ def test_an_outage_that_the_restart_begins_is_not_the_recovery_from_the_kill(run
     assert figures_of(run).by_kind["writes"].recoveries_s == [0]
 
 
-def test_a_fault_may_begin_an_outage_with_a_later_step_or_before_a_rare_request(run):
-    run.mark("kill", node="n1", starts=1)
+def test_a_recovery_includes_the_time_before_a_rare_request(run):
     serve(run, 3)
     run.mark("kill", node="n2", starts=1)
     run.wait(2)
     serve(run, 1, writes=False)
     serve(run, 1)
-    assert figures_of(run).by_kind["writes"].recoveries_s == [pytest.approx(6, abs=0.01)]
+    assert figures_of(run).by_kind["writes"].recoveries_s == [pytest.approx(3, abs=0.01)]
 
 
 @pytest.mark.parametrize(("mark", "limit_s"), [("load-ends", None), ("heal", 2)])
