@@ -23,6 +23,9 @@ from gong.on_demand import submodules_of
 if not TYPE_CHECKING:
     __getattr__ = submodules_of(__name__)
 
+ARGUMENTS: Final = "gong.arguments"
+"""The key of `Context.meta` for the command and its arguments, as they were typed."""
+
 _PACKAGES: Final = {
     **dict.fromkeys(("node", "master", "simplesvr"), "gong.node.commands"),
     **dict.fromkeys(("kv", "admin"), "gong.clients.commands"),
@@ -31,8 +34,9 @@ _PACKAGES: Final = {
 """The package of each command that is not in this one."""
 
 _USUAL: Final = {
+    "init": "Write a test for your own key-value server.",
     "run": "Test a cluster under load and faults, and check its history.",
-    "search": "Try one seed after another, until a run fails.",
+    "search": "Try different faults until a run fails.",
     "replay": "Repeat a stored run, or check a fix of its failure.",
     "shrink": "Replay a failing run with fewer faults, clients and seconds.",
     "check": "Check a recorded history against a model.",
@@ -148,6 +152,7 @@ class _LazyGroup(click.Group):
             if known := hint_for_command(args[0]):
                 hint = f"; {known}"
             ctx.fail(f"there is no command {args[0]!r}{hint}")
+        ctx.meta[ARGUMENTS] = tuple(args)
         return super().resolve_command(ctx, args)
 
     def format_commands(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:

@@ -3,7 +3,6 @@
 from typing import Final
 
 _COMMANDS: Final = {
-    "init": "a test needs no project, so try `gong run --system etcd --faults kill-leader`",
     "version": "did you mean --version?",
     "test-all": "`gong suite` runs every combination of workloads and faults",
     "analyze": "`gong check` checks a stored history, and `gong stats` shows its figures",

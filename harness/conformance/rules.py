@@ -522,7 +522,7 @@ class Examination:
         return f"k{next(self._numbers)}"
 
     def _value(self) -> str:
-        return f"v{next(self._numbers)};"
+        return f"v{next(self._numbers)}"
 
     async def _put(self, key: str, value: str) -> None:
         await self._until_answered(self._write, key, value)

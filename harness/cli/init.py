@@ -1,0 +1,168 @@
+"""`gong init`: write a test for the user's own server, from a command, a write and a read."""
+
+import os
+import shlex
+import textwrap
+from collections.abc import Sequence
+from pathlib import Path
+from random import SystemRandom
+from tempfile import TemporaryDirectory
+from typing import Any, Final
+
+import click
+import trio
+
+from gong.harness.cli import ExitCode, InputError
+from gong.harness.cluster.interface import System
+from gong.harness.cluster.nodes import open_system
+from gong.harness.concurrency.interrupts import until_signal
+from gong.harness.errors import StartError
+from gong.harness.first_test.command import Command
+from gong.harness.first_test.requests import CLIENTS, Requests
+from gong.harness.first_test.source import complete_test, skeleton
+from gong.harness.first_test.trial import Exchange, Lessons, Trial, TrialFailed
+from gong.harness.formatting.plurals import count_of
+from gong.harness.formatting.terminal import echo
+from gong.node.runtime.nursery import bare_errors
+
+_EPILOG: Final = """\b
+Example:
+  gong init raft_test.py --put 'PUT /kv/{key} {value}' --get 'GET /kv/{key}' \\
+    --command './server --id {id} --listen {address} --peers {others}'
+
+\b
+Placeholders of the command:
+  {id} {id-1} {name}           1, 2, 3 or 0, 1, 2 or n1, n2, n3
+  {address} {host} {port}      where the node must listen for clients
+  {address.raft} {port.raft}   a further port, with any name
+  {data}                       the node's directory, in which it runs
+  {all} {others}               the addresses of the nodes, with commas
+  {all:{id}={address.raft}|;}  a list with another item and separator
+  {others:--peer {address}| }  several arguments
+  {bootstrap:--bootstrap}      only at the first start of the first node
+  {join:--join {address}}      only at that of the others; it names the first
+
+Exit status: 0 the file was written, 2 the cluster did not start or serve, 254 invalid arguments.
+"""
+_WIDTH: Final = 79
+_SHOWN_MAX: Final = 300
+
+
+@click.command("init", epilog=_EPILOG)
+@click.argument("file", metavar="FILE.py", type=click.Path(path_type=Path))
+@click.option(
+    "--command", "template", required=True, metavar="TEMPLATE", help="How to start one node."
+)
+@click.option("--put", metavar="REQUEST", help="A write, with {key} and {value}.")
+@click.option("--get", metavar="REQUEST", help="A read, with {key}.")
+@click.option(
+    "--api",
+    type=click.Choice(list(CLIENTS)),
+    default="http",
+    show_default=True,
+    help="The protocol. An HTTP request is METHOD PATH [BODY].",
+)
+@click.option(
+    "--header", "headers", multiple=True, metavar="'NAME: VALUE'", help="A further HTTP header."
+)
+@click.option(
+    "--nodes",
+    type=click.IntRange(1, 15),
+    default=3,
+    show_default=True,
+    metavar="N",
+    help="The number of nodes.",
+)
+def command(
+    *,
+    file: Path,
+    template: str,
+    put: str | None,
+    get: str | None,
+    api: str,
+    headers: Sequence[str],
+    nodes: int,
+) -> ExitCode:
+    """Write a test for your own key-value server.
+
+    gong starts the cluster, writes and reads a few keys, and writes a test whose client accepts only
+    the replies that it saw. Without --put and --get, it writes a skeleton for any other client.
+    """
+    _require_new(file)
+    start = Command(template)
+    name = shlex.quote(str(file))
+    if put is None and get is None:
+        _write(file, skeleton(start, nodes))
+        echo(f"Wrote {file}. Fill in its Client, and then check it:")
+        echo(f"  gong run {name} --conformance")
+        return ExitCode.VALID
+    if put is None or get is None:
+        raise InputError("pass both --put and --get, or neither for a skeleton")
+    requests = Requests.parse(api, put=put, get=get, headers=headers)
+    echo(f"Starting {count_of(nodes, 'node')}, and writing a few keys …", err=True)
+    try:
+        with TemporaryDirectory(prefix="gong-init-") as directory:
+            lessons = trio.run(_learn, _adapter(file, start, nodes), requests, Path(directory))
+    except (StartError, TrialFailed) as error:
+        echo(f"{error}\n\nWrote no file. `gong init --help` lists the placeholders.")
+        return ExitCode.UNDECIDED
+    _write(file, complete_test(start, nodes, requests, lessons))
+    for note in lessons.notes:
+        echo(textwrap.fill(note, _WIDTH) + "\n")
+    if not lessons.has_sole_writer and nodes > 1:
+        echo("Several nodes acknowledge writes. For faults on the leader, fill in `leads`.\n")
+    echo(f"Wrote {file}. Read it, and then try:")
+    echo(f"  gong run {name} --faults {'kill-leader' if lessons.has_sole_writer else 'kill'}")
+    echo(f"  gong search {name}")
+    return ExitCode.VALID
+
+
+def _require_new(file: Path) -> None:
+    if os.path.lexists(file):
+        raise InputError(f"{file} already exists; remove it, or choose another name")
+    if file.suffix != ".py":
+        raise InputError(f"{file}: the name of a test must end with .py")
+    if not os.access(file.parent, os.W_OK):
+        raise InputError(f"{file.parent} is not a directory in which gong can write")
+
+
+def _write(file: Path, source: str) -> None:
+    try:
+        with file.open("x", encoding="utf-8") as opened:
+            opened.write(source)
+    except OSError as error:
+        raise InputError(f"{file}: {error.strerror}") from error
+
+
+def _adapter(file: Path, start: Command, nodes: int) -> System:
+    """Return the adapter as the file will have it, so that the trial tries the same command."""
+    names: dict[str, Any] = {"__name__": "first_test"}
+    exec(compile(skeleton(start, nodes), file.absolute(), "exec"), names)  # noqa: S102 - gong's own
+    adapter: System = names["Cluster"]()
+    return adapter
+
+
+async def _learn(system: System, requests: Requests, directory: Path) -> Lessons:
+    with bare_errors():
+        async with (
+            until_signal(),
+            open_system(system, directory=directory, random=SystemRandom()) as cluster,
+        ):
+            await cluster.start_all()
+            trial = Trial(cluster, requests)
+            try:
+                return await trial.learn()
+            finally:
+                echo("".join(map(_describe, trial.shown)))
+    raise KeyboardInterrupt
+
+
+def _describe(exchange: Exchange) -> str:
+    result = exchange.error or exchange.reply or "(an empty reply)"
+    if exchange.served_by.name != exchange.node.name:
+        result = f"(redirected to {exchange.served_by.name}) {result}"
+    request = exchange.request.replace("\n", r"\n")
+    result = " ".join(result.split())[:_SHOWN_MAX]
+    line = f"  {exchange.node.name}  {request}"
+    gap = "  " if len(f"{line}  → {result}") <= _WIDTH else "\n      "
+    return f"{line}{gap}→ {result}\n"

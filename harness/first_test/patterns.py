@@ -1,0 +1,102 @@
+"""Generalize the replies of one kind to a regular expression.
+
+A pattern that is too wide takes an error for a result. One that is too narrow rejects all replies once the
+term or the leader has changed. Words therefore stay as they are, and numbers may vary, except status codes.
+"""
+
+import re
+from collections import defaultdict
+from collections.abc import Collection, Sequence
+from typing import Final
+
+VALUE: Final = r"v\d[\w;]*"
+"""The values that the workload `kv` writes. No one-word error looks like this."""
+_TRIAL_VALUE: Final = re.compile(r"(v70\d{5})")
+_WORD: Final = re.compile(r"(\[[^\[\]{}]*\d[^\[\]{}]*\]|\w+(?:[.-]\w+)*)")
+"""A list of nodes, whose length may vary, counts as one word. So do addresses, dates and UUIDs."""
+_BEFORE_STATUS: Final = re.compile(
+    r"^\W*$|^\d{3} \W*$|(code|status|err|error|errno|ok|success|result|ret|found)\W*[:=]\W*$",
+    re.IGNORECASE,
+)
+_RANDOM_MIN: Final = 4
+"""A word is an identifier if it has this many forms."""
+
+
+def trial_value(number: int) -> str:
+    """Return a value that `pattern_of` recognizes in a reply."""
+    return f"v{7_000_000 + number}"
+
+
+def pattern_of(
+    replies: Sequence[str], *, values: Sequence[str] = (), refusals: Collection[str] = ()
+) -> str:
+    """Return a pattern that matches the replies and, if possible, none of the refusals.
+
+    `values` has the value in each reply to a read. The last group that matches then captures it.
+    """
+    wide = _alternatives(replies, values, is_narrow=False)
+    if not matches_any(wide, refusals):
+        return wide
+    narrow = _alternatives(replies, values, is_narrow=True)
+    return wide if matches_any(narrow, refusals) else narrow
+
+
+def matches_any(pattern: str, replies: Collection[str]) -> bool:
+    """Return whether the pattern matches the whole of one of the replies."""
+    return any(re.fullmatch(pattern, reply) for reply in replies)
+
+
+def _split(reply: str) -> list[str]:
+    """Return a list with punctuation at the even indices, and words at the odd ones."""
+    pieces = []
+    for index, piece in enumerate(_TRIAL_VALUE.split(reply)):
+        pieces += [piece] if index % 2 else _WORD.split(piece)
+    return pieces
+
+
+def _alternatives(replies: Sequence[str], values: Sequence[str], *, is_narrow: bool) -> str:
+    forms = defaultdict[tuple[int | None, tuple[str, ...]], list[list[str]]](list)
+    for number, reply in enumerate(replies):
+        pieces = _split(reply)
+        place = pieces.index(values[number]) if values else None
+        forms[place, tuple(pieces[::2])].append(pieces)
+    return "|".join(_form(rows, place, is_narrow=is_narrow) for (place, _), rows in forms.items())
+
+
+def _form(rows: list[list[str]], place_of_value: int | None, *, is_narrow: bool) -> str:
+    """Return the pattern of replies that have the same punctuation."""
+    pattern = ""
+    for index, column in enumerate(zip(*rows, strict=True)):
+        words = sorted(set(column))
+        before = "".join(rows[0][:index])
+        # Two codes may both mean success, as 200 and 201 do.
+        is_code = len(words) <= 2 and all(map(str.isdigit, words))
+        if index == place_of_value:
+            pattern += f"({VALUE})"
+        elif is_code and (is_narrow or _BEFORE_STATUS.search(before)):
+            pattern += _one_of(words)
+        elif is_narrow and all(re.fullmatch(r"[1-9]\d*", word) for word in words):
+            pattern += r"[1-9]\d*"
+        else:
+            pattern += _one_of([_widened(word, forms=len(words)) for word in words])
+    return pattern
+
+
+def _widened(word: str, *, forms: int) -> str:
+    if _TRIAL_VALUE.fullmatch(word):
+        return VALUE
+    if word.isdecimal():
+        return r"\d+"
+    if re.fullmatch(r"(k|n|node)\d+", word):  # a key, or the name of a node
+        return r"\w+\d"
+    if re.search(r"\d", word):
+        return r"\[.*\]" if word.startswith("[") else r"[\w.-]*\d[\w.-]*"
+    if forms >= _RANDOM_MIN:
+        return r"[\w.-]+"
+    # `re.escape` would also escape spaces, which is hard to read.
+    return re.sub(r"[\\.^$*+?{}\[\]|()]", r"\\\g<0>", word).replace("\n", r"\n")
+
+
+def _one_of(patterns: Sequence[str]) -> str:
+    distinct = list(dict.fromkeys(patterns))
+    return distinct[0] if len(distinct) == 1 else f"(?:{'|'.join(distinct)})"
