@@ -3,8 +3,12 @@ find_package(nanobind CONFIG REQUIRED)
 
 # Builds gong.<package>._native from the remaining arguments. STABLE_ABI takes effect only in release wheels, which set
 # `wheel.py-api`, and only from Python 3.12.
+#
+# On free-threaded Python, importing a module without FREE_THREADED switches the GIL on, which hides the races that a
+# user is testing for. The modules of `checker` and `history` need no GIL: they have no mutable globals, a reader or a
+# search belongs to one call, and columns do not change once they are loaded. Any other module must not be built there.
 function(gong_module package)
-  nanobind_add_module(${package}_native STABLE_ABI NB_STATIC NOMINSIZE ${ARGN})
+  nanobind_add_module(${package}_native STABLE_ABI FREE_THREADED NB_STATIC NOMINSIZE ${ARGN})
   set_target_properties(${package}_native PROPERTIES
     OUTPUT_NAME _native LIBRARY_OUTPUT_DIRECTORY ${CMAKE_CURRENT_BINARY_DIR}/${package})
   gong_install(${package}_native ${package})
@@ -17,13 +21,17 @@ set(searches exact search sequential transactions versioned mvcc)
 # GCC stops inlining when a large unit has grown by 40 %, which in a unity build leaves even `push_back` as a call.
 set(keep_inlining $<$<CXX_COMPILER_ID:GNU>:--param=inline-unit-growth=300>)
 
-foreach(package history node)
-  file(GLOB sources CONFIGURE_DEPENDS ${package}/native/*.cpp)
-  gong_module(${package} ${sources})
-endforeach()
+file(GLOB sources CONFIGURE_DEPENDS history/native/*.cpp)
+gong_module(history ${sources})
 gong_options(history_native -O3 ${keep_inlining})
-gong_options(node_native -O2)
-target_link_libraries(node_native PRIVATE Threads::Threads)
+
+# This module's allocator and its borrowed references rely on the GIL. Replicas then use the Python versions.
+if(NOT NB_FREE_THREADED)
+  file(GLOB sources CONFIGURE_DEPENDS node/native/*.cpp)
+  gong_module(node ${sources})
+  gong_options(node_native -O2)
+  target_link_libraries(node_native PRIVATE Threads::Threads)
+endif()
 
 # The bindings run once for each call from Python, so they need little optimisation.
 file(GLOB bindings CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} checker/native/*/bindings.cpp)

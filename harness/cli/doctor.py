@@ -20,7 +20,7 @@ from gong.harness.containers.images import cache as image_cache
 from gong.harness.containers.images.suppliers import installed_engines
 from gong.harness.formatting.terminal import echo
 from gong.harness.virtual import supervisor
-from gong.native_parts import missing_parts
+from gong.native_parts import missing_parts, path_of
 
 _EPILOG = """\b
 Example:
@@ -35,7 +35,8 @@ def _why_no_native_parts() -> str:
         return f"the part {first} is missing: {missing[first]}{also}"
     try:
         for package in ("checker", "history", "node"):
-            import_module(f"gong.{package}._native")
+            if path_of(f"{package}_native") is not None:
+                import_module(f"gong.{package}._native")
     except ImportError as error:
         return f"checks are slower ({error}); install a C++20 compiler, and reinstall gong"
     return ""

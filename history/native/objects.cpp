@@ -82,6 +82,17 @@ std::span<PyObject*> items_of(nb::handle object) {
 }
 #endif
 
+// Returns a list whose items may be borrowed. Without the GIL, that is a copy, which no other thread can change.
+#ifdef Py_GIL_DISABLED
+nb::object stable(nb::handle list) {
+  PyObject* copy = PyList_GetSlice(list.ptr(), 0, PY_SSIZE_T_MAX);
+  if (copy == nullptr) throw nb::python_error();
+  return nb::steal(copy);
+}
+#else
+nb::handle stable(nb::handle list) { return list; }
+#endif
+
 // The offset of a field in an Operation. Looking fields up by name would take longer than all other work.
 class Field {
  public:
@@ -139,7 +150,7 @@ class Builder {
     end_ = std::max<std::int64_t>(end_, call + 1);
     return values(operation, i) && outcome(operation) && times(operation) && rare(operation, i);
   }
-#ifndef Py_LIMITED_API
+#if !defined(Py_LIMITED_API) && !defined(Py_GIL_DISABLED)
   // Python objects are scattered in memory, so cache misses dominate. Prefetch in three stages: an operation, then its
   // fields, then the items of its output list.
   void prefetch(std::span<PyObject*> coming) const {
@@ -196,7 +207,7 @@ class Builder {
     PyObject* p = object.ptr();
     if (PyBool_Check(p)) return p == Py_True ? kTrue : kFalse;
     if (PyUnicode_CheckExact(p)) return text_of(object);
-    if (PyList_CheckExact(p)) return list_of(object);
+    if (PyList_CheckExact(p)) return list_of(stable(object));
     return kMisfit;  // objects and fractions have more than one spelling
   }
   Word text_of(nb::handle object) {
@@ -258,7 +269,7 @@ class Builder {
     for (PyObject* p : items_of(list)) {
       if (PyLong_CheckExact(p) || p == Py_None || PyBool_Check(p)) continue;
       if (PyUnicode_CheckExact(p) && utf8_of(p).data() != nullptr) continue;
-      if (!PyList_CheckExact(p) || !is_plain(p, depth + 1)) return false;
+      if (!PyList_CheckExact(p) || !is_plain(stable(p), depth + 1)) return false;
     }
     return true;
   }
@@ -342,13 +353,14 @@ class Builder {
 
 }  // namespace
 
-Columns* columns_of(const nb::list& operations, const nb::callable& encode, const nb::callable& is_over) {
+Columns* columns_of(const nb::list& given, const nb::callable& encode, const nb::callable& is_over) {
   constexpr std::size_t kBetweenLooks = 1 << 14;  // about 5 ms
+  const auto operations = nb::borrow<nb::list>(stable(given));
   Builder builder(encode, operations.size());
   std::size_t count = 0;
   for (const nb::handle operation : operations) {
     if (count++ % kBetweenLooks == 0 && nb::cast<bool>(is_over())) return nullptr;
-#ifndef Py_LIMITED_API
+#if !defined(Py_LIMITED_API) && !defined(Py_GIL_DISABLED)
     builder.prefetch(items_of(operations).subspan(std::min(count, operations.size())));
 #endif
     if (!builder.add(operation)) return nullptr;

@@ -62,8 +62,11 @@ def why_missing(part: str) -> str:
 
 def missing_parts() -> dict[str, str]:
     """Return the parts that this platform could have but lacks, each with the reason."""
+    import sysconfig  # noqa: PLC0415 - every command imports this module
+
     has_glibc = sys.platform == "linux" and platform.libc_ver()[0] == "glibc"
     is_possible = dict.fromkeys(_MODULES, True) | {
+        "node_native": not sysconfig.get_config_var("Py_GIL_DISABLED"),  # it needs the GIL
         "keeper": sys.platform == "linux",
         "voidstar": sys.platform == "linux",
         "clock_shim": has_glibc,
