@@ -1,6 +1,8 @@
 """The sequence of a check. No other module decides what happens next.
 
-    validate -> run the plan -> replay the order -> reject ambiguous input -> shrink -> confirm -> explain
+    validate -> run the plan -> replay the order -> reject ambiguous input -> confirm -> shrink -> explain
+
+The verdict is certain once it is confirmed. The later stages share one allowance, and may be cut short.
 
 `gong.checker.linearizability.plan` says which engines run, and `gong.checker.linearizability.engine`
 what they may return.
@@ -11,12 +13,12 @@ more modules, so they are imported only when a history needs them.
 
 from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Sequence
-from contextlib import contextmanager, suppress
+from contextlib import AbstractContextManager, contextmanager, nullcontext, suppress
 from contextvars import ContextVar
 from dataclasses import replace
 from functools import partial
 from time import perf_counter
-from typing import TYPE_CHECKING, Final, Protocol
+from typing import TYPE_CHECKING, Final, Protocol, TypeVar
 
 from msgspec import Struct, structs
 
@@ -43,10 +45,11 @@ from gong.checker.linearizability.engine import (
     Result,
     Task,
 )
+from gong.checker.linearizability.shrink.explaining import current_explaining
 from gong.checker.linearizability.witness import interleave, replay
 from gong.checker.model import CAUSAL, Model, defines
 from gong.checker.models.built_in import is_built_in, traits_of
-from gong.checker.support.progress import preferring
+from gong.checker.support.progress import note_violation, preferring
 from gong.checker.values import IncomparableError
 from gong.checker.verdict import (
     Invalid,
@@ -67,6 +70,8 @@ if TYPE_CHECKING:
 
 _BYTES_PER_OPERATION: Final = 110
 """An upper bound for what the engines on columns allocate; `benchmarks/registers.py` prints the peak."""
+
+_Violation = TypeVar("_Violation", NotLinearizable, Invalid)
 
 _trace: ContextVar[Callable[[str], None] | None] = ContextVar("trace", default=None)
 
@@ -108,6 +113,15 @@ class Unshrunk(Struct, frozen=True):
 
     task: Task
     found: HistoryRefuted
+    is_confirmed: bool | None = None
+
+    @property
+    def verdict(self) -> NotLinearizable:
+        """The verdict with the engine's own counterexample."""
+        found = self.found
+        return NotLinearizable(
+            found.counterexample, found.statistics, is_confirmed=self.is_confirmed
+        )
 
 
 def run(
@@ -124,17 +138,13 @@ def plain_and_questioned(
     if isinstance(model, GuaranteeModel):
         verdict = _check_guarantee(history, model, budget, options)
         return verdict, verdict
-    names = ObjectNames(model)
-    header = getattr(history, "header", {})
-    if is_built_in(model) or not options.distrusts_model:
-        verdict = _run(history, model, budget, options, names)
-        return verdict, with_forwarded(verdict, header)
-    from gong.checker.input.outside import guarding  # noqa: PLC0415 - see above
-    from gong.checker.input.recorded_calls import questioned  # noqa: PLC0415
+    names, header = ObjectNames(model), getattr(history, "header", {})
+    plain = verdict = _run(history, model, budget, options, names)
+    if _is_distrusted(model, options):
+        from gong.checker.input.recorded_calls import questioned  # noqa: PLC0415 - see above
 
-    with guarding(model, lambda: _listed(names.history)):
-        verdict = _run(history, model, budget, options, names)
-    return verdict, with_forwarded(questioned(verdict, names.history, header, model), header)
+        verdict = questioned(plain, names.history, header, model)
+    return plain, with_forwarded(verdict, header)
 
 
 def _run(
@@ -144,32 +154,59 @@ def _run(
     options: Options,
     names: ObjectNames,
 ) -> Verdict:
-    meter = _start_meter(budget, model, options)
-    decision = _decide(history, model, meter, options, names)
-    if isinstance(decision, Unshrunk | NotLinearizable | Invalid):
-        # These mistakes in the input can only cause a false violation, so other verdicts skip the work.
-        names.reject_violation()
-        found = decision.found if isinstance(decision, Unshrunk) else decision
-        _guard(names.history, model, found, budget)
-    verdict = shrink(decision, options)
-    # The verifier knows only the order of real time. A violation of `mdl` has steps if it breaks that.
-    is_of_other_order = (
-        isinstance(verdict, NotLinearizable)
-        and options.consistency != "linearizable"
-        and not (verdict.counterexample.steps or verdict.counterexample.window)
-    )
-    is_verified = isinstance(verdict, NotLinearizable) and bool(verdict.assumptions)
-    if options.distrusts_model and not (is_built_in(model) or is_of_other_order or is_verified):
-        verdict = _confirmed(verdict, decision, names.history, model, meter)
-    if isinstance(verdict, NotLinearizable | Invalid):
-        verdict = _with_refused_write(verdict, names.history, model, meter)
-    if isinstance(verdict, NotLinearizable) and isinstance(history, History):
-        verdict = _with_caveat(verdict, history, model, meter, options)
-    if isinstance(verdict, NotLinearizable) and options.distrusts_model and not is_built_in(model):
-        verdict = _with_doubt(verdict, names.history, model, budget)
+    explaining = current_explaining()
+    with _guarding(model, options, names):
+        meter = _start_meter(budget, model, options)
+        note_violation(is_found=False)
+        decision = _decide(history, model, meter, options, names)
+        if isinstance(decision, Unshrunk | NotLinearizable | Invalid):
+            note_violation(is_found=True)
+            # These mistakes in the input can only cause a false violation, so other verdicts skip the work.
+            names.reject_violation()
+            found = decision.found if isinstance(decision, Unshrunk) else decision
+            _guard(names.history, model, found, budget)
+        verdict, unshrunk = _settled(decision, names.history, model, meter, options)
+        if isinstance(verdict, NotLinearizable) and isinstance(history, History):
+            verdict = _with_caveat(verdict, history, model, meter, options)
+    verdict = with_counts(verdict, names.history)
     if isinstance(verdict, Undecided) and verdict.hard_keys:
-        verdict = _with_helpful_facts(verdict, names.history, options)
-    return with_counts(verdict, names.history)
+        return _with_helpful_facts(verdict, names.history, options)
+    if isinstance(verdict, Invalid):
+        return _with_refused_write(verdict, names.history, model, meter)
+    if not isinstance(verdict, NotLinearizable):
+        return verdict
+    if explaining.announce is not None and not _may_be_refused(names.history, model):
+        explaining.announce(verdict)
+    with _guarding(model, options, names):
+        allowance = explaining.open_allowance(meter, verdict.statistics.operations)
+        if not explaining.is_interrupted:
+            with explaining.optional():
+                if unshrunk is not None:
+                    if verdict.is_confirmed or not explaining.needs_core:
+                        unshrunk.task.meter = allowance
+                    verdict = _explained(verdict, unshrunk, names.history, model, options)
+                verdict = _with_refused_write(verdict, names.history, model, meter)
+        if _is_distrusted(model, options):
+            verdict = _with_doubt(verdict, names.history, model, budget)
+    return verdict
+
+
+def _is_distrusted(model: Model, options: Options) -> bool:
+    return options.distrusts_model and not is_built_in(model)
+
+
+def _guarding(model: Model, options: Options, names: ObjectNames) -> AbstractContextManager[object]:
+    """Return a block that refuses a class if its results have depended on state outside its objects."""
+    if not _is_distrusted(model, options):
+        return nullcontext()
+    from gong.checker.input.outside import guarding  # noqa: PLC0415 - see above
+
+    return guarding(model, lambda: _listed(names.history))
+
+
+def _may_be_refused(history: History | list[Operation], model: Model) -> bool:
+    """Whether this is a recording for which `questioned`, which needs the explanation, may raise an error."""
+    return not is_built_in(model) and any(one.pycall for one in _listed(history))
 
 
 def _check_guarantee(
@@ -230,7 +267,7 @@ def _decide(
             valid = names.history = client_history(
                 _validated(history, operations, model, options), model, names
             )
-            if options.distrusts_model and not is_built_in(model):
+            if _is_distrusted(model, options):
                 from gong.checker.input.model_mistakes import reject_mistakes  # noqa: PLC0415 - see above
 
                 reject_mistakes(_listed(valid), model)
@@ -393,7 +430,8 @@ def _without_engines(
         return chosen
     if chosen is not model:
         with suppress(VariantError):  # the model itself is checked then
-            return recheck(chosen, meter.rest(), proposed=options.proposed)
+            trusting = structs.replace(options, distrusts_model=False)
+            return _decide(history, chosen, meter.rest(), trusting, ObjectNames(chosen))
     if options.assumptions:
         return _under_facts(history, model, meter, options)
     if options.consistency == CAUSAL:
@@ -603,7 +641,7 @@ def shrink(decision: Verdict | Unshrunk, options: Options) -> Verdict:
     if not isinstance(decision, Unshrunk):
         return decision
     task, found, excerpt = decision.task, decision.found, decision.found.excerpt
-    verdict = NotLinearizable(found.counterexample, found.statistics)
+    verdict = decision.verdict
     if not (options.shrink or (excerpt is not None and excerpt.shrink_now)):
         return verdict
     from gong.checker.linearizability.excerpts.later_results import with_later_results  # noqa: PLC0415 - see above
@@ -634,6 +672,59 @@ def _scope(task: Task, found: HistoryRefuted) -> Iterator[Operation]:
 # Confirm
 
 
+def _settled(
+    decision: Verdict | Unshrunk,
+    history: History | list[Operation],
+    model: Model,
+    meter: Meter,
+    options: Options,
+) -> tuple[Verdict, Unshrunk | None]:
+    """Return the verdict once the verifier has had its say, and the violation if it is still unshrunk."""
+    is_distrusted = _is_distrusted(model, options)
+    confirm = partial(_confirmed, decision=decision, history=history, model=model, meter=meter)
+    if not isinstance(decision, Unshrunk):
+        is_open = is_distrusted and _is_for_verifier(decision, options)
+        return confirm(decision) if is_open else decision, None
+    if not is_distrusted:
+        return decision.verdict, decision
+    with current_explaining().optional():
+        if options.shrink and (whole := _with_first_core(decision)) is not None:
+            verdict = confirm(whole)
+            if not isinstance(verdict, NotLinearizable):
+                return verdict, None
+            if verdict.is_confirmed:
+                return verdict, structs.replace(decision, is_confirmed=True)
+        # The verifier needs a smaller core, so this shrinking is not limited to the allowance.
+        return confirm(shrink(decision, options)), None
+    return confirm(decision.verdict), None
+
+
+def _is_for_verifier(verdict: Verdict, options: Options) -> bool:
+    if not isinstance(verdict, NotLinearizable):
+        return True
+    if verdict.assumptions:  # it has been verified
+        return False
+    # The verifier knows only the order of real time. A violation of `mdl` has steps if it breaks that.
+    found = verdict.counterexample
+    return options.consistency == "linearizable" or bool(found.steps or found.window)
+
+
+def _with_first_core(decision: Unshrunk) -> NotLinearizable | None:
+    """Return the verdict with a core that takes no search, or None if shrinking is the quicker way to one."""
+    from gong.checker.linearizability.shrink.cut_down import cut_at_culprit  # noqa: PLC0415 - see above
+
+    task, verdict = decision.task, decision.verdict
+    found = verdict.counterexample
+    if found.core:
+        return verdict
+    if found.window or found.rule != "search" or defines(task.model, "overwrites"):
+        return None
+    with suppress(LimitReached, VariantError), limited(task.meter.rest()):
+        whole = cut_at_culprit(_scope(task, decision.found), found, task.model)
+        return replace(verdict, counterexample=whole)
+    return None
+
+
 def _confirmed(
     verdict: Verdict,
     decision: Verdict | Unshrunk,
@@ -655,12 +746,33 @@ def _confirmed(
 # Explain
 
 
+def _explained(
+    settled: NotLinearizable,
+    unshrunk: Unshrunk,
+    history: History | list[Operation],
+    model: Model,
+    options: Options,
+) -> NotLinearizable:
+    """Give a certain verdict a smaller core and a better explanation, as far as the task's meter allows."""
+    started, first = perf_counter(), settled.counterexample
+    shrunk = shrink(unshrunk, options)
+    assert isinstance(shrunk, NotLinearizable)
+    if settled.is_confirmed and shrunk.counterexample.core not in ((), first.core):
+        shrunk = _confirmed(shrunk, unshrunk, history, model, unshrunk.task.meter)
+    # If the verifier has rejected the smaller core, only the shrinking was wrong.
+    found = shrunk.counterexample if isinstance(shrunk, NotLinearizable) else first
+    if first.core and not found.core:
+        found = replace(found, core=first.core, steps=first.steps)
+    shrinking_s = settled.shrinking_s + perf_counter() - started
+    return replace(settled, counterexample=found, shrinking_s=shrinking_s)
+
+
 def _with_refused_write(
-    verdict: NotLinearizable | Invalid,
+    verdict: _Violation,
     history: History | list[Operation],
     model: Model,
     meter: Meter,
-) -> NotLinearizable | Invalid:
+) -> _Violation:
     if verdict.counterexample.anomaly != Anomaly.NEVER_WRITTEN:
         return verdict
     from gong.checker.linearizability.excerpts.refused_write import with_refused_write  # noqa: PLC0415 - see above

@@ -10,6 +10,11 @@ _PER_OPERATION: Final = 25
 """About the work for one operation of a user's model, if the search meets no difficulty."""
 
 
+def one_pass(operations: int) -> int:
+    """Return enough work for a search that meets no difficulty."""
+    return _LEAST + _PER_OPERATION * operations
+
+
 def allowed_work(model: Model, operations: int, *, most: int) -> int:
     """Return the work for one such check.
 
@@ -17,5 +22,5 @@ def allowed_work(model: Model, operations: int, *, most: int) -> int:
     only delay the verdict.
     """
     if not is_built_in(model):
-        return min(most, _LEAST + _PER_OPERATION * operations)
+        return min(most, one_pass(operations))
     return most

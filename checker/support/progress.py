@@ -1,8 +1,9 @@
-"""Tell the caller of a check what the check suspects, while it goes on."""
+"""Tell the caller of a check how far it has got and what it suspects, while it goes on."""
 
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from contextvars import ContextVar
+from dataclasses import dataclass
 from time import monotonic
 from typing import Final
 
@@ -28,6 +29,21 @@ class _Listener:
             self._show(str(explanation))
 
 
+@dataclass
+class Position:
+    """How far a check has got. Another thread may read this."""
+
+    keys: int = 0
+    """The number of keys that are searched one by one."""
+    valid_keys: int = 0
+    operations: int = 0
+    """The length of the key that is being searched."""
+    reached: int = 0
+    """The number of its responses that have a valid order."""
+    has_violation: bool = False
+
+
+_position: Final[ContextVar[Position | None]] = ContextVar("position", default=None)
 _listener: Final[ContextVar[_Listener | None]] = ContextVar("listener", default=None)
 _preferred: Final[ContextVar[tuple[int, object] | None]] = ContextVar("preferred", default=None)
 
@@ -56,3 +72,35 @@ def suspect(operation: int, explanation: object) -> None:
     """Say that the result of this operation is still suspected. A search calls this again and again."""
     if (listener := _listener.get()) is not None:
         listener.note(*_preferred.get() or (operation, explanation))
+
+
+@contextmanager
+def tracking() -> Iterator[Position]:
+    """Yield the position of the check in this block."""
+    position = Position()
+    token = _position.set(position)
+    try:
+        yield position
+    finally:
+        _position.reset(token)
+
+
+def note_key(valid_keys: int, keys: int, operations: int) -> None:
+    """Say that the search of a key with so many operations begins."""
+    if (position := _position.get()) is not None:
+        position.reached = 0
+        position.valid_keys = valid_keys
+        position.keys = keys
+        position.operations = operations
+
+
+def note_reached(responses: int) -> None:
+    """Say that a search has ordered so many responses of the current key."""
+    if (position := _position.get()) is not None:
+        position.reached = min(max(position.reached, responses), position.operations)
+
+
+def note_violation(*, is_found: bool) -> None:
+    """Say whether the check has found a violation, or is searching."""
+    if (position := _position.get()) is not None:
+        position.has_violation = is_found

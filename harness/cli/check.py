@@ -1,6 +1,7 @@
 """`gong check`: check recorded histories and explain the verdict."""
 
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from contextlib import suppress
 from functools import partial
 from math import inf
 from pathlib import Path
@@ -16,9 +17,10 @@ from gong.checker import (
     VerdictKind,
 )
 from gong.checker.budget import default_memory_limit_mb
+from gong.checker.linearizability.shrink.explaining import Explaining
 from gong.harness.cli import ExitCode, InputError
 from gong.harness.cli.common_options import list_option, single_option
-from gong.harness.cli.file_check import Checked, check_files
+from gong.harness.cli.file_check import INTERRUPTED, Checked, check_files, without_history
 from gong.harness.cli.files import (
     KEY_FIELDS,
     TOGETHER,
@@ -245,20 +247,20 @@ def command(
         with connect(scheduler, [model_name or ""], send) as workers:
             return _print_each(files, on_workers(workers, options.report, files), is_json=is_json)
     if not is_one:
-        return _print_each(files, map(partial(_report, options, judge), files), is_json=is_json)
+        reports = (_report(options, judge, file, announces=not is_json) for file in files)
+        return _print_each(files, reports, is_json=is_json)
     if scheduler is not None:
         echo("--scheduler distributes files, so one history is checked here", err=True)
-    judged = judge(files)
+    judged = judge(files, explaining=options.explaining(), announce=None if is_json else echo)
     report = options.report_of(judged, files)
     if is_json:
+        options.print_warnings(" + ".join(files), judged)
         _print_json(report.result)
     else:
-        echo(report.words)
+        options.print_report(" + ".join(files), judged, report.words)
     # Print the verdict first, so that it is not lost if an output file cannot be written.
     if certificate_path or html_path:
-        from gong.harness.cli.outputs import write_files  # noqa: PLC0415 - if asked
-
-        write_files(judged, report, files, certificate_path, html_path, reading=options.reading())
+        _write_files(options, judged, report, files, (certificate_path, html_path))
     return report.code
 
 
@@ -309,7 +311,11 @@ class CheckOptions(NamedTuple):
             flags += ["--effect-within", str(self.effect_within_s)]
         return flags
 
-    def checker(self, loaded: History | None = None) -> Callable[[Sequence[str]], Checked]:
+    def explaining(self) -> Explaining:
+        """Return how the command explains one history."""
+        return Explaining(needs_core=self.needs_certificate, catches_interrupt=True)
+
+    def checker(self, loaded: History | None = None) -> Callable[..., Checked]:
         """Load the model, and return a function that checks the history in some files.
 
         A caller that has already read that history passes it as `loaded`.
@@ -386,12 +392,20 @@ class CheckOptions(NamedTuple):
         return _report(self, self.checker(), file)
 
     def report_of(self, judged: Checked, files: Sequence[str]) -> FileReport:
-        """Print the warnings about one history, and return its verdict with that of its run."""
-        self.print_warnings(" + ".join(files), judged)
+        """Return the verdict on one history, with that of its run."""
         report = FileReport(self.exit_code(judged), judged.result, judged.in_words())
         for file in files:
             report = with_run_result(report, file)
         return report
+
+    def print_report(self, name: str, judged: Checked, words: str) -> None:
+        """Print what is left of the words. No warning comes between a verdict and its explanation."""
+        if judged.is_announced:
+            echo(words.partition("\n")[2])
+            self.print_warnings(name, judged)
+        else:
+            self.print_warnings(name, judged)
+            echo(words)
 
     def print_warnings(self, name: str, judged: Checked) -> None:
         """Print the history's warnings, and name the options that its model does not use."""
@@ -414,20 +428,58 @@ class CheckOptions(NamedTuple):
         return ExitCode.VALID if is_passed else _EXIT_CODES[judged.verdict.kind]
 
 
+def _write_files(
+    options: CheckOptions,
+    judged: Checked,
+    report: FileReport,
+    files: Sequence[str],
+    paths: tuple[Path | None, Path | None],
+) -> None:
+    """Write the certificate and the page. Ctrl-C leaves the exit status to the verdict."""
+    if not judged.result.get("is_interrupted"):
+        with suppress(KeyboardInterrupt):
+            from gong.harness.cli.outputs import write_files  # noqa: PLC0415 - if asked
+
+            write_files(judged, report, files, *paths, reading=options.reading())
+            return
+    names = " and ".join(str(path) for path in paths if path)
+    echo(f"Ctrl-C came before gong had written {names}.", err=True)
+
+
 def _report(
-    options: CheckOptions, judge: Callable[[Sequence[str]], Checked], file: str
+    options: CheckOptions, judge: Callable[..., Checked], file: str, *, announces: bool = False
 ) -> FileReport:
     """Check one of several files. A file that cannot be read does not affect the others."""
     from gong.history.formats.merge import span_of  # noqa: PLC0415 - only for several files
 
+    announce = (lambda line: echo(f"{file}: {line}")) if announces else None
     try:
-        judged = judge([file])
+        judged = judge([file], explaining=options.explaining(), announce=announce)
     except InputError as why:
         echo(f"gong: {why}", err=True)
         return refusal(file, why)
-    options.print_warnings(file, judged)
+    words = judged.in_words()
+    if judged.is_announced:
+        options.print_report(file, judged, words)
+        words = ""
+    else:
+        options.print_warnings(file, judged)
     code, result = options.exit_code(judged), {"file": file, **judged.result}
-    return FileReport(code, result, judged.in_words(), span_of(judged.history))
+    return FileReport(code, result, words, span_of(judged.history))
+
+
+def _until_interrupt(files: Sequence[str], reports: Iterable[FileReport]) -> Iterator[FileReport]:
+    """Yield the report of each file. After Ctrl-C, the remaining files are undecided."""
+    done = 0
+    with suppress(KeyboardInterrupt):
+        for report in reports:
+            done += 1
+            yield report
+            if report.result.get("is_interrupted"):
+                break
+    for file in files[done:]:
+        result = {"file": file, **without_history(INTERRUPTED).result, "is_interrupted": True}
+        yield FileReport(ExitCode.UNDECIDED, result, f"undecided: {INTERRUPTED}")
 
 
 def quiet_report(options: CheckOptions, judged: Checked, file: str) -> FileReport:
@@ -449,12 +501,16 @@ def _check_store(
     files, skipped = stores.runs_of(arguments)
     keep_apart(files, {"--html": html_path})
     judge, reports = options.checker(), []
-    for file in files:
+
+    def report_of_run(file: str) -> FileReport:
         try:
-            reports.append(quiet_report(options, judge([file]), file))
+            return quiet_report(options, judge([file], explaining=options.explaining()), file)
         except InputError as why:
-            reports.append(refusal(file, why))
-        echo(stores.line_of(reports[-1]), err=is_json)
+            return refusal(file, why)
+
+    for report in _until_interrupt(files, map(report_of_run, files)):
+        reports.append(report)
+        echo(stores.line_of(report), err=is_json)
     for line in stores.last_lines(reports, skipped):
         echo(line, err=is_json)
     if is_json:
@@ -472,7 +528,7 @@ def _print_each(files: Sequence[str], reports: Iterable[FileReport], *, is_json:
     from gong.history.formats.merge import spans_overlap  # noqa: PLC0415 - as above
 
     results, codes, spans = [], set(), []
-    for report in map(with_run_result, reports, files):
+    for report in map(with_run_result, _until_interrupt(files, reports), files):
         results.append(report.result)
         codes.add(report.code)
         if report.span is not None:

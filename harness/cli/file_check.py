@@ -1,9 +1,10 @@
 """Load a history within the limits, call `gong.check`, and collect what `gong check` reports."""
 
 from collections.abc import Callable, Sequence
+from contextlib import nullcontext
 from functools import partial
 from time import monotonic
-from typing import Any, NamedTuple
+from typing import Any, Final, NamedTuple
 from warnings import catch_warnings
 
 from msgspec.structs import replace
@@ -11,6 +12,7 @@ from msgspec.structs import replace
 from gong.checker import (
     Budget,
     CheckerError,
+    GuaranteeModel,
     Invalid,
     Linearizable,
     Model,
@@ -23,18 +25,20 @@ from gong.checker import (
     lint,
     peak_resident_mb,
 )
-from gong.checker.budget import Meter
+from gong.checker.budget import Meter, meter_since
 from gong.checker.input.guarantee_lists import OUTCOMES, holds, worst
 from gong.checker.input.interpretation import interpreted
-from gong.checker.pipeline import tracing
+from gong.checker.linearizability.shrink.explaining import Explaining, explaining_with
+from gong.checker.pipeline import tracing, with_counts
 from gong.checker.support.garbage import without_gc
-from gong.checker.support.progress import showing_suspicions
+from gong.harness.cli.check_progress import showing_progress
 from gong.harness.cli.models import Specification, initial_value, reporting_errors_of
-from gong.harness.cli.verdict_text import as_json, in_words
+from gong.harness.cli.verdict_text import as_json, headline, in_words
 from gong.harness.errors import as_input_error
-from gong.harness.formatting.terminal import echo
 from gong.history import History
 from gong.history.memory import MemoryLimitReached, memory_limited
+
+INTERRUPTED: Final = "Ctrl-C ended the check"
 
 
 class Checked(NamedTuple):
@@ -46,6 +50,8 @@ class Checked(NamedTuple):
     """What `--json` prints."""
     specification: Specification | None
     """None if the history did not fit into memory."""
+    is_announced: bool = False
+    """Whether the first line of `in_words` has been printed."""
 
     def in_words(self) -> str:
         """Return the verdict and its explanation for the terminal."""
@@ -70,6 +76,25 @@ class Checked(NamedTuple):
         return "\n  ".join((first, *result["notes"], *rest, *evidence, *others))
 
 
+class _FirstLine:
+    """Announces a violation once. Other verdicts have no explanation to wait for."""
+
+    def __init__(self, announce: Callable[[str], None] | None) -> None:
+        self._announce = announce
+        self._started = monotonic()
+        self.violation: NotLinearizable | Invalid | None = None
+
+    @property
+    def is_shown(self) -> bool:
+        return self.violation is not None and self._announce is not None
+
+    def show(self, verdict: Verdict, consistency: str) -> None:
+        if self.violation is None and isinstance(verdict, NotLinearizable | Invalid):
+            self.violation = verdict
+            if self._announce is not None:
+                self._announce(headline(verdict, consistency, monotonic() - self._started))
+
+
 # Operations contain no reference cycles. A pass over millions of them takes half a second, during
 # which the time limit cannot be enforced.
 @without_gc()
@@ -83,8 +108,10 @@ def check_files(
     budget: Budget,
     trust_stamps: bool | None = None,
     effect_within_s: float | None = None,
+    explaining: Explaining | None = None,
+    announce: Callable[[str], None] | None = None,
 ) -> Checked:
-    """Check the one history that these files hold.
+    """Check the one history that these files hold. `announce` gets the first line of a violation early.
 
     Raises:
         InputError: the history cannot be read or does not fit the model, or the model failed.
@@ -94,55 +121,57 @@ def check_files(
         with memory_limited(budget.memory_limit_mb):
             history = load(files[0] if len(files) == 1 else files)
     except MemoryLimitReached as why:
-        verdict: Verdict = Undecided(f"{why} while the history was loaded")
-        result = _result(verdict, None, [], load_s=monotonic() - started)
-        return Checked(History(operations=()), verdict, result, None)
+        return without_history(f"{why} while the history was loaded", monotonic() - started)
     load_s = monotonic() - started
     specified = specify(history, name, files)
-    model = specified.model
-    with as_input_error(CheckerError, where=name), reporting_errors_of(model):
+    explaining = explaining or Explaining()
+    # The stored result of a run may overrule the verdict on its masked history.
+    first_line = _FirstLine(None if "masked" in history.header else announce)
+    options = {"engine": engine, "trust_stamps": trust_stamps, "effect_within_s": effect_within_s}
+    with as_input_error(CheckerError, where=name), reporting_errors_of(specified.model):
         started = monotonic()
-        # `lint` reports the same warnings about the model below.
-        with (
-            tracing(trace),
-            showing_suspicions(partial(_print_suspicion, name)),
-            catch_warnings(action="ignore", category=ModelWarning),
-        ):
-            verdicts = _verdicts(
-                history, specified, budget, engine=engine, trust_stamps=trust_stamps,
-                effect_within_s=effect_within_s,
-            )  # fmt: skip
+        with tracing(trace), showing_progress(name, lambda: first_line.is_shown):
+            verdicts = _verdicts(history, specified, budget, explaining, first_line, **options)
         valid, name = {each: holds(verdicts[each]) for each in verdicts}, worst(verdicts)
         verdict, specified = verdicts[name], specified._replace(consistency=name)
-        check_s = monotonic() - started
-        verdict, specified, reviewed = _reviewed(
-            verdict, history, specified, budget, started, engine=engine, trust_stamps=trust_stamps,
-            effect_within_s=effect_within_s,
-        )  # fmt: skip
-        model, valid[name] = specified.model, holds(verdict)
-        if isinstance(verdict, NotLinearizable) and not verdict.assumptions:
-            check_s -= verdict.shrinking_s
-            verdict = _with_extent(
-                verdict, history, specified, engine=engine, budget=budget, started=started
+        check_s = monotonic() - started - getattr(verdict, "shrinking_s", 0.0)
+        reviewed: dict[str, Any] = {"notes": []}
+        # Only with an inferred model can the review change the verdict.
+        with nullcontext() if specified.inference else explaining.optional():
+            verdict, specified, reviewed = _reviewed(
+                verdict, history, specified, budget, started, **options
             )
-            if specified.inference:
-                from gong.harness.cli.review import assumed_promise  # noqa: PLC0415 - as below
-
-                reviewed["notes"] += assumed_promise(verdict, specified)
-        verdict = _with_faults(verdict, history, model, name)
+        valid[name] = holds(verdict)
+        warnings = [*specified.warnings, *history.warnings]
+        with explaining.optional():
+            first_line.show(verdict, name)
+            if not explaining.is_interrupted:
+                meter = explaining.allowance or meter_since(budget, started)
+                verdict = _with_extent(verdict, history, specified, meter, engine)
+                reviewed["notes"] += _assumed_promise(verdict, specified)
+                verdict = _with_faults(verdict, history, specified.model, name)
+            warnings += _warnings(history, specified.model, verdict, [*verdicts])
         evidence_s = monotonic() - started - check_s
-        warnings = [*specified.warnings, *_warnings(history, model, verdict, [*verdicts])]
+    if explaining.is_interrupted and not isinstance(verdict, Undecided):
+        reviewed["notes"].append("Ctrl-C cut the explanation short.")
     result = {
         **_result(
             verdict, specified, warnings, load_s=load_s, check_s=check_s, evidence_s=evidence_s
         ),
         **reviewed,
+        **({"is_interrupted": True} if explaining.is_interrupted else {}),
         **({"masked": history.header["masked"]} if "masked" in history.header else {}),
         **({"key_fields": list(history.key_fields)} if history.key_fields else {}),
         **({"guarantees": valid} if len(valid) > 1 else {}),
         **({"together": list(files)} if len(files) > 1 else {}),
     }
-    return Checked(history, verdict, result, specified)
+    return Checked(history, verdict, result, specified, first_line.is_shown)
+
+
+def without_history(reason: str, load_s: float = 0.0) -> Checked:
+    """Return the result for a history that was not loaded."""
+    verdict = Undecided(reason)
+    return Checked(History(operations=()), verdict, _result(verdict, None, [], load_s=load_s), None)
 
 
 def _reviewed(
@@ -181,25 +210,34 @@ def _reviewed(
     return Undecided(found.doubt, verdict.statistics, findings), specified, fields
 
 
-def _print_suspicion(name: str, explanation: str) -> None:
-    lines = f"{name}: still checking. What follows is not proved yet.", *explanation.split("\n")
-    echo("\n  ".join(lines), err=True)
-
-
 def _verdicts(
     history: History,
     specified: Specification,
     budget: Budget,
+    explaining: Explaining,
+    first_line: _FirstLine,
     **options: Any,  # noqa: ANN401 - the arguments of `check`
 ) -> dict[str, Verdict]:
     """Check each guarantee, with an equal share of the time limit."""
-    names = specified.consistency, *specified.others
+    model, names = specified.model, (specified.consistency, *specified.others)
     if budget.time_limit_s is not None:
         budget = replace(budget, time_limit_s=budget.time_limit_s / len(names))
-    return {
-        name: check(history, specified.model, budget=budget, consistency=name, **options)
-        for name in names
-    }
+    if not (specified.inference or specified.others):
+        explaining.announce = partial(first_line.show, consistency=specified.consistency)
+    verdicts: dict[str, Verdict] = {}
+    with (
+        # The checks that such a model makes itself do not give its verdict.
+        explaining_with(None if isinstance(model, GuaranteeModel) else explaining),
+        catch_warnings(action="ignore", category=ModelWarning),  # `lint` reports the same
+        explaining.optional(),
+    ):
+        for name in names:
+            if not explaining.is_interrupted:
+                verdicts[name] = check(history, model, budget=budget, consistency=name, **options)
+    for name in names[len(verdicts) :]:
+        known = first_line.violation
+        verdicts[name] = with_counts(Undecided(INTERRUPTED), history) if known is None else known
+    return verdicts
 
 
 def _result(
@@ -227,26 +265,31 @@ def _result(
 
 
 def _with_extent(
-    verdict: NotLinearizable,
-    history: History,
-    specified: Specification,
-    *,
-    engine: str,
-    budget: Budget,
-    started: float,
-) -> NotLinearizable:
-    """Add whether a weaker guarantee holds, and how many keys have a violation."""
+    verdict: Verdict, history: History, specified: Specification, meter: Meter, engine: str
+) -> Verdict:
+    """Add how many keys have a violation, and whether a weaker guarantee holds."""
+    if not isinstance(verdict, NotLinearizable) or verdict.assumptions:
+        return verdict
     from gong.checker import with_weaker_orders  # noqa: PLC0415 - only for a violation
     from gong.checker.follow_up.other_keys import with_violated_keys  # noqa: PLC0415
+    from gong.checker.follow_up.time_allowance import one_pass  # noqa: PLC0415
 
-    model, consistency = specified.model, specified.consistency
-    if consistency != "sequential":
-        verdict = with_weaker_orders(
-            history.operations, verdict, model, budget=budget, started=started, engine=engine
-        )
+    model, consistency, operations = specified.model, specified.consistency, history.operations
     if consistency == "linearizable":  # under the other conditions, keys are not independent
-        verdict = with_violated_keys(history, verdict, model, budget=budget, started=started)
+        budget = meter.as_budget()
+        verdict = with_violated_keys(history, verdict, model, budget=budget, started=monotonic())
+    if consistency != "sequential":
+        budget = meter.allowing(one_pass(len(operations))).as_budget()
+        verdict = with_weaker_orders(operations, verdict, model, budget=budget, engine=engine)
     return verdict
+
+
+def _assumed_promise(verdict: Verdict, specified: Specification) -> list[str]:
+    if not (specified.inference and isinstance(verdict, NotLinearizable)):
+        return []
+    from gong.harness.cli.review import assumed_promise  # noqa: PLC0415 - only for a violation
+
+    return assumed_promise(verdict, specified)
 
 
 def _with_faults(verdict: Verdict, history: History, model: Model, consistency: str) -> Verdict:
@@ -258,7 +301,7 @@ def _with_faults(verdict: Verdict, history: History, model: Model, consistency: 
 
 
 def _warnings(history: History, model: Model, verdict: Verdict, guarantees: list[str]) -> list[str]:
-    warnings = [*history.warnings, *lint(history, model, verdict)]
+    warnings = lint(history, model, verdict)
     if "masked" in history.header:
         warnings.append(
             "secrets in its keys or values are masked, which can mislead a model that joins, sorts "

@@ -51,7 +51,7 @@ def _write_certificate(path: Path, judged: Checked, initial: str | None) -> None
         write,
     )
 
-    history, verdict, result, _ = judged
+    history, verdict, result = judged.history, judged.verdict, judged.result
     try:
         certificate = certify(
             history.operations,

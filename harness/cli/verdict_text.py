@@ -16,7 +16,7 @@ from gong.checker.explain.wording.timeline import place
 from gong.harness.formatting.verdict_json import as_json
 from gong.history import Operation
 
-__all__ = ["as_json", "in_words"]
+__all__ = ["as_json", "headline", "in_words"]
 
 _SHOWN_MAX: Final = 5
 """The number of operations that the terminal lists besides the steps. `--json` and the report list all."""
@@ -29,6 +29,11 @@ def in_words(
     verdict: Verdict, consistency: str, seconds: float, operations: Sequence[Operation]
 ) -> str:
     """Return the verdict, followed by its explanation. `operations` are all operations of the history."""
+    return "\n  ".join((headline(verdict, consistency, seconds), *_details(verdict, operations)))
+
+
+def headline(verdict: Verdict, consistency: str, seconds: float) -> str:
+    """Return the first line: the verdict, and what was checked."""
     numbers = verdict.statistics
     judged = _count(numbers.operations, "operation")
     if numbers.partitions > 1:
@@ -38,14 +43,27 @@ def in_words(
     if numbers.engines:
         judged += f", {' and '.join(numbers.engines)} engine"
     match verdict:
-        case Linearizable() if verdict.assumptions:
-            flags = " ".join(verdict.assumptions.flags)
-            return f"{consistency} ({judged})\n  The order agrees with what was declared: {flags}."
         case Linearizable():
-            return f"{consistency} ({judged})"
+            words = consistency
+        case NotLinearizable():
+            words = f"NOT {consistency}"
+        case Valid(guarantee):
+            words = guarantee
+        case Invalid(guarantee):
+            words = f"NOT {guarantee}"
+        case Undecided():
+            is_probable = verdict.suspicion is not None and verdict.suspicion.assumption is not None
+            words = "undecided, but probably NOT linearizable" if is_probable else "undecided"
+    return f"{words} ({judged})"
+
+
+def _details(verdict: Verdict, operations: Sequence[Operation]) -> Sequence[str]:
+    match verdict:
+        case Linearizable():
+            flags = " ".join(verdict.assumptions.flags)
+            return [f"The order agrees with what was declared: {flags}."] if flags else []
         case NotLinearizable(counterexample):
             lines = (
-                f"NOT {consistency} ({judged})",
                 *counterexample.explanation.split("\n"),
                 verdict.caveat,
                 _others_involved(counterexample, operations),
@@ -53,18 +71,14 @@ def in_words(
                 _keys_in_words(verdict),
                 _weaker_in_words(verdict),
             )
-            return "\n  ".join(filter(None, lines))
-        case Valid(guarantee, findings):
-            return "\n  ".join((f"{guarantee} ({judged})", *findings.summary))
-        case Invalid(guarantee, counterexample, findings):
-            explanation = counterexample.explanation.split("\n")
-            return "\n  ".join((f"NOT {guarantee} ({judged})", *explanation, *findings.summary))
+            return [line for line in lines if line]
+        case Valid(_, findings):
+            return findings.summary
+        case Invalid(_, counterexample, findings):
+            return [*counterexample.explanation.split("\n"), *findings.summary]
         case Undecided():
             summary = () if verdict.findings is None else verdict.findings.summary
-            why = verdict.explanation.split("\n")
-            is_probable = verdict.suspicion is not None and verdict.suspicion.assumption is not None
-            headline = "undecided, but probably NOT linearizable" if is_probable else "undecided"
-            return "\n  ".join((f"{headline} ({judged})", *why, *summary))
+            return [*verdict.explanation.split("\n"), *summary]
 
 
 def _others_involved(found: Counterexample, operations: Sequence[Operation]) -> str | None:

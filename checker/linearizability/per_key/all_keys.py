@@ -16,6 +16,7 @@ from gong.checker.linearizability.search.general import OutOfBudget
 from gong.checker.linearizability.search.partition import effort, partition
 from gong.checker.linearizability.witness import merge
 from gong.checker.model import defines
+from gong.checker.support.progress import note_key
 from gong.checker.verdict import Counterexample, Statistics, Undecided
 from gong.history import Operation
 
@@ -62,6 +63,7 @@ class _Keys:
         for _ in range(2):
             for position, key in enumerate(todo):
                 earlier = self._undecided.pop(key, None)
+                note_key(len(self._orders), len(self._parts), len(self._parts[key]))
                 meter.share(len(todo) - position)
                 label, found = check_key(self._parts[key], self._model, task.search, meter)
                 meter.share(1)  # the end of one key's share must not stop the other keys

@@ -10,6 +10,7 @@ from typing import Final, NamedTuple, Protocol
 from gong.checker.limits import current_meter, spend
 from gong.checker.linearizability.key_engine import Refuted
 from gong.checker.linearizability.search.wing_gong import SearchAccepted, SearchStuck
+from gong.checker.support.progress import note_reached
 
 TURN: Final = 10_000
 """The work of one turn."""
@@ -66,6 +67,7 @@ def take_turns(entries: Sequence[Entry]) -> Result:
     while True:
         one = min(running, key=lambda one: one.debt)
         furthest = max(entry.search.reached for entry in entries)
+        note_reached(furthest)
         try:
             if (found := one.take_turn(furthest)) is not None:
                 return found

@@ -65,7 +65,10 @@ def explain_core(
     is_engines = found.rule != "search" and (
         Rule.ELEMENTS in rules or set(found.operations) <= {*core.operations, *begun}
     )
-    is_explained = is_engines or (is_partial and found.operation == core.counterexample.operation)
+    # A limit may have cut the last check of the core short.
+    is_bare = isinstance(core.finding, NoLinearizationPoint) and not core.finding.possible
+    is_poorer = is_partial or (is_bare and not core.is_minimal)
+    is_explained = is_engines or (is_poorer and found.operation == core.counterexample.operation)
     if is_explained and found.details is not None:  # the check of a prefix gives only a hint
         return found.details
     originals = {operation.index: operation for operation in part}

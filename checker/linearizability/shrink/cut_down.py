@@ -35,8 +35,8 @@ SHRINKING_WORK_MAX: Final = 10_000_000
 """
 
 _EXPLAINED_WORK_MAX: Final = 1_000_000
-"""The same for a class whose faulty write is known. Without declarations, each deleted read makes the next
-check harder, and the explanation no longer needs the core.
+"""The same for a class whose faulty write is known, or whose violation is confirmed. Its updates cannot be
+deleted, and each deleted read makes the next check harder.
 """
 
 _RECHECK_MAX: Final = 5_000
@@ -85,8 +85,11 @@ def cut_down_within(
             part, model = _object_of(operations, verdict.counterexample, model)
         if not (taken or is_built_in(model)):
             culprit = verdict.counterexample.operation
-            faulty = find_faulty_writes(part, model, culprit, check_meter.part(2))
-        is_explained = faulty is not None and class_model(model) is not None
+            # Until the violation is confirmed, half is kept for the core that the verifier needs.
+            share = check_meter.part(1 if verdict.is_confirmed else 2)
+            faulty = find_faulty_writes(part, model, culprit, share)
+        is_known = faulty is not None or verdict.is_confirmed
+        is_explained = is_known and class_model(model) is not None
         work = _EXPLAINED_WORK_MAX if is_explained else SHRINKING_WORK_MAX
         # No search of the whole object has finished for a proof by entries, so none could shrink it.
         if any(step.rule is Rule.ENTRIES for step in verdict.counterexample.steps):
@@ -99,6 +102,21 @@ def cut_down_within(
     if faulty is None:
         return verdict
     return replace(verdict, counterexample=with_faulty_writes(verdict.counterexample, faulty))
+
+
+def cut_at_culprit(
+    operations: Iterable[Operation], found: Counterexample, model: Model
+) -> Counterexample:
+    """Give a counterexample the core that needs no search: its object, until the culprit returned."""
+    part, _ = _object_of(operations, found, model)
+    end = next(one.return_ for one in part if one.index == found.operation)
+    if end is None:
+        return found
+    steps = (
+        Step(rule=Rule.KEY, operation=found.operation, key=found.key),
+        Step(rule=Rule.UNTIL, operation=found.operation),
+    )
+    return replace(found, core=tuple(sorted(o.index for o in part if o.call < end)), steps=steps)
 
 
 def _object_of(

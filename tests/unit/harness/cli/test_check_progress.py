@@ -1,13 +1,18 @@
-"""`gong check` shows a lasting suspicion while it goes on."""
+"""`gong check` shows its progress, then its verdict, and then the explanation."""
 
 import json
+import queue
 
 import pytest
 
+import gong
 from benchmarks import plain_histories, plain_models
+from gong.checker import pipeline
 from gong.checker.linearizability.search.lowering import native_search
+from gong.checker.linearizability.shrink import explaining
 from gong.checker.models.source import tracing
 from gong.checker.support import progress
+from gong.harness.cli import check_progress, file_check, outputs
 from tests.support.checker.turns import hold_back_exhaustive_search
 from tests.support.command_line import caller
 from tests.support.strategies import operation
@@ -38,3 +43,127 @@ def test_only_lasting_suspicions_are_shown_and_ever_more_rarely(monkeypatch):
             monkeypatch.setattr(progress, "monotonic", lambda now=now: now)
             progress.suspect(index, f"{index} at {now}")
     assert shown == ["2 at 6", "4 at 24"]
+
+
+class Cell:
+    def __init__(self):
+        self.values = {}
+
+    def write(self, value):
+        self.values["only"] = value
+
+    def read(self):
+        return self.values.get("only")
+
+
+CELL = f"{__name__}:Cell"
+
+
+@pytest.fixture
+def stale(tmp_path):
+    history = [
+        operation(0, "write", 1, None, call=0, return_=1),
+        operation(1, "write", 2, None, call=2, return_=3),
+        operation(2, "read", None, 1, call=4, return_=5),
+    ]
+    plain_histories.write(history, path := tmp_path / "stale.jsonl")
+    return path
+
+
+def before(monkeypatch, module, name, action):
+    """Perform `action` whenever a stage begins."""
+    stage = getattr(module, name)
+
+    def preceded(*arguments, **named):
+        action()
+        return stage(*arguments, **named)
+
+    monkeypatch.setattr(module, name, preceded)
+
+
+def press_ctrl_c():
+    raise KeyboardInterrupt
+
+
+@pytest.mark.parametrize("model", ["register", CELL])
+def test_the_verdict_is_printed_once_and_before_shrinking(capsys, monkeypatch, stale, model):
+    early = []
+    before(monkeypatch, pipeline, "shrink", lambda: early.append(capsys.readouterr().out))
+    result = caller(capsys)("check", stale, "--model", model)
+    assert early[0].startswith("NOT linearizable (3 operations: 3 ok")
+    assert all(line.startswith("  ") for line in result.out.splitlines())
+    assert "line 3" in result.out
+
+
+@pytest.mark.parametrize(
+    "stage",
+    [
+        (pipeline, "_with_first_core"),
+        (pipeline, "shrink"),
+        (pipeline, "_with_doubt"),
+        (file_check, "_reviewed"),
+        (file_check, "_with_extent"),
+    ],
+    ids=lambda stage: stage[1],
+)
+def test_ctrl_c_after_the_search_keeps_the_confirmed_verdict(capsys, monkeypatch, stale, stage):
+    before(monkeypatch, *stage, press_ctrl_c)
+    result = caller(capsys)("check", stale, "--model", CELL)
+    assert (result.code, result.out.count("NOT linearizable")) == (1, 1)
+    assert "Ctrl-C cut the explanation short." in result.out
+    found = json.loads(caller(capsys)("check", stale, "--model", CELL, "--json").out)
+    assert (found["valid"], found["counterexample"]["confirmed"]) == (False, True)
+
+
+@pytest.mark.parametrize("stage", ["_decide", "_guard"])
+def test_ctrl_c_before_the_verdict_leaves_it_undecided(capsys, monkeypatch, stale, stage):
+    before(monkeypatch, pipeline, stage, press_ctrl_c)
+    result = caller(capsys)("check", stale, "--model", CELL)
+    assert result.code == 2
+    assert result.out.startswith("undecided (3 operations")
+
+
+def test_ctrl_c_keeps_the_verdict_of_one_file_and_skips_the_others(capsys, monkeypatch, stale):
+    before(monkeypatch, pipeline, "shrink", press_ctrl_c)
+    result = caller(capsys)("check", stale, stale, "--model", "register", "--json")
+    assert result.code == 1
+    assert [one["valid"] for one in json.loads(result.out)["files"]] == [False, None]
+
+
+def test_ctrl_c_while_a_page_is_written_keeps_the_status(capsys, monkeypatch, stale):
+    before(monkeypatch, outputs, "write_files", press_ctrl_c)
+    page = stale.with_suffix(".html")
+    result = caller(capsys)("check", stale, "--model", "register", "--html", page)
+    assert result.code == 1
+    assert f"before gong had written {page}" in result.err
+
+
+def test_ctrl_c_still_ends_a_program_that_calls_check(monkeypatch, stale):
+    before(monkeypatch, pipeline, "shrink", press_ctrl_c)
+    with pytest.raises(KeyboardInterrupt):
+        gong.check(gong.load(stale), gong.model_of(Cell))
+
+
+@pytest.mark.parametrize("model", ["register", CELL])
+def test_without_an_allowance_the_certificate_still_verifies(capsys, monkeypatch, stale, model):
+    monkeypatch.setattr(explaining, "_LEAST_WORK", -1_000_000)
+    proof, run = stale.with_suffix(".proof"), caller(capsys)
+    result = run("check", stale, "--model", model, "--certificate", proof)
+    assert result.code == 1
+    assert "sequentially" not in result.out
+    assert ("verifier confirmed" in result.out) == (model == CELL)
+    assert run("verify", stale, proof, "--model", model).code == 0
+
+
+def test_a_long_check_says_how_far_it_has_got(monkeypatch):
+    lines = queue.SimpleQueue()
+    monkeypatch.setattr(check_progress, "_FIRST_WAIT_S", 0.001)
+    monkeypatch.setattr(check_progress, "echo", lambda line, err: lines.put(line))
+    with check_progress.showing_progress("h", lambda: False):
+        progress.note_key(3, 8, 500)
+        progress.note_reached(120)
+        line = next(one for one in iter(lambda: lines.get(timeout=30), None) if "120" in one)
+    assert line.startswith("h: still checking after ")
+    assert line.endswith(
+        "; 3 of 8 keys have passed; the search of the next has ordered 120 of 500 operations"
+    )

@@ -1,0 +1,65 @@
+"""What the stages after a violation share: one allowance of work, and the caller who waits for them."""
+
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+from contextvars import ContextVar
+from dataclasses import dataclass
+from typing import Final
+
+from gong.checker.budget import Meter
+from gong.checker.verdict import NotLinearizable
+
+_LEAST_WORK: Final = 3_000_000
+"""This takes about a second, and explains nearly every short history in full."""
+
+_PER_OPERATION: Final = 50
+"""This stands for loading and for the native engines, whose work is not counted."""
+
+
+@dataclass(kw_only=True)
+class Explaining:
+    """How one check explains its violation. The defaults are those of `gong.check`."""
+
+    announce: Callable[[NotLinearizable], None] | None = None
+    """Receives the verdict if it is certain before it is explained."""
+    needs_core: bool = True
+    """Whether a certificate may be made, so that a violation is worth more work as long as it has no core."""
+    catches_interrupt: bool = False
+    """Whether Ctrl-C ends only the optional stages."""
+    is_interrupted: bool = False
+    allowance: Meter | None = None
+    """What is left for the explanation, and then for the checks that add to it."""
+
+    def open_allowance(self, meter: Meter, operations: int) -> Meter:
+        """Allow about as much work again as the check has taken so far."""
+        work = _LEAST_WORK + meter.spent + _PER_OPERATION * operations
+        self.allowance = meter.rest().allowing(work, is_excerpt=False)
+        return self.allowance
+
+    @contextmanager
+    def optional(self) -> Iterator[None]:
+        """Enclose a stage without which the verdict still stands."""
+        try:
+            yield
+        except KeyboardInterrupt:
+            if not self.catches_interrupt:
+                raise
+            self.is_interrupted = True
+
+
+_current: Final[ContextVar[Explaining | None]] = ContextVar("explaining", default=None)
+
+
+@contextmanager
+def explaining_with(explaining: Explaining | None) -> Iterator[None]:
+    """Let the checks in this block follow `explaining`, or else the defaults."""
+    token = _current.set(explaining)
+    try:
+        yield
+    finally:
+        _current.reset(token)
+
+
+def current_explaining() -> Explaining:
+    """Return what the caller has asked for."""
+    return _current.get() or Explaining()
