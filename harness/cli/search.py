@@ -137,8 +137,7 @@ def perform_search(
             trial = result_of(workers.submit(trying, portable_job(job)))
         if checked and trial.image_ids != RunDirectory(checked.source).read_options().image_ids:
             checked.first = None  # a replay would run the old images
-        if trial.why_real_time:
-            echo(f"note: this search runs in real time: {trial.why_real_time}", err=True)
+        trial.announce()
         perform, jobs = place_runs(
             workers,
             params["jobs"],

@@ -7,7 +7,7 @@ from msgspec import ValidationError, convert
 
 from gong.harness.errors import InputError
 from gong.harness.faults.actions import clients, clock, disk, links, maintenance, process, threads
-from gong.harness.faults.drills import bulk, catching_up, quorums, storage
+from gong.harness.faults.drills import bulk, catching_up, catching_up_crashes, quorums, storage
 from gong.harness.faults.fault import Action, Fault, Kind, Strategy
 from gong.harness.faults.plan import Step
 from gong.harness.faults.strategies import (
@@ -87,6 +87,7 @@ _FAULTS: Final[tuple[type[Fault], ...]] = (
     storage.Housekeeping,
     bulk.KillAfterBulk,
     catching_up.CatchingUp,
+    catching_up_crashes.CatchingUpCrashes,
 )
 KINDS: Final = {fault.name: fault for fault in _FAULTS}
 """The kinds of fault, by the names that `gong run --faults` accepts."""

@@ -90,7 +90,7 @@ def select_faults(
         raise InputError(f"--faults: {options.nemesis[0]}: {options.system} supports no fault")
     else:
         if options.drawn_faults:  # a search must also say what none of its runs can draw
-            skipped |= _unsupported(options, system, network, registry)
+            skipped |= unsupported(options, system, network, registry)
         plan = plan_for(
             options,
             names,
@@ -109,7 +109,7 @@ def select_faults(
     )
 
 
-def _unsupported(
+def unsupported(
     options: RunOptions,
     system: PlannedSystem,
     network: Kind | None,

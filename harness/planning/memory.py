@@ -45,6 +45,8 @@ class Assignment:
     """The labels of declared settings. The run takes the first value of each name."""
     faults: tuple[str, ...] = ()
     """The kinds that the recipe takes first, if it has a choice."""
+    excluded: frozenset[str] = field(default=frozenset(), repr=False)
+    """The kinds that have turned out to be impossible on this machine. Records hash the `repr`."""
     variant: int | None = None
     """Which of its variants the recipe takes, if it has several."""
     earlier_rounds: int = 0
@@ -178,6 +180,11 @@ def with_injected(
     if nodes_talk is not None:
         learned.append(f"{_LINKS}: {'used' if nodes_talk else 'idle'}")
     return {**made, **dict.fromkeys(learned, True)}
+
+
+def had_only_idle_links(made: Mapping[str, bool]) -> bool:
+    """Return whether there were partitions between nodes, and none has met traffic."""
+    return f"{_LINKS}: idle" in made and f"{_LINKS}: used" not in made
 
 
 def recipe_of(made: Mapping[str, bool]) -> str | None:

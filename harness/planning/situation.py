@@ -130,6 +130,7 @@ def situation_of(draft: Draft, mix: str) -> Situation:
         ]
         if draft.declared and draft.declared.is_embedded:
             wanted = [kind for kind in wanted if not _hits_connections(kind)] or wanted
+        wanted = [kind for kind in wanted if kind.name not in memory.assignment.excluded]
         allowed = _available(wanted, draft, options)
         usual = [kind for kind in allowed if kind.name in in_mix]
         draft.choices.note(FAULT, [kind.name for kind in usual])

@@ -51,7 +51,10 @@ _REUSED: Final = {
     "set-up": "the files of a whole set-up; what it left only in memory is lost",
     "initial-data": "the files of a newly installed server, which runs share",
 }
-_PROSE: Final = ("system", "differences", "reused", "known", "faults", _UNTESTED, "ruled out")
+_PROSE: Final = (
+    *("system", "differences", "reused", "known", "faults", _UNTESTED),
+    *("remaining", "ruled out", "this machine"),
+)
 """The labels of the rows that may be broken between words. Paths and commands stay whole."""
 
 
@@ -316,6 +319,9 @@ def _about_search(
         yield from about_rounds(search, is_verbose=is_verbose)
     if search.ruled_out and (is_verbose or result.outcome != "failed"):
         yield "ruled out", ruled_out_line(search.ruled_out, is_whole=is_verbose)
+    if is_verbose or result.outcome != "failed":
+        for what, why in search.machine_limits.items():
+            yield "this machine", visible(f"cannot test {what}: {why}")
     yield from _failures(search)
 
 

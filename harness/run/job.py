@@ -28,6 +28,10 @@ class Allowance:
     """A file that exists while a thread may be hanging. At its end, a search waits for such a run."""
     is_length_drawn: bool = False
     """Whether a search draws the length of its runs. `--time-limit` would rule out several recipes."""
+    is_in_search: bool = False
+    """Whether other runs can make up for a kind of operation that has not succeeded in this one."""
+    may_use_real_time: bool = False
+    """Whether the search would rather go on in real time than wait for a run that crawls."""
 
     @property
     def more_time(self) -> str:

@@ -111,8 +111,12 @@ class Busy:
     cpu_s: float
     is_hung: bool
     """Whether gong has ended the run because of it."""
+    needs_real_time: bool = False
+    """Whether the run did make progress, but far too slowly."""
 
     def __str__(self) -> str:
+        if self.needs_real_time:
+            return f"a thread of {self.process} hardly ever waits, which makes virtual time crawl"
         return (
             f"a thread of {self.process} was busy for {self.cpu_s:.0f} CPU seconds while no "
             "operation succeeded"

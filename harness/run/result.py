@@ -201,6 +201,8 @@ class VirtualTime(Struct, frozen=True, kw_only=True):
     """After a replay, "identical" or "diverged", and otherwise None."""
     difference: str | None = None
     """Where a replay first differed, and what has changed since its run."""
+    has_busy_loop: bool = False
+    """Whether some thread kept running or polling instead of waiting."""
     only_logs_differ: bool = False
     """Whether a replay that diverged has the schedule, the traffic and the history of its run."""
     cpu_s: dict[str, float] = {}
@@ -244,7 +246,7 @@ class KnownFailure(Struct, frozen=True, kw_only=True):
 
 
 class Owed(Struct, frozen=True, kw_only=True):
-    """An obligation of a search's round, and how far it has come."""
+    """An item of a search's checklist, and how far it has come."""
 
     name: str
     unit: str
@@ -302,6 +304,8 @@ class Searched(Struct, frozen=True, kw_only=True):
     """The number of runs of the earlier searches in that record."""
     ruled_out: dict[str, str] = {}
     """The kinds of run that the options have ruled out, each with the flags that are the cause."""
+    machine_limits: dict[str, str] = {}
+    """What this machine has kept the search from testing, each with the reason and the remedy."""
     rounds: int = 0
     round_share: float | None = None
     earlier_share: float = 0.0
@@ -309,7 +313,7 @@ class Searched(Struct, frozen=True, kw_only=True):
     came from the record. `round_share` is null if the search has no rounds."""
     owed: list[Owed] = []
     unmet: list[Owed] = []
-    """The obligations that keep the first round, or the requested ones, from being complete, and those that were given up. Each has
+    """The items of the checklist that keep the first round, or the requested ones, from being complete, and those that were given up. Each has
     a `name`, what is `done` of its `amount` in some `unit`, the `missing` targets, the estimated `cpu_s` of the
     rest, and the `reason` for giving up. `owed` is also at the top level."""
     costly_start_s: float | None = None

@@ -1,4 +1,4 @@
-"""Say how far a search has come with its rounds, what it still owes, and what that costs."""
+"""Say how far a search has come with its rounds, what remains of its checklist, and what that costs."""
 
 from collections.abc import Iterator, Sequence
 from math import floor
@@ -9,7 +9,7 @@ from gong.harness.formatting.text import visible
 from gong.harness.run.result import Owed, Searched
 
 _SHOWN_MAX: Final = 3
-"""A summary names so many obligations or targets, unless it is verbose."""
+"""A summary names so many items or targets, unless it is verbose."""
 
 
 def percent(share: float) -> str:
@@ -18,7 +18,7 @@ def percent(share: float) -> str:
 
 
 def rough_cost(owed: Sequence[Owed]) -> str | None:
-    """Return the estimated CPU time of these obligations, if there is an estimate."""
+    """Return the estimated CPU time of these items, if there is an estimate."""
     if not (seconds := sum(each.cpu_s or 0 for each in owed)):
         return None
     if seconds < 90:
@@ -35,15 +35,15 @@ def about_rounds(search: Searched, *, is_verbose: bool) -> Iterator[tuple[str, s
         yield "costly start", f"a node takes {cost} to start, so gong has made the runs longer"
     yield "rounds", _progress(search, search.round_share)
     if is_verbose:
-        yield from _labelled("owed", [_described(each, None) for each in search.owed])
-        yield from _labelled("not met", [_described(each, None) for each in search.unmet])
+        yield from _labelled("remaining", [_described(each, None) for each in search.owed])
+        yield from _labelled("gave up", [_described(each, None) for each in search.unmet])
         return
     if search.owed:
-        yield "owed", visible(_first([each.name for each in search.owed], _SHOWN_MAX))
+        yield "remaining", visible(_first([each.name for each in search.owed], _SHOWN_MAX))
     lines = [_described(each, _SHOWN_MAX) for each in search.unmet[:_SHOWN_MAX]]
     if others := search.unmet[_SHOWN_MAX:]:
-        lines.append(f"and {count_of(len(others), 'other obligation')} (see --verbose)")
-    yield from _labelled("not met", lines)
+        lines.append(f"and {count_of(len(others), 'other item')} (see --verbose)")
+    yield from _labelled("gave up", lines)
 
 
 def _progress(search: Searched, share: float) -> str:
@@ -51,7 +51,7 @@ def _progress(search: Searched, share: float) -> str:
     if search.rounds:
         text = f"{search.rounds:,} complete"
         if search.unmet:
-            text += f" except for {count_of(len(search.unmet), 'obligation')}"
+            text += f" except for {count_of(len(search.unmet), 'item')} of the checklist"
         if share:
             text += f", and {percent(share)} of the next"
     if search.earlier_share:

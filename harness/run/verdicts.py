@@ -147,6 +147,7 @@ def _ended_run(
         ),
         assertions=read_assertions(directory.path),
         more_time=run.allowance.more_time,
+        is_in_search=run.allowance.is_in_search,
     )
 
 

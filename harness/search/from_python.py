@@ -74,6 +74,7 @@ def search(
         trial = try_out(job, read_failures(folder) if folder else {}, changed)
         if trial.why_real_time:
             trial.warnings.append(f"this search ran in real time: {trial.why_real_time}")
+        trial.announce()
         cores = _default_jobs(is_virtual=trial.is_virtual)
         perform, jobs = place_runs(
             None, jobs, shares_servers=trial.shares_servers, local_jobs=cores
@@ -110,7 +111,7 @@ def _finished(searching: Search, result: RunResult, *, is_for_rounds: bool) -> F
         if short := searching.tally.why_too_few_rounds():
             warnings.warn(short, stacklevel=3)
         for each in result.search.unmet if is_for_rounds else ():
-            warnings.warn(f"the search has not met {each.name}: {each.reason}", stacklevel=3)
+            warnings.warn(f"the search has given up on {each.name}: {each.reason}", stacklevel=3)
     for warning in searching.recorder.warnings:
         warnings.warn(warning, stacklevel=3)
     directory = RunDirectory(Path(result.run or searching.out))

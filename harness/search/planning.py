@@ -11,8 +11,9 @@ from gong.harness.adapters.catalogue import MAELSTROM
 from gong.harness.errors import InputError, as_input_error
 from gong.harness.faults.exclusions import effects_of
 from gong.harness.faults.selection import needs_virtual_time, requested
+from gong.harness.formatting.terminal import echo
 from gong.harness.maelstrom.options import CLIENTS_PER_NODE
-from gong.harness.planning.constraints import omitted_faults, ruled_out
+from gong.harness.planning.constraints import omitted_faults, ruled_out, situations_of
 from gong.harness.planning.faults import registry_for
 from gong.harness.planning.options import OPTIONS, PartialOptions, RunOptions, flags_of, without
 from gong.harness.run.factories.configuration import fault_names, settings_of
@@ -23,6 +24,7 @@ from gong.harness.run.stored.secret_settings import VARIABLE_PREFIX
 from gong.harness.run.supervised.inputs import read_shell
 from gong.harness.run.user_tests.definition import Test
 from gong.harness.run.user_tests.references import UNNAMED, is_reference
+from gong.harness.search.machine import MachineLimits, limits_of
 from gong.harness.search.retries import Retry, first_names
 from gong.harness.search.rounds.obligation import Obligation
 from gong.harness.search.rounds.owed import obligations_of
@@ -56,12 +58,21 @@ class Trial:
     """The recipes that no run can have, each with the flags that are the cause."""
     faults_skipped: dict[str, str] = field(default_factory=dict)
     """The faults that no recipe injects into this system unasked, each with the remedy."""
+    machine: MachineLimits = field(default_factory=MachineLimits)
     obligations: list[Obligation] = field(default_factory=list)
     """What a round owes. There are no rounds if the runs do not vary."""
     terms: str = ""
     """The options as text. What was done under other options does not count towards a round."""
     retries: list[Retry] = field(default_factory=list)
     warnings: list[str] = field(default_factory=list)
+
+    def announce(self) -> None:
+        """Say at once what the search will lack, so that the user need not wait for its end."""
+        if self.why_real_time:
+            echo(f"note: this search runs in real time: {self.why_real_time}", err=True)
+        for what, why in self.machine.reasons.items():
+            if why != self.why_real_time:
+                echo(f"note: this machine cannot test {what}: {why}", err=True)
 
     def rounds(self, wanted: int | None) -> Rounds | None:
         """Return the rounds of a search that ends after `wanted` of them. Raises InputError."""
@@ -89,7 +100,13 @@ def try_out(job: Job, stored: Mapping[Path, StoredFailure], test: Test | None = 
         except InputError as refusal:
             why = refusal.problem if refusal.where == "--virtual-time" else str(refusal)
     system, given = load_system(job.options, test)
+    search = given | {"virtual_time": run.options.virtual_time}
+    machine = MachineLimits()
+    if chosen.get("vary"):
+        largest = max(situations_of(search, system), key=lambda each: each.options.replicas)
+        machine = limits_of(largest, why)
     trial = Trial(
+        machine=machine,
         seed=run.options.seed,
         is_virtual=run.options.virtual_time,
         shares_servers=run.shares_servers,
@@ -101,7 +118,6 @@ def try_out(job: Job, stored: Mapping[Path, StoredFailure], test: Test | None = 
     )
     if chosen.get("vary"):
         trial.ruled_out.update(ruled_out(given, system, is_virtual=trial.is_virtual))
-        search = given | {"virtual_time": trial.is_virtual}
         trial.faults_skipped.update(omitted_faults(search, system))
         trial.obligations.extend(obligations_of(search, system))
     # A test that has no failures under its name may have been renamed, so it tries all that suit it.

@@ -29,12 +29,16 @@ from gong.harness.search.record.recorder import Recorder, recording
 from gong.harness.search.retries import Retry
 from gong.harness.search.scenario import scenario_of
 from gong.harness.search.stored import store_failure
+from gong.harness.search.successes import is_starved
 from gong.harness.search.tally import Failure, Tally
 from gong.harness.workers.local import runs_being_checked
 from gong.harness.workers.placement import Performer
 from gong.node.runtime.nursery import bare_errors
 
 _NO_START: Final = "a server did not start in virtual time, but did without it"
+_STARVED: Final = (
+    "a busy loop let only {:,} operations succeed in virtual time, but {:,} without it"
+)
 _CPU_POLL_S: Final = 0.25
 _STORED_SHARE: Final = 0.5
 _STORED_RUNS_MAX: Final = 30
@@ -173,7 +177,7 @@ class Search:
             self._new_runs += 1
             job = self._with_experience(job, seed)
         job = dataclasses.replace(job, report="never")
-        result = await self._perform(job, out)
+        result = await self._perform(job, out, may_use_real_time=self._may_change and not retry)
         if is_virtual and not retry and (sign := self._sign_for_real_time(result)):
             if real := await self._in_real_time(sign, result, job, out):
                 result = real
@@ -185,6 +189,13 @@ class Search:
         for unneeded in self.tally.add(result, retry, seed):
             if unneeded.run is not None:
                 shutil.rmtree(out / Path(unneeded.run).name, ignore_errors=True)
+        if self.tally.rounds:
+            self.tally.rounds.exclude(self._bypassed_faults)
+
+    @property
+    def _bypassed_faults(self) -> frozenset[str]:
+        """The kinds that cannot reach these nodes on this machine."""
+        return self.trial.machine.proxied_faults if self.tally.has_idle_links else frozenset()
 
     def _with_experience(self, job: Job, seed: int) -> Job:
         """Tell a new run what this search and those that it continues have tried."""
@@ -197,10 +208,11 @@ class Search:
         job = job.with_options(already_tried=(*recorded, *self.tally.tried))
         return dataclasses.replace(job, experience=experience)
 
-    async def _perform(self, job: Job, out: Path) -> RunResult:
+    async def _perform(self, job: Job, out: Path, *, may_use_real_time: bool = False) -> RunResult:
         self.tally.unfinished += 1
         mark = out.absolute() / f"{_MARK}{next(self._numbers)}"  # noqa: ASYNC240 - it is only a name
         allowance = self.tally.allowance(mark, is_length_drawn=not self.trial.has_time_limit)
+        allowance = dataclasses.replace(allowance, may_use_real_time=may_use_real_time)
         job = dataclasses.replace(job, allowance=allowance)
         result = await self.perform(job, out)
         mark.unlink(missing_ok=True)
@@ -220,10 +232,15 @@ class Search:
         counts = [each.outcomes.total() for each in self.trial.retries]
         return all(counts) and self.tally.runs > sum(counts) and self.tally.named.had_their_runs
 
+    @property
+    def _may_change(self) -> bool:
+        """Whether gong has chosen virtual time, and that has not proved to work."""
+        has_worked = self.tally.outcomes["passed"] and not self._why_real_time
+        return self.trial.may_use_real_time and not has_worked
+
     def _sign_for_real_time(self, result: RunResult) -> FindingKind | None:
         """Return the finding which suggests that the system cannot run in virtual time."""
-        has_worked = self.tally.outcomes["passed"] and not self._why_real_time
-        if has_worked or not self.trial.may_use_real_time or result.outcome != "undecided":
+        if not self._may_change or result.outcome == "failed":
             return None
         signs = [FindingKind.NEEDS_REAL_TIME]
         # A server exits at its start if it has no fallback for a call that virtual time lacks.
@@ -231,22 +248,25 @@ class Search:
         if not result.operations:
             signs += FindingKind.SERVER_EXITED, FindingKind.NEVER_HEALTHY
         found = {each.kind for each in result.findings}
-        return next((sign for sign in signs if sign in found), None)
+        otherwise = FindingKind.TOO_QUIET if is_starved(result) else None
+        return next((sign for sign in signs if sign in found), otherwise)
 
     async def _in_real_time(
         self, sign: FindingKind, result: RunResult, job: Job, out: Path
     ) -> RunResult | None:
-        """Repeat the first run with this sign in real time. Return it if the search stays there."""
+        """Repeat the first run with this sign in real time. Return it if it replaces that run."""
         async with self._comparing:  # otherwise the other jobs would soon make the search give up
             if self._why_real_time or sign in self._compared:
                 return None
             self._compared.add(sign)
             real = await self._perform(job.with_options(virtual_time=False), out)
-            is_refused = sign is FindingKind.NEEDS_REAL_TIME
-            if not (is_refused or real.ok):
-                return None
-            self._why_real_time = result.reason if is_refused else _NO_START
-            return real
+            if sign is FindingKind.NEEDS_REAL_TIME:
+                self._why_real_time = result.reason
+            elif real.ok > 2 * result.ok:  # a smaller gain is not worth the exact replays
+                starved = _STARVED.format(result.ok, real.ok)
+                self._why_real_time = starved if sign is FindingKind.TOO_QUIET else _NO_START
+            has_found_bug = real.ok and real.outcome == "failed"
+            return real if self._why_real_time or has_found_bug else None
 
     def _next_retry(self, elapsed_s: float) -> Retry | None:
         """Return the earlier failure that the next run tries, or None for a new run."""
@@ -278,6 +298,7 @@ class Search:
             failures=[self._stored(each, last) for each in self.tally.failures],
             reached=self.checked.times_reached if self.checked else None,
             ruled_out=self.trial.ruled_out,
+            machine_limits=self.trial.machine.described(is_bypassed=bool(self._bypassed_faults)),
         )
         for retry in self.trial.retries if result.outcome != "failed" else ():
             if retry.times_reached:

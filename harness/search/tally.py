@@ -18,6 +18,7 @@ from gong.harness.planning.memory import (
     Assignment,
     Experience,
     LastDrill,
+    had_only_idle_links,
     recipe_of,
     untried_note,
     with_injected,
@@ -46,6 +47,7 @@ from gong.harness.search.known import KnownInRuns
 from gong.harness.search.remarks import Remarks
 from gong.harness.search.retries import Retry
 from gong.harness.search.rounds.schedule import Rounds
+from gong.harness.search.successes import Successes
 from gong.harness.search.totals import Totals
 
 _REMEMBERED_MAX: Final = 2000
@@ -53,8 +55,8 @@ _REMEMBERED_MAX: Final = 2000
 _MEASURED_MAX: Final = 200
 """How many of the last runs the costs are estimated from."""
 _EMPTY_RUNS_MAX: Final = 4
-"""A search gives up after this many runs if all of them were empty. A run is empty if it is undecided,
-and one kind of operation never succeeded in it, or a service never worked."""
+"""A search gives up after this many runs if all of them were empty. A run is empty if
+one kind of operation never succeeded in it, or a service never worked."""
 _SIGNS_OF_EMPTY: Final = (FindingKind.NO_SUCCESS, FindingKind.NEVER_WORKED)
 _REMARKS: Final = ("warning", "note")
 _RUNS_MIN: Final = 10
@@ -108,6 +110,7 @@ class Tally:
     _usages: deque[Usage] = field(default_factory=lambda: deque(maxlen=_MEASURED_MAX))
     _drills: dict[str, dict[int, LastDrill]] = field(default_factory=dict)
     _totals: Totals = field(default_factory=Totals)
+    _successes: Successes = field(default_factory=Successes)
     _empty_runs: int = 0
     _votes: Counter[str] = field(default_factory=Counter)
     """The outcomes of the new runs. Stored steps that no longer fit say nothing about the test."""
@@ -153,7 +156,12 @@ class Tally:
 
     @property
     def _is_hopeless(self) -> bool:
-        return self._empty_runs == self.runs >= _EMPTY_RUNS_MAX
+        return self._empty_runs + self._successes.runs_in_vain == self.runs >= _EMPTY_RUNS_MAX
+
+    @property
+    def has_idle_links(self) -> bool:
+        """Whether the runs had partitions between nodes, and none of those has met traffic."""
+        return had_only_idle_links(self._choices)
 
     def used_share(self, elapsed_s: float) -> float:
         """Return the share of its real time or its CPU time that the search has used, whichever is more."""
@@ -193,6 +201,7 @@ class Tally:
             busy_s=busy_s if self._costliest_s else Allowance().busy_s,
             check_s=min(max(_CHECK_S[0], share_s), _CHECK_S[1]),
             mark=mark,
+            is_in_search=True,
             is_length_drawn=is_length_drawn,
         )
 
@@ -235,6 +244,7 @@ class Tally:
         if result.outcome == "passed":
             self._costliest_s = max(self._costliest_s, result.cpu_s)
             self._sizes.add(result.cluster_size)
+            self._successes.add(result)
             self._add_warnings(result)
         else:
             self._add_undecided(result)
@@ -313,15 +323,18 @@ class Tally:
                 return warning.subject not in (self._never_used or ())
             case FindingKind.SKIPPED_CHECK:
                 return self._checks.get(warning.subject) != "skipped"
+            case FindingKind.NO_SUCCESS:
+                return self._successes.includes(warning.subject)
             case _:
                 return False
 
     def _why_unchecked(self) -> str | None:
-        """Say that some check has evidently no chance to run."""
+        """Say that some check has evidently no chance to run, or that too little has succeeded."""
         for check, skips in self._skips.most_common():
             if skips >= _SKIPS_MIN and self._checks.get(check) == "skipped":
                 return f"{check} never ran to its end, although it was due in {skips:,} runs"
-        return None
+        has_whole_round = bool(self.rounds and self.rounds.completed)
+        return self._successes.why_too_few(has_whole_round=has_whole_round)
 
     def why_too_few_runs(self) -> str | None:
         """Return the warning for a pass that rests on very few runs."""
@@ -392,7 +405,7 @@ class Tally:
         searched = self._extent(places)
         if deciding is not None:
             notes = []
-            if self._is_hopeless:
+            if self._is_hopeless and not self.outcomes["passed"]:
                 notes.append(
                     f"The search gave up, because its first {self.runs} runs were all undecided."
                 )
@@ -464,7 +477,8 @@ def _of_round(rounds: Rounds) -> Iterator[str]:
     yield f"{percent(rounds.current.share)} of round {rounds.current.number}"
     if owed := rounds.owed():
         cost = rough_cost(owed)
-        yield f"{len(owed)} owed (about {cost})" if cost else f"{len(owed)} owed"
+        left = f"{count_of(len(owed), 'item')} left"
+        yield f"{left} (about {cost})" if cost else left
 
 
 def _of_limit(used_s: float, limit_s: float) -> str:

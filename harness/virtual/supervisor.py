@@ -54,6 +54,12 @@ _OF_A_JOB: Final = {
     "GITLAB_CI": re.compile(r"CI_(COMMIT|CONCURRENT|JOB|MERGE_REQUEST|PIPELINE|RUNNER)_.*"),
 }
 """The variables that a CI service sets, each by the variable with which it marks its jobs."""
+_POLLS: Final = (
+    *("clock_gettime", "gettimeofday", "time", "sched_yield"),
+    *("poll", "ppoll", "select", "pselect6", "epoll_wait", "epoll_pwait", "epoll_pwait2"),
+)
+_POLLS_MIN, _POLLS_SHARE = 200_000, 0.9
+"""A busy loop makes at least so many of those calls in a run, and this share of all its stops."""
 
 
 class Difference(msgspec.Struct, frozen=True):
@@ -98,6 +104,12 @@ class Report(msgspec.Struct, frozen=True, kw_only=True):
     others_cpu_ns: dict[str, int] = {}
     marked_cpu_ns: int = 0
     """Real CPU times, which `gong.harness.virtual.usage` adds up."""
+
+    @property
+    def has_busy_loop(self) -> bool:
+        """Whether a thread had to be preempted, or the run did little else than poll."""
+        polls = sum(self.calls.get(name, 0) for name in _POLLS)
+        return bool(self.preempted) or polls > max(_POLLS_MIN, _POLLS_SHARE * self.stops)
 
     @property
     def why_unrepeatable(self) -> str | None:

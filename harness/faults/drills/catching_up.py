@@ -11,7 +11,7 @@ from functools import partial
 from itertools import product
 from random import Random
 from statistics import median
-from typing import Annotated, Any, Final
+from typing import Annotated, Any, ClassVar, Final
 
 import trio
 from msgspec import Meta
@@ -22,7 +22,8 @@ from gong.harness.faults.actions.partition_steps import describe_cuts
 from gong.harness.faults.control import ClusterControl
 from gong.harness.faults.drills.drill import Drill
 from gong.harness.faults.drills.work import BATCH, Work
-from gong.harness.faults.fault import Actions, Need
+from gong.harness.faults.fault import Actions, Need, Needs
+from gong.harness.faults.moments.watch import Choice
 from gong.harness.faults.plan import Step
 from gong.harness.faults.record import AUDIT
 from gong.harness.streams import stream
@@ -51,10 +52,16 @@ _STYLES: Final = {
 class CatchingUp(Drill):
     """Leaves a follower behind a snapshot, lets it catch up, makes it the leader, and reads through it."""
 
-    needs = (Need.REQUESTS, Need.KILL, Need.CLIENT_LINKS, Ability.CUT)
+    needs: Needs = (Need.REQUESTS, Need.KILL, Need.CLIENT_LINKS, Ability.CUT)
     nodes_min, variant_of, family = 3, "partition", "partition"
     affects = "reads from a node that had caught up"
-    optional = ("kill", "kill-all", "partition-clients", "break", *_FOR_STALLS)
+    optional: ClassVar[tuple[str, ...]] = (
+        "kill",
+        "kill-all",
+        "partition-clients",
+        "break",
+        *_FOR_STALLS,
+    )
 
     @property
     def actions(self) -> Actions:
@@ -69,7 +76,7 @@ class CatchingUp(Drill):
             "restart-all": self._restart_all,
         }
 
-    def propose(self, cluster: ClusterControl, random: Random) -> Iterator[Step]:
+    def propose(self, cluster: ClusterControl, random: Random) -> Iterator[Step | Choice]:
         """Propose a trial of the style that has had the fewest. The first one times the catching up."""
         stats, followers = cluster.stats, [n for n in cluster.nodes if not cluster.leads(n)]
         styles = [name for name, faults in _STYLES.items() if {*faults}.isdisjoint(self.left_out)]

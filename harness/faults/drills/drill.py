@@ -60,6 +60,8 @@ def handover_of(stats: FaultStats) -> Handover | None:
     )
     if stats.crash_points.met and survey.amounts:  # the survey is whole, and still leads to points
         return handover
+    if survey.hits and not survey.amounts:  # the drill finds its targets without a survey
+        return handover
     return handover.without_survey() if stats.styles or survey.amounts else None
 
 

@@ -143,6 +143,20 @@ def catching_up(faults: Sequence[str], situation: Situation) -> PartialOptions:
     return _sized(drawn, situation, trials, length_s=4 * _TRIAL_S * trials, keys=3 * BATCH * trials)
 
 
+def of_snapshot_crashes(situation: Situation) -> list[str] | None:
+    """Require what `catching-up` does, and that the test allows kills at crash points."""
+    drill = situation.registry["catching-up-crashes"]
+    is_allowed = situation.allows(drill.name, "catching-up", "crash-points", "kill")
+    is_useful = is_allowed and of_snapshots(situation)
+    return [drill.name] if is_useful or drill in situation.named else None
+
+
+def snapshot_crashes(faults: Sequence[str], situation: Situation) -> PartialOptions:
+    """Tell the drill which file operations the earlier runs have had."""
+    handover = Handover(focus=situation.assignment.focus)
+    return catching_up(faults, situation) | {"handover": handover}
+
+
 def of_storage(name: str, situation: Situation) -> list[str] | None:
     """Require that the test allows one of the drill's faults, or names one or the drill."""
     drill = situation.registry[name]

@@ -246,6 +246,10 @@ _OF_ALL_SERVERS: Final[Sequence[Recipe]] = (
     Recipe("catching up",
            faults=drills.of_snapshots, load=drills.catching_up, named=drills.named("catching-up"),
            length_min_s=20, omitted=drills.without_snapshots),
+    # A snapshot that is installed in several steps, between which a node cannot recover.
+    Recipe("crashes while catching up",
+           faults=drills.of_snapshot_crashes, load=drills.snapshot_crashes,
+           named=drills.named("catching-up-crashes"), length_min_s=20),
     # Bugs in recovery and in the handling of disk errors, which other replicas would hide.
     Recipe("sole witness",
            faults=partial(drills.of_storage, "sole-witness"), load=drills.sole_witness,

@@ -41,6 +41,7 @@ class EndedRun:
     assertions: Sequence[Assertion] = ()
     more_time: str
     """The advice for a test that has lacked time."""
+    is_in_search: bool = False
 
     @property
     def is_violated(self) -> bool:

@@ -22,6 +22,12 @@ _LOOK_EVERY_S: Final = 0.5
 _LOAD_MIN: Final = 0.25
 """A thread that uses less CPU time in each virtual second is only polling during a long wait."""
 _NOTICED_S: Final = 1.0
+_STOPS_MIN, _STOPS_PER_S = 300_000, 100_000
+"""A run crawls if one thread has stopped so often, in all and in each virtual second. The supervisor
+steps through `while True: pass` in Python with a million stops in each, which take 25 CPU seconds."""
+_CRAWL_EVERY: Final = 8
+"""So many looks pass between two counts of those stops, which have to visit all threads."""
+_STOPS: Final = re.compile(r"^voluntary_ctxt_switches:\s+(\d+)", re.MULTILINE)
 _RUNNER: Final = "the process of the test's clients"
 _SUPERVISOR: Final = "gong-supervisor"
 _NODE: Final = re.compile(rb"(?:^|\0)GONG_NODE=([^\0]*)")
@@ -45,7 +51,7 @@ class BusyWatch:
         """Return when a thread has reached the limit."""
         state: object = None
         before: dict[int, _Thread] | None = None
-        since_s = 0.0
+        since_s, looks = 0.0, 0
         while not (self.longest and self.longest.is_hung):
             await trio.sleep(_LOOK_EVERY_S)
             shown = read_progress(self._run)
@@ -62,6 +68,9 @@ class BusyWatch:
                 elif busy_s > (self.longest.cpu_s if self.longest else 0):
                     self.longest = Busy(process, busy_s, is_hung=busy_s >= self._limit_s)
             self._allowance.set_mark(is_suspect=busy_s >= _NOTICED_S)
+            looks += 1
+            if self._allowance.may_use_real_time and looks % _CRAWL_EVERY == 0:
+                self.longest = _spinning(supervisor, now_s) or self.longest
 
     def _last_success(self) -> int:
         """Return the size of the history when it last gained a success. It is newer than the progress."""
@@ -72,6 +81,18 @@ class BusyWatch:
             if has_success:
                 self._succeeded_at = self._read_bytes
         return self._succeeded_at
+
+
+def _spinning(supervisor: int, elapsed_s: float) -> Busy | None:
+    """Return a node's thread that makes the run crawl. A long computation does not stop at all."""
+    for number, thread in _threads_below(supervisor):
+        if thread.process in {_SUPERVISOR, _RUNNER}:
+            continue
+        with suppress(FileNotFoundError, ProcessLookupError):
+            stops = _STOPS.search(Path(f"/proc/{number}/status").read_text(errors="replace"))
+            if stops and int(stops[1]) > max(_STOPS_MIN, _STOPS_PER_S * elapsed_s):
+                return Busy(thread.process, thread.cpu_s, is_hung=True, needs_real_time=True)
+    return None
 
 
 def _busiest(before: dict[int, _Thread], now: dict[int, _Thread]) -> _Thread:

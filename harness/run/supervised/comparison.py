@@ -65,6 +65,7 @@ def describe(
         digest=own.digest,
         seconds=round(report.elapsed_ns / NS_PER_S, 3),
         steps=report.steps,
+        has_busy_loop=report.has_busy_loop,
         cpu_s=cpu_seconds(report),
     )
     return _with_comparison(described, own, run, directory, report)

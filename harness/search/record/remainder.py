@@ -40,6 +40,8 @@ def continued(stored: RoundEntry, rounds: Rounds) -> Round:
         # Each search must test the named faults itself, and a failure calls for a change of the code.
         if account.obligation.measure is Measure.NAMED or entry.has_failed:
             continue
+        if not entry.owed.amount:  # it did not apply, which may have changed
+            continue
         account.credit(entry.hits)
         account.runs, account.cpu_s, account.misses = entry.runs, entry.cpu_s, entry.misses
         if entry.owed.reason:  # the cause may have been fixed, so it gets one more chance

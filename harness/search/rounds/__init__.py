@@ -1,4 +1,4 @@
-"""What a search owes, and how far it has come.
+"""The checklist of a search, and how far it has come. An `Obligation` is one item of that list.
 
 `owed` derives the obligations of a round from the system, and `obligation` says what counts towards each.
 An `account` has the progress of one obligation, and `schedule` gives the next run to the least complete.

@@ -37,11 +37,24 @@ class Account:
     has_failed: bool = False
     reason: str | None = None
     """Why it was given up. It is None again if another run meets the obligation after all."""
+    excluded: frozenset[str] = frozenset()
+    """The kinds of fault that have turned out to be impossible on this machine."""
+    touches_files: bool | None = None
+    """Whether the maintenance at which it aims has reached a crash point, once a run has shown that."""
+
+    @property
+    def applies(self) -> bool:
+        """Whether there is anything to test. Otherwise the account has no targets."""
+        kinds = {*self.obligation.kinds}
+        is_impossible = bool(kinds) and kinds <= self.excluded
+        return not is_impossible and self.touches_files is not False
 
     @property
     def _targets(self) -> list[str]:
+        if not self.applies:
+            return []
         if self.obligation.measure is Measure.KINDS:
-            return list(self.obligation.kinds)
+            return [kind for kind in self.obligation.kinds if kind not in self.excluded]
         if self.obligation.measure is Measure.SETTINGS:
             return list(self.obligation.assignment.settings)
         return list(self.hits) or [WHOLE]
@@ -54,7 +67,7 @@ class Account:
     @property
     def done(self) -> int:
         """How much of that they have had."""
-        return sum(self.hits.values())
+        return sum(self.hits.get(each, 0) for each in self._targets)
 
     @property
     def missing(self) -> list[str]:
@@ -69,7 +82,7 @@ class Account:
     @property
     def share(self) -> float:
         """How much of the obligation is done, between 0 and 1."""
-        return self.done / self.amount
+        return self.done / self.amount if self.applies else 1.0
 
     @property
     def runs_left(self) -> int:
@@ -113,6 +126,13 @@ class Account:
         if self.done > before:
             self.misses = 0
         return self.done > before
+
+    def note_survey(self, result: RunResult) -> None:
+        """Learn from a run that has listed the file operations of the maintenance."""
+        focus, survey = self.obligation.assignment.focus, result.handover
+        method = focus.method if focus else None
+        if method and survey and method in survey.amounts and method in result.maintained:
+            self.touches_files = bool(self.touches_files or survey.points.get(method))
 
     def add_own(self, result: RunResult) -> None:
         """Count a run that was for this obligation, and give up if further ones look useless."""
@@ -164,5 +184,5 @@ class Account:
             amount=self.amount,
             missing=[name for name in self.missing if name != WHOLE],
             cpu_s=round(run_s * self.runs_left, 1) if run_s else None,
-            reason=self.reason,
+            reason=self.reason if self.applies else None,
         )

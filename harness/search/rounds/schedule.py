@@ -59,6 +59,7 @@ class Rounds:
         self._obligations = obligations
         self.wanted: Final = wanted
         """The number of rounds after which the search ends."""
+        self._excluded = frozenset[str]()
         self._rounds = [self.new_round(1)]
         self._earlier_share = 0.0
         self._running: dict[int, tuple[Round, Account]] = {}
@@ -66,7 +67,14 @@ class Rounds:
 
     def new_round(self, number: int) -> Round:
         """Return a round of which nothing is done."""
-        return Round(number, [Account(each) for each in self._obligations])
+        return Round(number, [Account(each, excluded=self._excluded) for each in self._obligations])
+
+    def exclude(self, kinds: frozenset[str]) -> None:
+        """Take these kinds of fault off the checklist of every round."""
+        self._excluded = kinds
+        for round_ in self._rounds:
+            for account in round_.accounts:
+                account.excluded = kinds
 
     def begin_with(self, first: Round) -> None:
         """Continue the round of an earlier search. Call this before the first run."""
@@ -105,7 +113,7 @@ class Rounds:
         account.running += 1
         self._running[seed] = round_, account
         assignment = _assignment(account, _shape(account.obligation, round_, seed))
-        return replace(assignment, earlier_rounds=round_.number - 1)
+        return replace(assignment, earlier_rounds=round_.number - 1, excluded=self._excluded)
 
     def follows_miss(self, seed: int) -> bool:
         """Return whether a run in progress is for an obligation whose last run has added nothing."""
@@ -121,6 +129,7 @@ class Rounds:
         own.add_own(result)
         if result.outcome == "passed":
             for account in round_.accounts:
+                account.note_survey(result)
                 if account is not own:
                     account.credit(account.obligation.met_by_any(result))
 

@@ -191,6 +191,13 @@ def _of_storage(test: Possibilities) -> Iterator[Obligation]:
     yield from _at_crash_points(test)
     kinds = sorted(test.usual.in_mix(hits_disks), key=importance)
     yield from _one_of_each(test, "the kinds of disk fault", kinds)
+    yield from test.owe(
+        "crashes while catching up",
+        measure=Measure.POINTS,
+        kinds=["catching-up-crashes"],
+        focus=Focus(),
+        workloads=with_keys(test.usual),
+    )
     for method in methods:
         name, focus = f"crashes and disk errors in {method}", Focus(method=method)
         yield from test.owe("sole witness", 5, Measure.POINTS, name=name, focus=focus, best_size=1)

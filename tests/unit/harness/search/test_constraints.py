@@ -77,7 +77,7 @@ def test_a_pass_names_its_most_important_gaps_first(prepared, gong):
     text = " ".join(gong(*SEARCH, "--time=2.5", "--virtual-time").out.split())
     assert "ruled out" not in text
     assert "not tested pause-leader, " in text
-    assert "owed the main kinds of fault, kills after leads, " in text
+    assert "remaining the main kinds of fault, kills after leads, " in text
 
 
 def test_options_that_are_valid_only_together_do_not_keep_a_search_from_starting(prepared, gong):
