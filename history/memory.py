@@ -69,8 +69,13 @@ def limit_reason(limit_mb: float) -> str:
 
 @cache
 def usable_mb() -> float:
-    """Return the physical memory, or the limit of this process's container if that is lower."""
-    return min([physical_mb(), *cgroup_limits_mb(Path("/"))])
+    """Return the physical memory, or the limit of this process or its container if that is lower."""
+    limits = [physical_mb(), *cgroup_limits_mb(Path("/"))]
+    if sys.platform != "win32" and _has_resource:
+        address_space, _ = resource.getrlimit(resource.RLIMIT_AS)
+        if address_space != resource.RLIM_INFINITY:
+            limits.append(address_space / MEGABYTE)
+    return min(limits)
 
 
 def cgroup_limits_mb(root: Path) -> Iterator[float]:

@@ -20,7 +20,7 @@ from hashlib import sha256
 from itertools import pairwise
 from pathlib import Path
 from tempfile import mkstemp
-from typing import Any, Final
+from typing import Any, BinaryIO, Final
 
 import msgspec
 
@@ -31,6 +31,8 @@ OBJECT_VERSION: Final = 2
 """The pairs of such a file are not keys, but the records of `gong.node.object_backup`."""
 _BEGINS: Final = b'{"gong-backup":'
 _ENDS: Final = b'{"keys":'
+_CHUNK_BYTES: Final = 1 << 20
+_MISMATCH: Final = "is damaged: its checksum or its number of keys does not match"
 _DECODING_ERRORS: Final = (msgspec.DecodeError, UnicodeDecodeError, RecursionError)
 
 Pair = tuple[str, str]
@@ -157,17 +159,15 @@ class Writer:
 def check(path: Path) -> Description:
     """Read and verify a whole backup. Raises InputError if it is truncated, damaged or invalid."""
     _check_is_file(path)
-    digest = sha256()
-    last, keys, invalid = b"", 0, ""
+    keys, invalid = 0, ""
     shards: list[Shard] = []
     keys_before: list[int] = []
     with _opened(path) as file:
-        first = file.readline(1 << 20)
-        header = _header(path, first)
-        digest.update(first)
+        header = _header(path, file.readline(_CHUNK_BYTES))
+        body = file.tell()
+        end = _verified_end(path, file)
+        file.seek(body)
         for number, line in enumerate(file, start=2):
-            digest.update(last)
-            last = line
             if line.startswith(b"["):
                 keys += 1
                 invalid = invalid or _invalid_pair(number, line)
@@ -175,18 +175,32 @@ def check(path: Path) -> Description:
                 shards.append(shard)
                 keys_before.append(keys)
         size_bytes = file.tell()
+    if keys != end.keys:
+        raise InputError(f"{path}: {_MISMATCH}")
+    if invalid:  # The checksum matches, so another program wrote this line.
+        raise InputError(f"{path}, {invalid}")
+    counts = (after - before for before, after in pairwise([*keys_before, keys]))
+    return Description(header, end, tuple(zip(shards, counts, strict=True)), size_bytes)
+
+
+def _verified_end(path: Path, file: BinaryIO) -> End:
+    """Return the last line if its checksum matches. Only chunks are read, as a line may be endless."""
+    size = file.seek(0, os.SEEK_END)
+    file.seek(max(0, size - _CHUNK_BYTES))
+    last = file.readlines()[-1]
     if not last.startswith(_ENDS) or not last.endswith(b"\n"):
         raise InputError(f"{path}: is truncated: the last line, with the checksum, is missing")
     try:
         end = msgspec.json.decode(last, type=End)
     except _DECODING_ERRORS as error:
         raise InputError(f"{path}: is damaged in its last line: {error}") from error
-    if (keys, digest.hexdigest()) != (end.keys, end.sha256):
-        raise InputError(f"{path}: is damaged: its checksum or its number of keys does not match")
-    if invalid:  # The checksum matches, so another program wrote this line.
-        raise InputError(f"{path}, {invalid}")
-    counts = (after - before for before, after in pairwise([*keys_before, keys]))
-    return Description(header, end, tuple(zip(shards, counts, strict=True)), size_bytes)
+    digest, covered = sha256(), size - len(last)
+    file.seek(0)
+    for offset in range(0, covered, _CHUNK_BYTES):
+        digest.update(file.read(min(_CHUNK_BYTES, covered - offset)))
+    if digest.hexdigest() != end.sha256:
+        raise InputError(f"{path}: {_MISMATCH}")
+    return end
 
 
 def _shard(line: bytes) -> Shard | None:

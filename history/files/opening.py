@@ -122,6 +122,8 @@ def opened(source: Source, warnings: list[str], *, is_text: bool = True) -> Iter
             yield _plain(_open(source, closing), closing, warnings, is_text=is_text)
         except OSError as why:
             raise HistoryError(f"cannot be read: {why.strerror or why}", None, name) from why
+        except MemoryError:
+            raise HistoryError("cannot be read: it does not fit into memory", None, name) from None
         except HistoryError as why:
             if why.source is None:
                 raise HistoryError(why.message, why.line, name) from why

@@ -13,13 +13,15 @@ WHOLE_BYTES_MAX: Final = min(1 << 30, int(physical_mb()) * MEGABYTE // 16)
 
 def read_rest(file: BinaryIO, source: str | None) -> bytes:
     """Read the rest of a file, and raise `HistoryError` if it exceeds `WHOLE_BYTES_MAX`."""
+    size = WHOLE_BYTES_MAX
     if file.seekable():
         start = file.tell()
         size = file.seek(0, os.SEEK_END) - start
         file.seek(start)
         reserve(min(size, WHOLE_BYTES_MAX))
-    data = file.read(WHOLE_BYTES_MAX + 1)
-    if len(data) > WHOLE_BYTES_MAX:
+    # `read` allocates all that it is asked for, however little the file has.
+    data = file.read(size + 1) if size <= WHOLE_BYTES_MAX else None
+    if data is None or len(data) > WHOLE_BYTES_MAX:
         raise HistoryError(
             f"the file is larger than {WHOLE_BYTES_MAX >> 20} MiB, the limit for a format that is "
             "loaded into memory whole; write one JSON object per line",
