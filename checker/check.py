@@ -10,6 +10,7 @@ from gong.checker.budget import Budget, sharing_memory, with_memory_limit
 from gong.checker.errors import ModelWarning, UnsupportedError
 from gong.checker.guarantee import GuaranteeModel
 from gong.checker.input.arguments import validate_arguments, validate_budget
+from gong.checker.input.faithful import trusting_recorder_of
 from gong.checker.linearizability.search import NATIVE, REFERENCE
 from gong.checker.model import Model
 from gong.checker.support.indices import indices_of
@@ -103,7 +104,8 @@ def check(
     reject_unusable(options.assumptions, model, options.consistency)
     with sharing_memory(_processes(executor)):
         budget = with_memory_limit(budget)
-    return _with_warning(*pipeline.plain_and_questioned(history, model, budget, options))
+    with trusting_recorder_of(history):
+        return _with_warning(*pipeline.plain_and_questioned(history, model, budget, options))
 
 
 def _with_warning(plain: Verdict, verdict: Verdict) -> Verdict:

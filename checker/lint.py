@@ -17,9 +17,10 @@ from gong.checker.check import check
 from gong.checker.errors import CheckerError
 from gong.checker.guarantee import GuaranteeModel
 from gong.checker.input.beginning import LOOKED_AT
-from gong.checker.input.coverage import coverage_warnings
+from gong.checker.input.coverage import coverage_warnings, never_succeeded
 from gong.checker.input.interpretation import doubtful_failures, interpreted
-from gong.checker.input.scope import annotations_of
+from gong.checker.input.scope import annotators_in
+from gong.checker.input.unkeyed import is_unset
 from gong.checker.limits import LimitReached, limited
 from gong.checker.model import Model, as_written, defines
 from gong.checker.models.built_in import is_built_in, traits_of
@@ -27,6 +28,7 @@ from gong.checker.models.names import GETS, OVERWRITES, PUTS, an_operation
 from gong.checker.values import show, token
 from gong.checker.verdict import Invalid, Linearizable, NotLinearizable, Undecided, Valid, Verdict
 from gong.history import History, Operation, Outcome
+from gong.history.errors import MinorWarning
 from gong.history.operation import READS, is_transaction
 
 OPERATIONS_MAX: Final = 50_000
@@ -42,6 +44,9 @@ _EXAMPLES_MAX: Final = 2
 _INSTANT_SHARE: Final = 0.1
 """The share of completed operations that must have zero duration to cause a warning."""
 _INSTANT_MIN: Final = 2
+
+_DISORDER_MAX_NS: Final = 10**9
+"""A thread reads the clock before it logs its event, and a garbage collection may come in between."""
 
 _YEAR: Final = 31_556_952 * 10**9
 
@@ -86,16 +91,18 @@ def lint(
             else History(operations=list(history), has_times=False)
         )
     history = interpreted(history, model)
-    coverage = (
-        coverage_warnings(history, model) if isinstance(verdict, Linearizable | Valid) else ()
-    )
+    coverage = []
+    if verdict is not None and (unsuccessful := never_succeeded(history, model)):
+        coverage.append(unsuccessful)
+    if isinstance(verdict, Linearizable | Valid):
+        coverage += coverage_warnings(history, model)
     if isinstance(model, GuaranteeModel):  # the other warnings concern the search for an order
         first = list(history.operations[:LOOKED_AT])
         clocks = _mixed_clocks(first) if history.has_times else ()
         keys = _numbers_as_text("key", "object", _named_keys(first, model))
-        return [*clocks, *keys, *_failed_timeouts(history, verdict), *coverage]
+        return [*coverage, *clocks, *keys, *_failed_timeouts(history, verdict)]
     operations, horizon = _beginning(history)
-    annotators = _annotations(history, model)
+    annotators = annotators_in(history, model)
     operations = [operation for operation in operations if operation.process not in annotators]
     found = [_annotation_warnings(process, first, model) for process, first in annotators.items()]
     found += _numbers_as_text("process", "client", {operation.process for operation in operations})
@@ -117,7 +124,7 @@ def lint(
         found.append(verdict.caveat)
     if isinstance(verdict, Undecided) and not is_built_in(model):
         found += _advice(operations, model)
-    return [*found, *coverage]
+    return [*coverage, *found]
 
 
 def _advice(operations: list[Operation], model: Model) -> list[str]:
@@ -150,14 +157,6 @@ def _beginning(history: History) -> tuple[list[Operation], int | None]:
         return list(everything[:OPERATIONS_MAX]), min(operation.call for operation in rest)
     calls, _ = columns.ranks
     return list(columns.operations(0, OPERATIONS_MAX)), min(calls[OPERATIONS_MAX:])
-
-
-def _annotations(history: History, model: Model) -> dict[int | str, Operation]:
-    """Return the first operation of each process that recorded only annotations."""
-    columns = history.columns
-    if columns is not None and set(columns.native.names) <= set(model.operations):
-        return {}
-    return annotations_of(history.operations, model)
 
 
 def _annotation_warnings(process: int | str, first: Operation, model: Model) -> str:
@@ -215,7 +214,7 @@ def _arguments(operations: list[Operation], model: Model) -> Iterator[str]:
     ]
     if traits_of(model).is_collection:  # any other argument may be a timeout
         found = [operation for operation in found if isinstance(operation.value, str)]
-    if found:
+    if not all(is_unset(operation.value) for operation in found):
         first = found[0]
         yield (
             f"{first.f} {show(first.value)} ({_place(first)}){_more(len(found), 1)} has an "
@@ -297,16 +296,21 @@ def _clock(operations: list[Operation]) -> Iterator[str]:
         if o.return_ is not None and o.return_time is not None
     ]
     points.sort(key=lambda point: point[0])
-    for (_, before, _), (_, after, operation) in pairwise(points):
-        if after < before:
-            yield (
-                f"time goes back from {before} to {after} ({_place(operation)}), but gong uses "
-                "the order of the file. Check whether the file was reordered or the times come "
-                "from several clocks"
-            )
-            break
+    steps_back = [
+        (before, after, operation)
+        for (_, before, _), (_, after, operation) in pairwise(points)
+        if after < before
+    ]
+    if steps_back:
+        before, after, operation = max(steps_back, key=lambda step: step[0] - step[1])
+        warning = (
+            f"time goes back from {before} to {after} ({_place(operation)}), but gong uses "
+            "the order of the file. Check whether the file was reordered or the times come "
+            "from several clocks"
+        )
+        yield MinorWarning(warning) if before - after < _DISORDER_MAX_NS else warning
     if points and _WALL_CLOCK.start <= points[0][1] < _WALL_CLOCK.stop:
-        yield (
+        yield MinorWarning(
             "times look like a wall clock (ns since 1970), which may be set back or differ "
             "between machines: record time.monotonic_ns() on a single machine"
         )

@@ -32,7 +32,7 @@ def exit_code_of(work: Callable[[], int]) -> int:
     except (Exception, BaseExceptionGroup) as error:
         if isinstance(error, BaseExceptionGroup) and error.subgroup(KeyboardInterrupt):
             return ExitCode.UNDECIDED  # Ctrl-C in the middle of a nursery
-        return _report_crash(error)
+        return report_crash(error)
 
 
 def _masked(message: str) -> str:
@@ -42,7 +42,8 @@ def _masked(message: str) -> str:
     return secrets.masked_text(message)
 
 
-def _report_crash(error: BaseException) -> ExitCode:
+def report_crash(error: BaseException) -> ExitCode:
+    """Show an unexpected exception on stderr, and return its exit code."""
     import traceback  # noqa: PLC0415 - these are only needed after a crash
 
     from gong.harness.files.full_disk import full_disk_error  # noqa: PLC0415

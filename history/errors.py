@@ -2,6 +2,7 @@
 
 import sys
 import warnings
+from collections.abc import Iterable
 from typing import Final
 
 from gong.history.positions import Position
@@ -17,6 +18,23 @@ def advise(message: str, category: type[Warning] = UserWarning, *, stacklevel: i
     except category as warning:
         caller = sys._getframe(stacklevel)  # noqa: SLF001 - documented
         warnings.showwarning(warning, category, caller.f_code.co_filename, caller.f_lineno)
+
+
+class MinorWarning(str):
+    """A warning that does not put a pass in doubt. Commands print it only with `--verbose`."""
+
+    __slots__ = ()
+
+
+def split_warnings(found: Iterable[str]) -> tuple[list[str], list[str]]:
+    """Return the warnings that put a result in doubt, and the minor ones, as plain strings."""
+    serious, minor = [], []
+    for warning in found:
+        if isinstance(warning, MinorWarning):
+            minor.append(str(warning))
+        else:
+            serious.append(warning)
+    return serious, minor
 
 
 class HistoryError(Exception):

@@ -46,6 +46,8 @@ class History:
     """False when `call_time` and `return_time` are positions in the file, not nanoseconds."""
     has_invocations: bool = True
     """False for transactions that the file gives only by their completions, without real time."""
+    is_of_jepsen_run: bool = False
+    """Whether the file is in the directory in which Jepsen or Maelstrom has stored a run."""
     unitless_time: str = ""
     """A field such as `start` from which times were read, if its name does not give their unit."""
     nil_reads: Sequence[int] = ()

@@ -51,8 +51,7 @@ class AtLeastOnceQueue(GuaranteeModel):
         tally = Tally()
         for group in groups:
             _check_queue(group, tally)
-        if not tally.count("acknowledged"):
-            tally.lacks(None, "no enqueue was acknowledged, so no message can have been lost")
+        tally.require_acknowledged("enqueue")
         tally.summarize(
             "Messages", "attempted", "acknowledged", "delivered", "lost", "unexpected",
             "duplicated", "recovered", "undelivered",

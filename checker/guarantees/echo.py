@@ -37,10 +37,9 @@ class Echo(GuaranteeModel):
                 [(first, f"echo {show(first.value)} returned {show(first.output)}")],
                 "Each call of echo must return its argument.",
             )
-        if not done:
-            tally.lacks(None, "no echo succeeded, so the history proves nothing")
         tally.add("attempted", len(operations))
         tally.add("acknowledged", len(done))
+        tally.require_acknowledged("echo")
         tally.add("wrong", len(wrong))
         tally.summarize("Echoes", "attempted", "acknowledged", "wrong")
         return tally.verdict(guarantee, keys=1)

@@ -18,7 +18,12 @@ from gong.checker.errors import ModelError
 from gong.checker.explain.explanation import Anomaly
 from gong.checker.explain.wording.phrases import count_of
 from gong.checker.guarantee import GuaranteeModel
-from gong.checker.guarantees.final_reads import NO_FINAL_READ, READS, declared_final, final_reads
+from gong.checker.guarantees.final_reads import (
+    READS,
+    declared_final,
+    final_reads,
+    why_no_final_read,
+)
 from gong.checker.guarantees.rows import Row, by_key, rows_of
 from gong.checker.guarantees.tally import Tally, integer
 from gong.checker.limits import check_limits, watched
@@ -67,14 +72,13 @@ class EventualCounter(WeakCounter):
             adds = [o for o in group if o.f == "add" and o.outcome is not Outcome.FAILED]
             finals = final_reads(group, declared)
             if adds and not finals:
-                tally.lacks(group[0].key, NO_FINAL_READ)
+                tally.lacks(group[0].key, why_no_final_read(group, declared))
             _check_final_reads(group[0], adds, finals, initial, tally)
             skipped = {read.index for read in finals}
             reads = [o for o in group if o.f in READS and o.is_ok]
             earlier = [read for read in reads if read.index not in skipped]
             _check_bounds(adds, earlier, initial, tally)
-        if not tally.count("acknowledged"):
-            tally.lacks(None, "no add was acknowledged, so the reads prove nothing")
+        tally.require_acknowledged("add")
         tally.summarize("Adds", "acknowledged", "unknown")
         if len(groups) == 1 and (totals := tally.figures["totals"][0])["final_reads"]:
             values = ", ".join(map(str, dict.fromkeys(totals["final_reads"])))

@@ -19,7 +19,12 @@ from typing import ClassVar, Final
 
 from gong.checker.explain.explanation import Anomaly
 from gong.checker.guarantee import GuaranteeModel
-from gong.checker.guarantees.final_reads import NO_FINAL_READ, READS, declared_final, final_reads
+from gong.checker.guarantees.final_reads import (
+    READS,
+    declared_final,
+    final_reads,
+    why_no_final_read,
+)
 from gong.checker.guarantees.rows import Row, by_key, rows_of, tokens
 from gong.checker.guarantees.tally import Line, Tally, tokens_in
 from gong.checker.limits import watched
@@ -127,7 +132,7 @@ class _OneSet:
         if not finals and self._known:
             last = tokens_in(self._reads[-1]) if self._reads and not declared else ()
             if self._known.keys() - last:
-                self._tally.lacks(self._key, NO_FINAL_READ)
+                self._tally.lacks(self._key, why_no_final_read(self._group, declared))
         return lost
 
     def _explain_loss(self, element: Hashable, final: Row, *, is_early: bool) -> None:

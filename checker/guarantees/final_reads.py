@@ -11,6 +11,7 @@ from typing import Final
 
 from gong.checker.errors import OperationError
 from gong.checker.guarantees.rows import Row
+from gong.checker.input.coverage import describe_failures
 from gong.checker.limits import watched
 from gong.history import History, HistoryError, Outcome
 from gong.history.schema.fields import plain
@@ -67,3 +68,11 @@ def final_reads(group: Sequence[Row], declared: set[int]) -> list[Row]:
     settled = last_update(o for o in watched(group) if o.f not in READS)
     late = [o for o in group if o.f in READS and o.call > settled and o.is_ok]
     return [read for read in late if read.index in declared] if declared else late[-1:]
+
+
+def why_no_final_read(group: Sequence[Row], declared: set[int]) -> str:
+    """Return why a key has no successful final read: they all failed, or the test has none."""
+    attempts = [read for read in group if read.index in declared]
+    if attempts and not any(read.is_ok for read in attempts):
+        return describe_failures("final read", [read.operation for read in attempts])
+    return NO_FINAL_READ

@@ -9,6 +9,7 @@ from gong.checker.errors import OperationError
 from gong.checker.explain.explanation import Anomaly
 from gong.checker.explain.wording.timeline import place
 from gong.checker.guarantees.rows import Row, tokens
+from gong.checker.input.scope import why_untested
 from gong.checker.values import Value, show, token, value_of
 from gong.checker.verdict import Counterexample, Invalid, Statistics, Undecided, Valid
 
@@ -53,6 +54,11 @@ class Tally:
     def cannot_pass(self, key: Value, reason: str) -> None:
         """Make the verdict undecided, unless there is an anomaly. The first reason is kept."""
         self.undecided = self.undecided or _on_key(key, reason)
+
+    def require_acknowledged(self, f: str) -> None:
+        """Withhold a pass unless the figure `acknowledged`, which counts `f`, is positive."""
+        if not self.count("acknowledged"):
+            self.lacks(None, why_untested(f))
 
     def lacks(self, key: Value, reason: str) -> None:
         """Like `cannot_pass`, for a history that only has too few operations of some kind."""

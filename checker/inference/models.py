@@ -8,6 +8,7 @@ from itertools import islice
 from typing import Final, NamedTuple
 
 from gong.checker.models.by_name import BUILT_IN_NAMES, find_model
+from gong.checker.models.maelstrom import PROMISES
 from gong.checker.values import Value
 from gong.history import History, Outcome
 from gong.history.formats.jepsen_store import RecordedTest
@@ -18,14 +19,6 @@ _SAMPLES_MAX: Final = 200
 _READS: Final = (*sorted(READS), "final-read")
 _UPDATES: Final = (*sorted(WRITES), "set")
 
-_OF_WORKLOAD: Final = {
-    **dict.fromkeys(("broadcast", "g-set"), "eventual-set"),
-    **dict.fromkeys(("g-counter", "pn-counter"), "eventual-counter"),
-    "lin-kv": "cas-register",
-    "kafka": "kafka-log",
-    **{name: name for name in ("echo", "unique-ids", "txn-list-append", "txn-rw-register")},
-}
-"""Maelstrom's workloads, each of which has a fixed meaning. Jepsen's tests choose their own names."""
 _OF_CHECKER: Final = {
     "linearizable": ("counter", "set"),
     "fifo-queue": ("fifo-queue",),
@@ -56,9 +49,12 @@ def fitting_models(history: History, test: RecordedTest) -> Fit:
     names = tuple(sample.arguments)
     fitting = [name for name in BUILT_IN_NAMES if _fits(name, sample)]
     workload = history.header.get("workload", test.workload)
-    if isinstance(workload, str) and (model := _OF_WORKLOAD.get(workload)) in fitting:
-        assert model is not None
-        return Fit((model,), names, workload=workload)
+    if isinstance(workload, str) and (promise := PROMISES.get(workload)):
+        model = promise.model_in_store or promise.model
+        # In a run, results of the wrong type are a violation, and no sign of another model.
+        has_names = history.is_of_jepsen_run and set(names) <= set(find_model(model).operations)
+        if model in fitting or has_names:
+            return Fit((model,), names, workload=workload)
     if "register" in fitting and set(names) <= READS:
         return Fit(("register",), names)  # reads alone show nothing that a register cannot explain
     if len(_one_for_each_guarantee(fitting)) > 1:

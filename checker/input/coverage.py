@@ -3,23 +3,76 @@
 These checks cover the whole history, so they use its columns or stop at the first useful operation.
 """
 
-from collections.abc import Hashable, Iterable, Iterator
+from collections import Counter
+from collections.abc import Hashable, Iterable, Iterator, Sequence
 from itertools import repeat
+from textwrap import shorten
+from typing import Final
 
-from gong.checker.guarantee import GuaranteeModel
 from gong.checker.input.beginning import first_rows, place_of
 from gong.checker.input.value_flow import flow_of
 from gong.checker.model import Model
 from gong.checker.models.built_in import traits_of
-from gong.checker.models.names import GETS
-from gong.checker.values import show, token
+from gong.checker.values import Value, show, token
 from gong.history import History, Operation, Outcome
 from gong.history.columns import ABSENT, FALSE, NULL, OUTCOMES
+from gong.history.errors import MinorWarning
 
-_READS = GETS | {"contains"}
+_MAY_NEVER_SUCCEED: Final = frozenset({"crash", "debug-topic-partitions"})
+"""Jepsen's Kafka workload exempts these too. A `crash` exists to end its client."""
+
+_ERROR_CHARACTERS_MAX: Final = 120
+
+_ENOUGH_SUCCESSES: Final = 100
+_ENOUGH_SHARE: Final = 0.1
+"""Guesses. Under faults, and with random cas operations, most requests fail on a correct system."""
 
 _LockRow = tuple[int, bool, Hashable, Hashable, Outcome]
 """The index of an operation, whether it is an acquire, its key, its process and its outcome."""
+
+
+def never_succeeded(history: History, model: Model | None = None) -> str | None:
+    """Name the kinds of operation that were attempted and never succeeded, with their errors."""
+    columns = history.columns
+    if columns is None:
+        names = {o.f for o in history.operations}
+        names -= {o.f for o in history.operations if o.outcome is Outcome.OK}
+    else:
+        native = columns.native
+        names = {f for f in native.names if not columns.words(native.process, [f], Outcome.OK)}
+    names -= _MAY_NEVER_SUCCEED
+    if history.nil_reads:  # the system has answered them
+        names.discard(history.operations[history.nil_reads[0]].f)
+    if model is not None and model.operations:
+        names &= set(model.operations)
+    if not names:
+        return None
+    attempts: dict[str, list[Operation]] = {}
+    for operation in history.operations:
+        if operation.f in names:
+            attempts.setdefault(operation.f, []).append(operation)
+    return "; ".join(describe_failures(f, attempts[f]) for f in attempts) or None
+
+
+def describe_failures(kind: str, attempts: Sequence[Operation]) -> str:
+    """Say that none of these operations succeeded, and name their most common error."""
+    count = "1 attempt" if len(attempts) == 1 else f"{len(attempts):,} attempts"
+    text = f"no {kind} succeeded in {count}"
+    failures = [operation for operation in attempts if operation.error is not None]
+    if not failures:
+        return text
+    errors = [_first_line(operation.error) for operation in failures]
+    ((error, _),) = Counter(errors).most_common(1)
+    example = failures[errors.index(error)]
+    return f"{text} (most common error, as in {place_of(example)}: {error})"
+
+
+def _first_line(error: Value) -> str:
+    """Shorten an error. The rest of a long one usually differs from request to request."""
+    if not isinstance(error, str):
+        return show(error)
+    line = error.strip().partition("\n")[0]
+    return shorten(line, _ERROR_CHARACTERS_MAX, placeholder=" …")
 
 
 def coverage_warnings(history: History, model: Model) -> Iterator[str]:
@@ -29,19 +82,13 @@ def coverage_warnings(history: History, model: Model) -> Iterator[str]:
         return  # the verdict is undecided, and says why
     total = ok + failed + unknown
     if failed + unknown > ok:
-        yield (
+        warning = (
             f"most operations did not succeed ({_describe_outcomes(failed, unknown)} out of "
             f"{total}), so the verdict rests on the {ok} that did"
         )
-    if isinstance(model, GuaranteeModel):
-        yield from _empty_transactions(history, model)
-        return  # the other models of this kind are undecided without reads
-    ok, failed, unknown = _counts(history, _READS)
-    if not ok and failed + unknown:
-        yield (
-            f"no read succeeded ({_describe_outcomes(failed, unknown)}), so the history cannot "
-            "show a stale read or a lost write"
-        )
+        is_enough = ok >= max(_ENOUGH_SUCCESSES, _ENOUGH_SHARE * total)
+        yield MinorWarning(warning) if is_enough else warning
+    yield from _empty_transactions(history, model)
     if traits_of(model).is_lock:
         yield from _foreign_releases(history)
 

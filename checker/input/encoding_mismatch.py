@@ -12,6 +12,7 @@ from typing import Final
 
 from gong.checker.errors import OperationError
 from gong.checker.input.beginning import InputRow
+from gong.checker.input.faithful import is_faithful
 from gong.checker.model import Model
 from gong.checker.models.built_in import traits_of
 from gong.checker.models.names import GETS
@@ -55,7 +56,7 @@ class EncodingMismatches:
         Raises:
             OperationError: the result was never written, but it is an encoding of a written value.
         """
-        if row.f not in GETS or row.output is None:
+        if row.f not in GETS or row.output is None or is_faithful():
             return
         found = [row.output]
         if self._has_elements:

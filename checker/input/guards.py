@@ -20,7 +20,9 @@ from gong.checker.guarantee import GuaranteeModel
 from gong.checker.input.batches import is_batch, reject_batches
 from gong.checker.input.beginning import InputRow, first_rows, place_of, row_of
 from gong.checker.input.encoding_mismatch import EncodingMismatches
+from gong.checker.input.faithful import is_faithful
 from gong.checker.input.interpretation import interpreted
+from gong.checker.input.scope import annotators_in, unchecked_process_error
 from gong.checker.input.suspect_answers import (
     LOOKED_AT,
     are_results_literal,
@@ -69,6 +71,10 @@ def reject_false_violation(
 
     Raise `ModelError` if a mistake in a user's model does.
     """
+    if isinstance(model, GuaranteeModel):  # for the others, `ObjectNames` knows what was left out
+        annotators = annotators_in(interpreted(history, model), model)
+        if error := unchecked_process_error({p: o.f for p, o in annotators.items()}, model):
+            raise error
     reject_sentinel_values(history, model)
     is_unwrapped = isinstance(history, History) and history.format == porcupine.NAME
     if not is_built_in(model) and not isinstance(model, GuaranteeModel):
@@ -92,7 +98,8 @@ def reject_false_violation(
         reject_unkeyed(history, names := ObjectNames(model))
         names.reject_violation()
     cited = cited_by(history, found)
-    _reject_errors_as_results(history, cited)
+    if not is_faithful():
+        _reject_errors_as_results(history, cited)
     _reject_unwritten(history, model, flow, cited)
 
 
@@ -208,6 +215,8 @@ def _reject_unwritten(history: _Recorded, model: Model, flow: Flow, cited: list[
                     continue
                 if name in timed_out:
                     raise failed_timeout_error(timed_out[name], read)
+                if is_faithful():
+                    continue
                 row = InputRow("read", key, None, value, place_of(read), Outcome.OK)
                 twin = None if name[0] in keys else key_encodings.original(None, key)
                 if twin is not None and not has_rows_in_map(read):

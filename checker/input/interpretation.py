@@ -8,7 +8,7 @@ nothing. A certificate's digest covers the operations as they were recorded.
 
 import dataclasses
 import re
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Hashable, Iterable, Iterator, Sequence
 from typing import Final, overload
 
 from msgspec.structs import replace
@@ -18,16 +18,19 @@ from gong.checker.limits import is_over, watched
 from gong.checker.model import Model
 from gong.checker.models.built_in import is_built_in, traits_of
 from gong.checker.models.swaps import SWAPS, Swapped, as_register_operation
-from gong.checker.values import Value, show
+from gong.checker.values import Value, show, token
 from gong.history import History, Operation, Outcome
 from gong.history.columns import Columns, OperationsView
+from gong.history.errors import MinorWarning
 from gong.history.files.columnar import columns_of
-from gong.history.operation import TAKES, reports_empty
+from gong.history.operation import READS, TAKES, reports_empty
 from gong.history.schema.fields import plain
 
 _ABSENT: Final = (
     r"notfound|nosuch|notexist|doesntexist|nonode|nokey|missing|absent|notpresent|^404$"
 )
+
+_NO_VALUE: Final = re.compile(rf"^empty$|{_ABSENT}")
 
 _DOUBTFUL: Final = (
     (
@@ -37,7 +40,7 @@ _DOUBTFUL: Final = (
     ),
     (
         frozenset({"read", "get"}),
-        re.compile(rf"^empty$|{_ABSENT}"),
+        _NO_VALUE,
         "there was no value, record an ok with the value null (in EDN, as a :get of the kv model)",
     ),
     (
@@ -184,7 +187,27 @@ def doubtful_failures(history: History | Iterable[Operation], model: Model) -> l
             if first.f.lower() in names and _matches(pattern, first.error):
                 earliest, total = found.get(advice, (first, 0))
                 found[advice] = min(earliest, first, key=lambda o: o.index), total + count
-    return [_warning(first, count, advice) for advice, (first, count) in found.items()]
+    warnings = []
+    for advice, (first, count) in found.items():
+        warning = _warning(first, count, advice)
+        is_read = first.f.lower() in READS and traits_of(model).is_register
+        if is_read and isinstance(history, History) and not _misses_update(history.operations):
+            warning = MinorWarning(warning)
+        warnings.append(warning)
+    return warnings
+
+
+def _misses_update(operations: Sequence[Operation]) -> bool:
+    """Whether a read found no key after another operation had succeeded on it."""
+    first_success: dict[Hashable, int] = {}
+    misses = []
+    for o in operations:
+        if o.outcome is Outcome.OK and o.return_ is not None:
+            key = token(o.key)
+            first_success[key] = min(o.return_, first_success.get(key, o.return_))
+        elif o.outcome is Outcome.FAILED and o.f.lower() in READS and _matches(_NO_VALUE, o.error):
+            misses.append(o)
+    return any(first_success.get(token(read.key), read.call) < read.call for read in misses)
 
 
 def _matches(pattern: re.Pattern[str], error: Value) -> bool:

@@ -4,10 +4,11 @@ A process with a numeric ID is a client. A named process is either a client or a
 annotations, such as a nemesis. Only the model can tell them apart: a
 process is a source of annotations if the model knows none of its operations. If that would be a
 guess, the history is rejected, because ignoring a real operation can both hide a violation and
-cause a false positive.
+cause a false positive. For the same reason, no violation is reported after a process that invokes
+operations was left out.
 """
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from functools import cache
 from typing import Final
 
@@ -23,7 +24,7 @@ from gong.checker.models.built_in import is_built_in, traits_of
 from gong.checker.values import IncomparableError, show, token
 from gong.history import Event, History, Invocation, Operation, Outcome
 from gong.history.columns import ABSENT, NULL, TEXT
-from gong.history.formats.porcupine import WHOLE, WRITE_INSTEAD, why_whole
+from gong.history.formats.porcupine import WHOLE, why_whole
 from gong.history.operation import READS, RESPONSE_IS_WRITTEN, TRANSACTION
 
 NEMESIS: Final = "nemesis"
@@ -65,12 +66,37 @@ def client_history(
     reject_unclear_locks(history, model)
     if isinstance(history, History):
         _reject_doubtful(history.annotations, model)
-        columns = history.columns
-        if columns is not None and set(columns.native.names) <= set(model.operations):
-            return history
+    annotators = annotators_in(history, model)
+    if not annotators:
+        return history
+    names.objection = unchecked_process_error({p: o.f for p, o in annotators.items()}, model)
     operations = history.operations if isinstance(history, History) else history
-    clients = _of_clients(operations, model)
-    return history if clients is operations else list(clients)
+    return [operation for operation in watched(operations) if operation.process not in annotators]
+
+
+def annotators_in(history: History | list[Operation], model: Model) -> dict[int | str, Operation]:
+    """Like `annotations_of`, but create no operations if the columns show that there is none."""
+    if not isinstance(history, History):
+        return annotations_of(history, model)
+    columns = history.columns
+    if columns is not None and set(columns.native.names) <= set(model.operations):
+        return {}
+    return annotations_of(history.operations, model)
+
+
+def unchecked_process_error(
+    left_out: Mapping[int | str, str], model: Model
+) -> OperationError | None:
+    """Return the error that replaces a violation, given an operation of each unchecked process."""
+    for process, f in left_out.items():
+        if process != NEMESIS:
+            return OperationError(
+                f"the model {model.name} has no operation {f!r}, and without process "
+                f"{show(process)}, which performs it, the history has a violation. Rename the "
+                f"operation to one of {', '.join(model.operations)}, or pass another model; if "
+                f'that process is not a client, name it "{NEMESIS}"'
+            )
+    return None
 
 
 def _reject_replaced_arguments(history: History | list[Operation], model: Model) -> None:
@@ -89,7 +115,7 @@ def _reject_whole_structs(history: History | list[Operation], model: Model) -> N
         raise OperationError(
             f"the model {model.name} does not know what the fields of these inputs and outputs "
             f"mean: {why_whole(history.operations)}. Pass a model of your own with --model "
-            f"FILE.py:NAME, or {WRITE_INSTEAD}"
+            "FILE.py:NAME, or map the fields with --field"
         )
 
 
@@ -170,7 +196,7 @@ class NonClientProcesses:
     def __init__(self, model: Model) -> None:
         self._model = model
         self._clients: set[str] = set()
-        self._annotators: dict[str, str] = {}
+        self._annotators: dict[int | str, str] = {}
         """The first operation name of each process that is treated as a source of annotations."""
 
     def is_annotation(self, event: Event) -> bool:
@@ -196,6 +222,11 @@ class NonClientProcesses:
             _reject_client(process, f, f"process {show(process)}", self._model)
             self._annotators.setdefault(process, f)
         return process in self._annotators
+
+    def reject_violation(self) -> None:
+        """Raise `OperationError` if a process that was left out may explain a violation."""
+        if error := unchecked_process_error(self._annotators, self._model):
+            raise error
 
 
 def _reject_client(process: int | str, f: str, where: str, model: Model) -> None:
@@ -226,6 +257,11 @@ def why_nothing_to_check(history: History | Sequence[Operation]) -> str | None:
     if all(operation.outcome is Outcome.FAILED for operation in watched(operations)):
         return "all operations failed, so there is nothing to check"
     return NO_ANSWER
+
+
+def why_untested(f: str) -> str:
+    """Return the reason of a model that needs an `f`. If some failed, `coverage` says more."""
+    return f"no {f} succeeded, so the history proves nothing"
 
 
 def place_of_incomparable(operations: Iterable[Operation]) -> str:

@@ -20,6 +20,7 @@ from gong.checker.errors import OperationError
 from gong.checker.input.batches import reject_returned_batch
 from gong.checker.input.beginning import InputRow, first_rows, place_of
 from gong.checker.input.encoding_mismatch import EXACT_MAX, EncodingMismatches
+from gong.checker.input.faithful import is_faithful
 from gong.checker.limits import watched
 from gong.checker.model import Model
 from gong.checker.models.built_in import traits_of
@@ -230,6 +231,8 @@ def reject_placeholder(read: Operation) -> None:
     if (literal_reads := _literal_reads.get()) is not None:
         literal_reads.append(read)
         return
+    if is_faithful():
+        return
     raise OperationError(
         f"{place_of(read)}: {read.f} returned {show(read.output)}, which was never written. "
         "Record a missing value as null and a timeout as info; if this is the initial value, "
@@ -281,6 +284,8 @@ def reject_other_kind(
     row: InputRow, put: Container[_Name], initial: Container[Hashable], model: Model
 ) -> None:
     """Reject a result that has another type than the written value, or that wraps that value."""
+    if is_faithful():
+        return
     key = token(row.key)
     if traits_of(model).has_elements:
         elements = [row.value] if row.f == "contains" else row.output if row.f == "read" else []

@@ -36,6 +36,8 @@ class ObjectNames:
     def __init__(self, model: Model) -> None:
         self.history: History | list[Operation] = []
         """The history being checked, kept so that it can be examined again after a violation."""
+        self.objection: OperationError | None = None
+        """Another reason not to report a violation of that history."""
         self._is_looked_for = is_built_in(model) and not traits_of(model).reads_take_argument
         self._read: InputRow | None = None
         """The first read whose argument may be a key."""
@@ -87,13 +89,22 @@ class ObjectNames:
         Raises:
             OperationError: a successful read has an argument that may be a key.
         """
-        if self._is_looked_for and self._answered is not None:
-            read = self._answered
+        if self.objection is not None:
+            raise self.objection
+        read = self._answered
+        if read is not None and is_unset(read.value):
+            read = self._other
+        if self._is_looked_for and read is not None:
             raise OperationError(
                 f"{read.place}: the argument of {read.f} {show(read.value)} may be a key, but no "
                 "operation has a key. The history has a violation if all operations are on one "
                 "object; if they are not, record the key of each operation"
             )
+
+
+def is_unset(argument: Value) -> bool:
+    """Whether this is what Go or Java writes for a field that the program has not set."""
+    return argument in (0, "")
 
 
 def _reject(one: InputRow, other: InputRow, or_split: str) -> NoReturn:

@@ -23,6 +23,7 @@ from gong.checker.explain.explanation import Anomaly
 from gong.checker.guarantee import GuaranteeModel
 from gong.checker.guarantees.rows import Row, RowStream
 from gong.checker.guarantees.tally import Tally
+from gong.checker.input.scope import why_untested
 from gong.checker.limits import watched
 from gong.checker.linearizability.search import REFERENCE
 from gong.checker.models.built_in import BUILT_IN, has_record
@@ -115,7 +116,7 @@ class MvccStore(GuaranteeModel):
 
     def lacks(self, tally: Tally) -> str | None:
         """Return why a history with these figures is too empty to pass, or None."""
-        return None if tally.count("snapshots") else "no read succeeded, so no snapshot was checked"
+        return None if tally.count("snapshots") else why_untested("read")
 
 
 def _partial_result(history: History, row: Row) -> Value:

@@ -5,6 +5,7 @@ from functools import partial
 
 from gong.checker.errors import UnsupportedError
 from gong.checker.guarantee import GuaranteeModel
+from gong.checker.input.scope import why_untested
 from gong.checker.models.isolation import (
     DEFAULT_LEVEL,
     LEVEL_NAMES,
@@ -60,8 +61,7 @@ class TransactionModel(GuaranteeModel):
             engines={"reference" if isinstance(analysis, ReferenceAnalysis) else "native": keys},
         )
         if not ok:
-            reason = "no transaction committed, so there is nothing to check"
-            return Undecided(reason, statistics, lacks_operations=True)
+            return Undecided(why_untested("transaction"), statistics, lacks_operations=True)
         survey = Survey(analysis, claim.levels, has_real_time=history.has_invocations)
         if self.name == LIST_APPEND:
             analyse = partial(self.analyse, engine=engine)

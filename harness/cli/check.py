@@ -14,18 +14,26 @@ from gong.checker import (
     Budget,
     GuaranteeModel,
     Model,
+    OperationError,
     VerdictKind,
 )
 from gong.checker.budget import default_memory_limit_mb
 from gong.checker.linearizability.shrink.explaining import Explaining
 from gong.harness.cli import ExitCode, InputError
-from gong.harness.cli.common_options import list_option, single_option
+from gong.harness.cli.common_options import (
+    list_option,
+    minor_warnings_option,
+    print_warnings,
+    single_option,
+)
 from gong.harness.cli.file_check import INTERRUPTED, Checked, check_files, without_history
 from gong.harness.cli.files import (
+    FIELDS,
     KEY_FIELDS,
     TOGETHER,
     FileReport,
     HistoryFile,
+    advising_fields,
     format_option,
     is_store,
     keep_apart,
@@ -36,6 +44,7 @@ from gong.harness.cli.models import Specification, named_model, specification
 from gong.harness.cli.numbers import POSITIVE, SECONDS, Seconds
 from gong.harness.cli.scheduler import connect, portable_name, scheduler_options
 from gong.harness.cli.stored_run import with_run_result
+from gong.harness.exit_codes import report_crash
 from gong.harness.formatting.terminal import echo
 from gong.history import History
 
@@ -47,7 +56,13 @@ _EXIT_CODES: Final = {
     VerdictKind.UNDECIDED: ExitCode.UNDECIDED,
 }
 
-_WORST_FIRST: Final = (ExitCode.WRONG_INPUT, ExitCode.NOT_VALID, ExitCode.UNDECIDED, ExitCode.VALID)
+_WORST_FIRST: Final = (
+    ExitCode.DEFECT,
+    ExitCode.WRONG_INPUT,
+    ExitCode.NOT_VALID,
+    ExitCode.UNDECIDED,
+    ExitCode.VALID,
+)
 
 _Command = Callable[..., ExitCode]
 
@@ -105,7 +120,7 @@ _TIME_LIMIT: Final = click.option(
 
 def history_options(function: _Command) -> _Command:
     """Add the options that say how to read a history, and what to check it against."""
-    reading = format_option(), keyed_option, KEY_FIELDS
+    reading = format_option(), keyed_option, KEY_FIELDS, FIELDS, minor_warnings_option
     for option in reversed((_MODEL, _INITIAL, _CONSISTENCY, _TIME_LIMIT, *reading)):
         function = option(function)
     return function
@@ -282,6 +297,7 @@ class CheckOptions(NamedTuple):
     assumptions: tuple[str, ...] = ()
     trust_stamps: bool | None = None
     effect_within_s: float | None = None
+    fields: tuple[str, ...] = ()
 
     def with_time_limit(self) -> "CheckOptions":
         """Return options with which one hard history cannot hold up other work for ever."""
@@ -290,7 +306,11 @@ class CheckOptions(NamedTuple):
     def load(self, files: str | Sequence[str]) -> History:
         """Read the one history that these files hold."""
         return load_history(
-            files, format_name=self.format_name, keyed=self.keyed, key_fields=self.key_fields
+            files,
+            format_name=self.format_name,
+            keyed=self.keyed,
+            key_fields=self.key_fields,
+            fields=self.fields,
         )
 
     def reading(self) -> list[str]:
@@ -298,6 +318,8 @@ class CheckOptions(NamedTuple):
         flags = [] if self.format_name == "auto" else ["--format", self.format_name]
         if self.key_fields:
             flags += ["--key-fields", ",".join(self.key_fields)]
+        for rule in self.fields:
+            flags += ["--field", rule]
         if self.keyed is not None:
             flags.append("--keyed" if self.keyed else "--no-keyed")
         return flags
@@ -321,7 +343,7 @@ class CheckOptions(NamedTuple):
         A caller that has already read that history passes it as `loaded`.
         """
         name, initial = self.model_name, self.initial
-        return partial(
+        check = partial(
             check_files,
             load=self.load if loaded is None else lambda _: loaded,
             specify=partial(self._specify, None if name is None else named_model(name, initial)),
@@ -334,6 +356,12 @@ class CheckOptions(NamedTuple):
                 memory_limit_mb=self.memory_limit_mb or default_memory_limit_mb(),
             ),
         )
+
+        def check_with_advice(files: Sequence[str], **given: Any) -> Checked:  # noqa: ANN401 - of `check_files`
+            with advising_fields(files, self.fields, OperationError):
+                return check(files, **given)
+
+        return check_with_advice
 
     def _completed(
         self, named: Model | None, history: History, source: str, files: Sequence[str]
@@ -409,8 +437,7 @@ class CheckOptions(NamedTuple):
 
     def print_warnings(self, name: str, judged: Checked) -> None:
         """Print the history's warnings, and name the options that its model does not use."""
-        for warning in judged.result["warnings"]:
-            echo(f"{name}: warning: {warning}", err=True)
+        print_warnings(name, judged.result["warnings"], judged.result["minor_warnings"])
         if judged.specification is None:
             return
         model = judged.specification.model
@@ -507,6 +534,10 @@ def _check_store(
             return quiet_report(options, judge([file], explaining=options.explaining()), file)
         except InputError as why:
             return refusal(file, why)
+        except MemoryError:
+            return quiet_report(options, without_history("the check ran out of memory"), file)
+        except Exception as error:  # the other runs still get their verdicts
+            return refusal(file, InputError(repr(error)))._replace(code=report_crash(error))
 
     for report in _until_interrupt(files, map(report_of_run, files)):
         reports.append(report)

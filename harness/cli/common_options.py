@@ -1,5 +1,6 @@
 """Options that several commands have. Each command passes its own `help` to the partial ones."""
 
+from collections.abc import Sequence
 from copy import copy
 from functools import partial
 from pathlib import Path
@@ -46,19 +47,37 @@ single_option = partial(click.option, multiple=True, callback=_last)
 A default is a tuple of one value.
 """
 _VERBOSE = "gong.verbose"
-verbose_option = click.option(
+_verbose_option = partial(
+    click.option,
     "-v",
     "--verbose",
     is_flag=True,
     expose_value=False,
     callback=lambda context, _, is_set: context.meta.update({_VERBOSE: is_set}),
-    help="Also print all figures and notes, a row for each fault, and the clients' errors.",
+)
+verbose_option = _verbose_option(
+    help="Also print all figures and notes, a row for each fault, and the clients' errors."
+)
+minor_warnings_option = _verbose_option(
+    help="Also print the warnings that do not put the result in doubt."
 )
 
 
 def is_verbose() -> bool:
-    """Return whether the current command was given `verbose_option`."""
-    return bool(click.get_current_context().meta.get(_VERBOSE))
+    """Return whether the current command was given `--verbose`. A worker has no command."""
+    context = click.get_current_context(silent=True)
+    return context is not None and bool(context.meta.get(_VERBOSE))
+
+
+def print_warnings(name: str, warnings: Sequence[str], minor: Sequence[str]) -> None:
+    """Print the warnings about a history, and with `--verbose` also the minor ones."""
+    lines = [f"{name}: warning: {warning}" for warning in warnings]
+    if is_verbose():
+        lines += [f"{name}: note: {warning}" for warning in minor]
+    for line in lines:
+        from gong.harness.formatting.text import visible  # noqa: PLC0415 - slow to import
+
+        echo(visible(line), err=True)
 
 
 out_option = partial(

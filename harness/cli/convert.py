@@ -12,6 +12,7 @@ from msgspec.structs import replace
 from gong.checker.answers import is_number, reports_failure
 from gong.harness.cli import ExitCode, InputError
 from gong.harness.cli.files import (
+    FIELDS,
     KEY_FIELDS,
     STDIN,
     TOGETHER,
@@ -65,6 +66,7 @@ Exit status: 0 success, 254 invalid arguments or input (nothing is written).
 @click.option("--to", "target_name", type=click.Choice(_TARGETS), help="The format of OUT.")
 @keyed_option
 @KEY_FIELDS
+@FIELDS
 @TOGETHER
 @click.option(
     "--lossy", is_flag=True, help="Write OUT even if the conversion could change the verdict."
@@ -77,6 +79,7 @@ def command(
     target_name: str | None,
     keyed: bool | None,
     key_fields: tuple[str, ...],
+    fields: tuple[str, ...],
     together: bool,
     lossy: bool,
 ) -> ExitCode:
@@ -98,6 +101,7 @@ def command(
         format_name=format_name,
         keyed=keyed,
         key_fields=key_fields,
+        fields=fields,
     )
     for warning in history.warnings:
         echo(f"{source}: warning: {warning}", err=True)

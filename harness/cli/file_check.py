@@ -22,15 +22,15 @@ from gong.checker import (
     Valid,
     Verdict,
     check,
-    lint,
     peak_resident_mb,
 )
 from gong.checker.budget import Meter, meter_since
+from gong.checker.input.faithful import trusting_recorder_of
 from gong.checker.input.guarantee_lists import OUTCOMES, holds, worst
-from gong.checker.input.interpretation import interpreted
 from gong.checker.linearizability.shrink.explaining import Explaining, explaining_with
 from gong.checker.pipeline import tracing, with_counts
 from gong.checker.support.garbage import without_gc
+from gong.harness.cli.caveats import caveats_of, requiring_successes
 from gong.harness.cli.check_progress import showing_progress
 from gong.harness.cli.models import Specification, initial_value, reporting_errors_of
 from gong.harness.cli.verdict_text import as_json, headline, in_words
@@ -73,6 +73,8 @@ class Checked(NamedTuple):
             else ()
         )
         first, *rest = words.split("\n  ")
+        if isinstance(self.verdict, Undecided) and self.verdict.lacks_operations:
+            first += f"\n  {rest.pop(0)}"  # the reason matters more than the choice of the model
         return "\n  ".join((first, *result["notes"], *rest, *evidence, *others))
 
 
@@ -128,7 +130,11 @@ def check_files(
     # The stored result of a run may overrule the verdict on its masked history.
     first_line = _FirstLine(None if "masked" in history.header else announce)
     options = {"engine": engine, "trust_stamps": trust_stamps, "effect_within_s": effect_within_s}
-    with as_input_error(CheckerError, where=name), reporting_errors_of(specified.model):
+    with (
+        as_input_error(CheckerError, where=name),
+        reporting_errors_of(specified.model),
+        trusting_recorder_of(history),
+    ):
         started = monotonic()
         with tracing(trace), showing_progress(name, lambda: first_line.is_shown):
             verdicts = _verdicts(history, specified, budget, explaining, first_line, **options)
@@ -142,7 +148,7 @@ def check_files(
                 verdict, history, specified, budget, started, **options
             )
         valid[name] = holds(verdict)
-        warnings = [*specified.warnings, *history.warnings]
+        reviewed["warnings"] = [*specified.warnings, *map(str, history.warnings)]
         with explaining.optional():
             first_line.show(verdict, name)
             if not explaining.is_interrupted:
@@ -150,14 +156,12 @@ def check_files(
                 verdict = _with_extent(verdict, history, specified, meter, engine)
                 reviewed["notes"] += _assumed_promise(verdict, specified)
                 verdict = _with_faults(verdict, history, specified.model, name)
-            warnings += _warnings(history, specified.model, verdict, [*verdicts])
+            reviewed |= caveats_of(verdict, history, specified, [*verdicts], reviewed["notes"])
         evidence_s = monotonic() - started - check_s
     if explaining.is_interrupted and not isinstance(verdict, Undecided):
         reviewed["notes"].append("Ctrl-C cut the explanation short.")
     result = {
-        **_result(
-            verdict, specified, warnings, load_s=load_s, check_s=check_s, evidence_s=evidence_s
-        ),
+        **_result(verdict, specified, load_s=load_s, check_s=check_s, evidence_s=evidence_s),
         **reviewed,
         **({"is_interrupted": True} if explaining.is_interrupted else {}),
         **({"masked": history.header["masked"]} if "masked" in history.header else {}),
@@ -171,7 +175,7 @@ def check_files(
 def without_history(reason: str, load_s: float = 0.0) -> Checked:
     """Return the result for a history that was not loaded."""
     verdict = Undecided(reason)
-    return Checked(History(operations=()), verdict, _result(verdict, None, [], load_s=load_s), None)
+    return Checked(History(operations=()), verdict, _result(verdict, None, load_s=load_s), None)
 
 
 def _reviewed(
@@ -200,7 +204,8 @@ def _reviewed(
         fields["probable_initial"] = initial_value(found.initial)
     if found.corrected is not None:
         model = specified.model.with_initial(fields["probable_initial"])
-        verdict, specified = found.corrected, specified._replace(model=model, initial=found.initial)
+        verdict = requiring_successes(found.corrected, history, model)
+        specified = specified._replace(model=model, initial=found.initial)
     if found.doubt is None or found.corrected is not None:
         notes += filter(None, [found.remark])
     if found.doubt is None:
@@ -233,7 +238,8 @@ def _verdicts(
     ):
         for name in names:
             if not explaining.is_interrupted:
-                verdicts[name] = check(history, model, budget=budget, consistency=name, **options)
+                verdict = check(history, model, budget=budget, consistency=name, **options)
+                verdicts[name] = requiring_successes(verdict, history, model)
     for name in names[len(verdicts) :]:
         known = first_line.violation
         verdicts[name] = with_counts(Undecided(INTERRUPTED), history) if known is None else known
@@ -243,7 +249,6 @@ def _verdicts(
 def _result(
     verdict: Verdict,
     specified: Specification | None,
-    warnings: list[str],
     *,
     load_s: float,
     check_s: float = 0.0,
@@ -259,7 +264,10 @@ def _result(
         "evidence_seconds": round(evidence_s, 6),
         "total_seconds": round(load_s + check_s + evidence_s, 6),
         "peak_rss_mb": round(peak_resident_mb(), 1),
-        "warnings": warnings,
+        "warnings": [],
+        "minor_warnings": [],
+        "never_succeeded": None,
+        "stored_verdict": None,
         "notes": [],
     }
 
@@ -298,21 +306,3 @@ def _with_faults(verdict: Verdict, history: History, model: Model, consistency: 
     from gong.harness.timeline.fault_context import with_faults  # noqa: PLC0415 - only if needed
 
     return with_faults(verdict, history, model, consistency=consistency, is_in_order=True)
-
-
-def _warnings(history: History, model: Model, verdict: Verdict, guarantees: list[str]) -> list[str]:
-    warnings = lint(history, model, verdict)
-    if "masked" in history.header:
-        warnings.append(
-            "secrets in its keys or values are masked, which can mislead a model that joins, sorts "
-            "or parses strings"
-        )
-    if isinstance(verdict, Linearizable | Valid) and guarantees != ["linearizable"]:
-        from gong.checker.follow_up.final_state import loss_warnings  # noqa: PLC0415 - only if needed
-
-        warnings += loss_warnings(interpreted(history, model), model, guarantees)
-    if history.annotations and isinstance(verdict, Linearizable | Valid):
-        from gong.harness.timeline.warnings import fault_warnings  # noqa: PLC0415 - only with faults
-
-        warnings += fault_warnings(interpreted(history, model))
-    return warnings

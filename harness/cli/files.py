@@ -4,7 +4,8 @@ import errno
 import os
 import stat
 import sys
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from contextlib import contextmanager
 from pathlib import Path
 from typing import Any, Final, NamedTuple, TypeVar
 
@@ -88,6 +89,28 @@ KEY_FIELDS: Final = click.option(
     help="The fields that together identify an object, such as key,generation.",
 )
 
+
+def _rules(_: click.Context, __: click.Parameter, given: tuple[str, ...]) -> tuple[str, ...]:
+    names = [rule.partition("=")[0] for rule in given]
+    for rule, name in zip(given, names, strict=True):
+        if "=" not in rule:
+            raise click.BadParameter(f"expected NAME=PATH, such as f=input.type, not {rule!r}")
+        if names.count(name) > 1:
+            raise click.BadParameter(f"{name} is given twice; for alternatives, write '{name}=A|B'")
+    return given
+
+
+FIELDS: Final = click.option(
+    "--field",
+    "fields",
+    metavar="NAME=PATH",
+    multiple=True,
+    callback=_rules,
+    help="Where a JSON or CSV file has a part of its operations, as in f=input.type. NAME is "
+    "process, f, key, value, output, outcome, call or return, or type or time for events. To "
+    "translate words, add them: outcome=status:done=ok,refused=fail,lost=info. Can be repeated.",
+)
+
 FORMAT: Final = click.Choice(("auto", *FORMAT_NAMES))
 """The values of `--format`."""
 
@@ -125,6 +148,7 @@ def load_history(
     format_name: str,
     keyed: bool | None,
     key_fields: Sequence[str] = (),
+    fields: Sequence[str] = (),
 ) -> History:
     """Read a history, which may be in several files.
 
@@ -132,8 +156,27 @@ def load_history(
         InputError: it cannot be read, or the files cannot be one history.
     """
     sources = source_of(names) if isinstance(names, str) else [source_of(name) for name in names]
-    with as_input_error(HistoryError):
-        return load(sources, format=format_name, keyed=keyed, key_fields=key_fields)
+    rules = dict(rule.split("=", 1) for rule in fields)
+    files = [names] if isinstance(names, str) else names
+    with advising_fields(files, fields, HistoryError), as_input_error(HistoryError):
+        return load(sources, format=format_name, keyed=keyed, key_fields=key_fields, fields=rules)
+
+
+@contextmanager
+def advising_fields(
+    files: Sequence[str], fields: Sequence[str], cause: type[Exception]
+) -> Iterator[None]:
+    """Add advice on `--field` to an InputError with this cause. `fields` are the given rules."""
+    try:
+        yield
+    except InputError as error:
+        if not isinstance(error.__cause__, cause):
+            raise
+        from gong.harness.cli.field_advice import field_advice  # noqa: PLC0415 - only for a refusal
+
+        if advice := field_advice(files, is_mapped=bool(fields)):
+            raise InputError(f"{error}. {advice}") from error
+        raise
 
 
 def keep_apart(read: Iterable[str | Path | None], written: Mapping[str, Path | None]) -> None:

@@ -8,11 +8,13 @@ import click
 
 from gong.checker import (
     CheckerError,
+    OperationError,
     UnsupportedError,
     find_model,
 )
 from gong.checker.input.guarantee_lists import guarantees
 from gong.checker.models.built_in import traits_of
+from gong.checker.models.maelstrom import PROMISES
 from gong.harness.cli import InputError
 from gong.harness.cli.models import Inference, named_model
 from gong.harness.formatting.text import name_text
@@ -20,10 +22,6 @@ from gong.history import History
 from gong.history.formats.jepsen_store import recorded_test
 
 _NAMES_MAX: Final = 8
-
-
-class SeveralModelsFit(InputError):
-    """The models that fit a history promise different things."""
 
 
 def infer(
@@ -48,16 +46,17 @@ def infer(
     fit = fitting_models(history, test)
     names = ", ".join(map(name_text, sorted(fit.operations)[:_NAMES_MAX]))
     if not fit.models:
-        raise InputError(
-            f"{source}: the history does not name a model, and no built-in model fits its "
+        misfit = OperationError(
+            "the history does not name a model, and no built-in model fits its "
             f"operations ({names}) and their values; pass --model FILE.py:NAME, or a name from "
             "`gong list models`"
         )
+        raise InputError(str(misfit), where=source) from misfit
     command = ("gong", "check", *files, *(["--together"] if files[1:] else []), *flags)
     models = [name for name in fit.models if _offers(name, consistency)] or fit.models
     if models[1:]:
         choices = (_choice(name, command, initial, consistency) for name in models)
-        raise SeveralModelsFit(
+        raise InputError(
             f"{source}: the history does not name a model, and those that fit promise different "
             f"things: {'; '.join(choices)}"
         )
@@ -68,6 +67,8 @@ def infer(
     elif fit.is_from_results:
         basis = "it stands for the checker in results.edn"
     level = _level(name, test.levels)
+    if level and fit.workload:
+        level = find_model(name).guarantee(level + PROMISES[fit.workload].assumption)
     return Inference(name, basis, level, fit.workload is not None, test, command)
 
 

@@ -60,7 +60,7 @@ def read_settings(
     binding = WORKLOADS[settings.workload](settings)
     if "consistency_models" in binding.settings:
         named = ",".join(_split(options["consistency_models"]))
-        settings = replace(settings, consistency_models=levels(named, binding.workload.model))
+        settings = replace(settings, consistency_models=levels(named, settings.workload))
     run: dict[str, Any] = dict(as_options(settings))
     if "key_count" not in binding.settings:
         del run["keys"]

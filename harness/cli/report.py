@@ -9,9 +9,8 @@ import click
 
 from gong.harness.cli import ExitCode, InputError, stores
 from gong.harness.cli.check import CheckOptions, history_options, quiet_report, refusal
-from gong.harness.cli.common_options import single_option
+from gong.harness.cli.common_options import print_warnings, single_option
 from gong.harness.cli.files import STDIN, FileReport, HistoryFile, is_store, keep_apart, latest_run
-from gong.harness.cli.inferred import SeveralModelsFit
 from gong.harness.cli.models import names_built_in_model
 from gong.harness.cli.outputs import write_files
 from gong.harness.cli.timeline_options import Declarations, timeline_options
@@ -24,6 +23,7 @@ from gong.harness.report.assembly import is_foreign_page, own_page, write_page
 from gong.harness.report.excerpt import Excerpt
 from gong.harness.report.history_page import write_report
 from gong.history import History
+from gong.history.errors import split_warnings
 from gong.history.files.directories import history_in
 
 _EPILOG = """\b
@@ -79,7 +79,6 @@ def command(
     if str(run) == STDIN:
         raise click.UsageError("for a history on standard input, run gong check - --html PATH")
     is_run = (run / "run.json").exists() or (run / "result.json").exists()
-    code = ExitCode.VALID
     with as_input_error(ReportError):
         if run.is_dir() and history_in(run) is None and _has_runs(run):
             if not is_plain or excerpt != Excerpt():
@@ -95,11 +94,11 @@ def command(
             report = _write_store(run, options.with_time_limit(), excerpt, declared)
         else:
             file = HistoryFile().convert(run, None, None)
-            report, code = _write_file(file, options, excerpt, declared)
+            report = _write_file(file, options, excerpt, declared)
     echo(str(report))
     if opens and not webbrowser.open(report.resolve().as_uri()):
         echo("gong: no web browser was found; open the page yourself", err=True)
-    return code
+    return ExitCode.VALID
 
 
 def _excerpt(key: str | None, from_s: float | None, to_s: float | None) -> Excerpt:
@@ -138,22 +137,19 @@ def _write_store(
     return index
 
 
-def _write_file(
-    file: str, options: CheckOptions, excerpt: Excerpt, declared: Declarations
-) -> tuple[Path, ExitCode]:
-    """Write the page of one history, print its warnings, and return its path and the exit status."""
+def _write_file(file: str, options: CheckOptions, excerpt: Excerpt, declared: Declarations) -> Path:
+    """Write the page of one history, print its warnings, and return its path."""
     history = declared.applied_to(options.load(file))
     declared.require_events({event.f for event in history.annotations})
     report, obstacle = _write_history(file, history, options, excerpt)
     result = report.result
-    for warning in result.get("warnings", history.warnings):
-        echo(f"{file}: warning: {warning}", err=True)
+    warnings, minor = split_warnings(history.warnings)
+    print_warnings(file, result.get("warnings", warnings), result.get("minor_warnings", minor))
     if obstacle is not None:
         echo(f"gong: the page has no verdict: {obstacle}", err=True)
     elif result.get("is_model_inferred"):
         echo(stores.line_of(report), err=True)
-    is_ambiguous = isinstance(obstacle, SeveralModelsFit)
-    return Path(result["page"]), ExitCode.WRONG_INPUT if is_ambiguous else ExitCode.VALID
+    return Path(result["page"])
 
 
 def _write_history(

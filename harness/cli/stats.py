@@ -13,8 +13,14 @@ import msgspec
 from gong.checker.support.garbage import without_gc
 from gong.command_line import SECONDS
 from gong.harness.cli import ExitCode, InputError
-from gong.harness.cli.common_options import file_option, single_option
+from gong.harness.cli.common_options import (
+    file_option,
+    minor_warnings_option,
+    print_warnings,
+    single_option,
+)
 from gong.harness.cli.files import (
+    FIELDS,
     KEY_FIELDS,
     HistoryFile,
     format_option,
@@ -77,6 +83,8 @@ def _limit_option(flag: str, name: str, text: str) -> Callable[[Any], Any]:
 @format_option()
 @keyed_option
 @KEY_FIELDS
+@FIELDS
+@minor_warnings_option
 @click.option("--json", "as_json", is_flag=True, help="Print the result as one JSON object.")
 def command(
     *,
@@ -152,8 +160,8 @@ def measure_all(
                 raise
             skipped.append(Skipped(source.name, str(error), has_history=True))
             continue
-        for warning in found[-1].summary.warnings:
-            echo(visible(f"{source.name}: warning: {warning}"), err=True)
+        summary = found[-1].summary
+        print_warnings(source.name, summary.warnings, summary.minor_warnings)
     for run in skipped:
         echo(visible(f"{run.name}: skipped: {run.reason}"), err=True)
     return found, skipped

@@ -6,6 +6,7 @@ from pathlib import Path
 from typing import Any, Final
 
 from gong.harness.cli import ExitCode
+from gong.harness.cli.caveats import stored_verdict_text
 from gong.harness.cli.files import FileReport, HistoryFile
 from gong.harness.errors import as_input_error
 from gong.harness.formatting.plurals import count_of
@@ -20,6 +21,7 @@ _OUTCOMES: Final = {
     ExitCode.NOT_VALID: "not valid",
     ExitCode.UNDECIDED: "undecided",
     ExitCode.WRONG_INPUT: "not checked",
+    ExitCode.DEFECT: "crashed",
     ExitCode.VALID: "valid",
 }
 
@@ -49,9 +51,13 @@ def _findings(result: Mapping[str, Any]) -> Iterator[str]:
         return
     if reason := result.get("reason") or (result.get("counterexample") or {}).get("anomaly"):
         yield reason.partition("\n")[0]
+    if (unsuccessful := result.get("never_succeeded")) and unsuccessful != reason:
+        yield unsuccessful
     is_decided = result.get("is_model_inferred") and result["valid"] is not None
     if is_decided and "probable_initial" in result:
         yield f"inferred initial value {value_text(result['probable_initial'])}"
+    if stored := result.get("stored_verdict"):
+        yield stored_verdict_text(stored)
     if warnings := result.get("warnings"):
         yield count_of(len(warnings), "warning")
 

@@ -23,6 +23,7 @@ from gong.checker.verifier.verify import CONFIGURATIONS_MAX, verify
 from gong.harness.cli import ExitCode, InputError
 from gong.harness.cli.common_options import single_option
 from gong.harness.cli.files import (
+    FIELDS,
     KEY_FIELDS,
     HistoryFile,
     format_option,
@@ -63,6 +64,7 @@ _LISTED_MAX: Final = 50
     "imports the certificate's model only if you have named that file before.",
 )
 @KEY_FIELDS
+@FIELDS
 @click.option(
     "--configurations",
     "configurations_max",
@@ -79,6 +81,7 @@ def command(
     model_name: str | None,
     keyed: bool | None,
     key_fields: tuple[str, ...],
+    fields: tuple[str, ...],
     configurations_max: int,
 ) -> ExitCode:
     """Verify a certificate from `gong check --certificate` against its history.
@@ -93,7 +96,9 @@ def command(
         model = _model_of(certificate, model_name)
         if not key_fields and certificate.key_fields is not UNSET:
             key_fields = certificate.key_fields
-        history = load_history(file, format_name=format_name, keyed=keyed, key_fields=key_fields)
+        history = load_history(
+            file, format_name=format_name, keyed=keyed, key_fields=key_fields, fields=fields
+        )
         for warning in history.warnings:
             echo(f"{file}: warning: {warning}", err=True)
         with reporting_errors_of(model):

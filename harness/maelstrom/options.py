@@ -12,6 +12,7 @@ import msgspec
 from msgspec.structs import replace
 
 from gong.checker import CheckerError, find_model
+from gong.checker.models.maelstrom import PROMISES
 from gong.harness.adapters.catalogue import MAELSTROM_TEST
 from gong.harness.adapters.maelstrom.journal import is_client
 from gong.harness.adapters.maelstrom.network import LATENCIES
@@ -95,9 +96,7 @@ def as_settings(
     binding = WORKLOADS[settings.workload](settings)
     if "consistency_models" not in binding.settings:
         return settings
-    return replace(
-        settings, consistency_models=levels(given.get("consistency"), binding.workload.model)
-    )
+    return replace(settings, consistency_models=levels(given.get("consistency"), settings.workload))
 
 
 def _with_setting(settings: Settings, name: str, text: str) -> Settings:
@@ -124,10 +123,10 @@ def check_names(nodes: Sequence[str]) -> None:
             raise InputError(f"--nodes: {name} is listed more than once")
 
 
-def levels(text: str | None, name: str) -> tuple[str, ...]:
+def levels(text: str | None, workload: str) -> tuple[str, ...]:
     """Return the levels. For registers, the last one names the assumption that Maelstrom makes."""
-    model = find_model(name)
-    assumption = "+wfr-keys" if name == "txn-rw-register" else ""
+    promise = PROMISES[workload]
+    model, assumption = find_model(promise.model), promise.assumption
     try:
         return tuple(model.guarantee(model.guarantee(text or None) + assumption).split(","))
     except CheckerError as why:

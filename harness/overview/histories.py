@@ -7,8 +7,8 @@ from typing import Final
 
 from gong.harness.stats.sources import Skipped, Source
 from gong.history.files.directories import history_in
+from gong.history.formats.jepsen_store import RUN_FILES, why_no_history
 
-_OF_JEPSEN: Final = frozenset({"jepsen.log", "results.edn", "test.jepsen", "test.fressian"})
 _LINKS: Final = ("latest", "current")
 """Jepsen's links to a run. They become copies if a store is copied."""
 
@@ -35,8 +35,8 @@ def _other_runs(directory: Path) -> Iterator[Source | Skipped]:
         return
     if history_in(directory) is not None:
         yield Source(name=str(directory), is_found=True)
-    elif names & _OF_JEPSEN:
-        yield Skipped(str(directory), "it has no history")
+    elif names & RUN_FILES:
+        yield Skipped(str(directory), why_no_history(directory))
     else:
         for entry in entries:
             if entry.is_dir() and not entry.is_symlink():

@@ -28,7 +28,7 @@ from gong.harness.report.figures import (
 )
 from gong.harness.report.latency import Series, latency_series
 from gong.harness.report.linearization import Linearization, Source, dead_end, encoded
-from gong.harness.report.remarks import remarks_of
+from gong.harness.report.remarks import Remark, remarks_of
 from gong.harness.report.selection import ANCHORS_MAX, Selection, evenly, select, totals
 from gong.harness.report.shard_table import shard_rows
 from gong.harness.report.tables import (
@@ -49,6 +49,7 @@ from gong.harness.timeline.timeline import Timeline
 from gong.harness.timeline.warnings import doubts_about
 from gong.history import Operation, Outcome
 from gong.history.analysis import NS_PER_S, Outage, Timings, Unavailability
+from gong.history.errors import split_warnings
 from gong.history.history import History
 
 _STYLES: Final = ("page.css", "anomalies.css", "sequence.css")
@@ -172,7 +173,6 @@ def render(history: History, judged: Mapping[str, Any], subject: Subject) -> str
     )
     script, style = script_of(SCRIPTS), "".join(map(asset, _STYLES))
     suspects = [operations[i] for i in shown.suspects[:SUSPECTS_MAX]]
-    warnings = (*history.warnings, *judged.get("warnings", ()), *doubts_about(timeline))
     return template("report.html").render(
         title=visible(subject.title),
         subtitle=visible(subject.subtitle),
@@ -182,7 +182,7 @@ def render(history: History, judged: Mapping[str, Any], subject: Subject) -> str
         files=subject.files,
         verdict=read_verdict(judged, subject.model),
         figures=read_figures(figures, judged),
-        remarks=remarks_of({**judged, "warnings": warnings}),
+        remarks=_remarks(judged, timeline),
         anomalies=drawings(judged),
         picture=picture(suspects),
         lines=table(suspects, shown.origin, timeline.faults, has_times=history.has_times),
@@ -454,3 +454,14 @@ def _flat(values: Mapping[str, Any], prefix: str = "") -> Iterator[tuple[str, st
             yield from _flat(value, f"{dotted}.")
         else:
             yield dotted, OWN_MODEL if (name, value) == ("model", UNNAMED) else name_text(value)
+
+
+def _remarks(judged: Mapping[str, Any], timeline: Timeline) -> list[Remark]:
+    """Return the remarks of the result and of the history. Minor warnings count as notes."""
+    warnings, minor = split_warnings(
+        (*judged.get("warnings", ()), *timeline.history.warnings, *doubts_about(timeline))
+    )
+    notes = (*judged.get("notes", ()), *judged.get("minor_warnings", ()), *minor)
+    return remarks_of(
+        {**judged, "warnings": warnings, "notes": [note for note in notes if note not in warnings]}
+    )

@@ -7,6 +7,7 @@ from typing import Any, Final, NamedTuple
 
 from msgspec import Struct
 
+from gong.checker.input.coverage import never_succeeded
 from gong.harness.stats.sources import Source, StoredRun, stored_run_of
 from gong.harness.timeline.access import Access
 from gong.harness.timeline.availability import KINDS, Availability, Overlong
@@ -21,6 +22,7 @@ from gong.harness.timeline.units import doubt_about_unit
 from gong.harness.timeline.warnings import doubts_about, listed
 from gong.history import History, Outcome
 from gong.history.analysis import NS_PER_MS, NS_PER_S, Unavailability, nearest_rank
+from gong.history.errors import split_warnings
 
 ANY: Final = "any"
 """Stands beside `KINDS` for the outages in which no operation of any kind succeeded."""
@@ -201,6 +203,8 @@ class Summary(Struct, kw_only=True):
     """How often another node became the leader, or None if the history names no leader."""
     warnings: list[str]
     """What to keep in mind when you read the figures."""
+    minor_warnings: list[str] = []
+    """The warnings that do not put the figures in doubt, which only `--verbose` prints."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -254,7 +258,7 @@ def measure(
     service = figures.service
     summary = summarize(figures, name=source.name, outcome=run.outcome, is_virtual=is_virtual)
     suspects = [text for _, text in describe(service.suspects(under_faults_s=allowed_s))]
-    summary.warnings += suspects
+    summary.warnings, summary.minor_warnings = split_warnings([*summary.warnings, *suspects])
     return Measured(
         source=source,
         run=run,
@@ -439,6 +443,8 @@ def _unpaired(figures: Figures) -> list[Unpaired]:
 
 def _warnings(figures: Figures) -> Iterator[str]:
     timeline = figures.timeline
+    if unsuccessful := never_succeeded(timeline.history):
+        yield unsuccessful
     yield from doubts_about(timeline)
     if not figures.counts.total:
         yield "the history has no operations"

@@ -20,6 +20,11 @@ _WRITES: Final = frozenset(
 )
 _LOG_READS: Final = frozenset({"poll", "final-poll", "list-committed-offsets"})
 _CLIENT_CONTROL: Final = frozenset({"assign", "subscribe", "crash", "debug-topic-partitions"})
+_OF_BUILT_IN_MODELS: Final = (
+    _READS | _WRITES | _LOG_READS | _CLIENT_CONTROL
+    | {"broadcast", "commit-offsets", "compact", "delete-range", "drain", "echo", "final-dequeue"}
+    | {"generate", "revoke", "set", "swap", "write-many"}
+)  # fmt: skip
 READ_STEPS: Final = ("r", ":r", "rp", ":rp", "read", ":read")
 
 
@@ -53,10 +58,12 @@ class Accesses:
     ) -> Self:
         """Return what follows from a history's header, the names of its operations, and its model."""
         reads = header.get("reads")
+        # A run of gong has a header, and its own operations may use these names for anything.
+        fits_built_in = not header and _OF_BUILT_IN_MODELS.issuperset(map(str.lower, names))
         return cls(
             reads=tuple(map(str, reads)) if isinstance(reads, list | tuple) else None,
             model=model if isinstance(model, Model) and _knows_observers(model) else None,
-            is_built_in=header.get("model") in BUILT_IN_NAMES,
+            is_built_in=fits_built_in or header.get("model") in BUILT_IN_NAMES,
             is_log="send" in map(str.lower, names),
         )
 

@@ -6,10 +6,13 @@ from typing import Final
 
 from gong.harness.formatting.plurals import times
 from gong.harness.formatting.text import name_text
+from gong.harness.timeline.bands import Mark
 from gong.harness.timeline.coverage import by_kind
+from gong.harness.timeline.results import Miss
 from gong.harness.timeline.timeline import Timeline
 from gong.harness.timeline.units import doubt_about_unit
 from gong.history import History
+from gong.history.errors import MinorWarning
 
 _NAMES_MAX: Final = 8
 
@@ -21,7 +24,7 @@ def fault_warnings(history: History) -> Iterator[str]:
     for kind, faults in by_kind(timeline.coverage).items():
         if not any(each.reads or each.writes for each in faults):
             fault = "the fault" if kind == "fault" else f'the fault "{kind}"'
-            yield (
+            yield MinorWarning(
                 f"no operation succeeded during {fault}, which the history marks "
                 f"{times(len(faults))}, so the verdict says nothing about requests that are served "
                 "during that fault"
@@ -43,25 +46,32 @@ def doubts_about(timeline: Timeline) -> Iterator[str]:
 
 def _idle_actions(timeline: Timeline) -> Iterator[str]:
     """Yield warnings about the faults that did not happen, and the healings that ended nothing."""
-    faults, healings = Counter[str](), Counter[str]()
-    for mark in timeline.unpaired:
-        if mark.is_healing:
-            healings[f"{mark.f} {mark.miss or 'matched no fault'}"] += 1
-        elif mark.miss:
-            faults[f"{mark.f} {mark.miss}"] += 1
-    for counts, headline in (
-        (faults, "these actions do not count as faults"),
-        (healings, "these healings ended nothing"),
-    ):
-        if counts:
-            yield f"{headline}: {listed([f'{what} {times(n)}' for what, n in counts.items()])}"
     bands = timeline.annotations.bands
+    if faults := [mark for mark in timeline.unpaired if mark.miss and not mark.is_healing]:
+        warning = f"these actions do not count as faults: {_counted(faults)}"
+        # A nemesis that draws its targets at random has nothing to do at times.
+        is_routine = bands and not _any_threw(faults)
+        yield MinorWarning(warning) if is_routine else warning
+    if healings := [mark for mark in timeline.unpaired if mark.is_healing]:
+        warning = f"these healings ended nothing: {_counted(healings)}"
+        # Tests heal once more at their end, whether or not a fault is active.
+        yield warning if _any_threw(healings) else MinorWarning(warning)
     if kinds := [*dict.fromkeys(band.kind for band in bands if band.is_unconfirmed)]:
-        yield (
+        warning = (
             f"the nemesis returned no result for these faults, so it may have done nothing: "
             f"{listed(kinds)}; if they happened, name their actions with --pair START=END in "
             "gong stats or gong report"
         )
+        yield warning if all(band.is_unconfirmed for band in bands) else MinorWarning(warning)
+
+
+def _any_threw(marks: Sequence[Mark]) -> bool:
+    return any(mark.miss is Miss.THREW for mark in marks)
+
+
+def _counted(marks: Sequence[Mark]) -> str:
+    counts = Counter(f"{mark.f} {mark.miss or 'matched no fault'}" for mark in marks)
+    return listed([f"{what} {times(count)}" for what, count in counts.items()])
 
 
 def listed(names: Sequence[str]) -> str:

@@ -22,7 +22,6 @@ from gong.history.formats.extra_fields import (
     ExtraFields,
     Place,
     place_of,
-    records_of,
 )
 from gong.history.history import Completion, CompletionReader, History, Watch
 from gong.history.operation import Operation, Outcome
@@ -65,10 +64,12 @@ class Completions:
         found: _Found = {}
         with self._file.reopened() as file:
             start = file.tell()
-            records: Iterable[tuple[int, Any]] | None = _in_lines(file, format, watch)
+            records: Iterable[tuple[int, Any]] | None = None
+            if self._file.mapping is None:
+                records = _in_lines(file, format, watch)
             if records is None:
                 file.seek(start)
-                records = records_of(file, format, source, [])
+                records = self._file.records(file)
             for line, fields in watch(records):
                 record = _with_plain_names(fields)
                 result = _first(record, (*ANSWER, *VALUE))

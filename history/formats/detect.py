@@ -5,11 +5,12 @@ A format is a module with `recognises(head)` and `read(file)`. To add one, list 
 
 import os
 import re
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
 from importlib import import_module
+from itertools import islice
 from pathlib import Path
-from typing import BinaryIO, Final, Protocol, cast
+from typing import TYPE_CHECKING, BinaryIO, Final, Protocol, cast
 
 from gong.history.errors import HistoryError
 from gong.history.files.columnar import columns_of
@@ -18,7 +19,12 @@ from gong.history.files.opening import CBOR_MAGIC, CBOR_SUFFIX, Source, name_of,
 from gong.history.formats import completions, extra_fields
 from gong.history.formats.porcupine import WRITE_INSTEAD
 from gong.history.history import History
+from gong.history.schema.fields import Record
+from gong.history.schema.header import take_header
 from gong.history.schema.keyed import split
+
+if TYPE_CHECKING:
+    from gong.history.schema.mapping import FieldMap
 
 AUTO: Final = "auto"
 _CBOR: Final = "cbor"
@@ -26,6 +32,9 @@ _CBOR: Final = "cbor"
 _HEAD_BYTES: Final = 1 << 16
 """Enough to reach the first event of any history, even after a long comment."""
 
+
+_SAMPLE: Final = 5_000
+"""The number of records that show the layout of a file and its usual words."""
 
 _SHOWN_MAX: Final = 60
 
@@ -94,7 +103,7 @@ _MODULES: Final = {
 }
 """The module of each format, which is imported when the format is first tried."""
 
-_KEYED: Final = frozenset({"jepsen-edn", "jepsen-log"})
+_OF_JEPSEN: Final = frozenset({"jepsen-edn", "jepsen-log"})
 """Formats whose `read` takes `keyed`, because nil's meaning depends on writes to the same key."""
 
 FORMAT_NAMES: Final = tuple(dict.fromkeys(("gong", "operations", *_MODULES)))
@@ -107,6 +116,7 @@ def load(
     *,
     keyed: bool | None = None,
     key_fields: str | Sequence[str] = (),
+    fields: Mapping[str, str] | None = None,
 ) -> History:
     """Read a history from a file, a run directory of gong or Jepsen, or an open binary file.
 
@@ -117,6 +127,7 @@ def load(
 
     `keyed` says whether values are `[key value]` pairs, as Jepsen writes them; `None` detects this.
     `key_fields` names the fields that together identify an object, such as `["key", "generation"]`.
+    `fields` maps another layout of JSON or CSV as `--field` does, such as `{"f": "input.type"}`.
 
     Raises:
         HistoryError: a file cannot be read or is not a history in that format, or the files cannot
@@ -126,7 +137,8 @@ def load(
     if isinstance(path, Sequence) and not isinstance(path, str | os.PathLike):
         from gong.history.formats.merge import FILES, merge_histories  # noqa: PLC0415 - only needed for several files
 
-        parts = [load(one, format, keyed=keyed, key_fields=key_fields) for one in path]
+        mapping = _mapping(fields, files=len(path))
+        parts = [_load_one(one, format, keyed, key_fields, mapping) for one in path]
         merged = merge_histories(parts)
         return replace(
             merged,
@@ -134,6 +146,24 @@ def load(
             extra_fields=extra_fields.of_several(parts, merged.header[FILES]),
             completions=completions.of_several(parts, merged.header[FILES]),
         )
+    return _load_one(path, format, keyed, key_fields, _mapping(fields, files=1))
+
+
+def _mapping(fields: Mapping[str, str] | None, *, files: int) -> "FieldMap | None":
+    if not fields:
+        return None
+    from gong.history.schema.mapping import FieldMap  # noqa: PLC0415 - if asked
+
+    return FieldMap(fields, files=files)
+
+
+def _load_one(
+    path: Source,
+    format: str,  # noqa: A002 - as in `load`
+    keyed: bool | None,
+    key_fields: Sequence[str],
+    mapping: "FieldMap | None",
+) -> History:
     if isinstance(path, str | os.PathLike) and os.path.isdir(path):  # noqa: PTH112 - it never raises
         if (file_path := history_in(Path(path))) is None:
             return _read_directory(Path(path), format)
@@ -143,20 +173,27 @@ def load(
     if format == AUTO and is_cbor(source):
         format = _CBOR  # noqa: A001 - the argument
     with opened(path, warnings, is_text=format != _CBOR) as file:
-        name = _recognise(file, source) if format == AUTO else format
-        if name not in _MODULES:
-            known = ", ".join((AUTO, *FORMAT_NAMES))
-            raise HistoryError(f"unknown format {name!r}, expected one of {known}", None, source)
-        extra = extra_fields.ExtraFields(path, file, name) if name in extra_fields.FORMATS else None
+        name = _name_of_format(file, source, format, mapping)
+        extra = (
+            extra_fields.ExtraFields(path, file, name, mapping)
+            if name in extra_fields.FORMATS
+            else None
+        )
         if key_fields and name == "porcupine":
             history = _format(name).read(file, source=source, key_fields=key_fields)
-        elif key_fields:
-            history = extra_fields.read_with_key(file, name, key_fields, source=source, keyed=keyed)
-        elif name in _KEYED:
+        elif key_fields or mapping:
+            history = extra_fields.read_rewritten(
+                file, name, key_fields, source=source, keyed=keyed, mapping=mapping
+            )
+        elif name in _OF_JEPSEN:
             history = _format(name).read(file, source=source, keyed=keyed)
         else:
             history = split(_format(name).read(file, source=source), keyed)
     history = replace(history, key_fields=key_fields, extra_fields=extra)
+    if name in _OF_JEPSEN:
+        from gong.history.formats.jepsen_store import is_in_run  # noqa: PLC0415 - only for Jepsen
+
+        history = replace(history, is_of_jepsen_run=is_in_run(source))
     if warnings:
         history = replace(history, warnings=[*warnings, *history.warnings])
     if history.columns is None:
@@ -164,6 +201,44 @@ def load(
     if extra is not None:
         history = replace(history, completions=completions.Completions(extra, history))
     return history
+
+
+def _name_of_format(file: BinaryIO, source: str, given: str, mapping: "FieldMap | None") -> str:
+    if given != AUTO and given not in _MODULES:
+        known = ", ".join((AUTO, *FORMAT_NAMES))
+        raise HistoryError(f"unknown format {given!r}, expected one of {known}", None, source)
+    if mapping is None:
+        return _recognise(file, source) if given == AUTO else given
+    name = _of_records(file, given)
+    return "json" if mapping.array else name
+
+
+def _of_records(file: BinaryIO, given: str) -> str:
+    """Return the format in which to read records whose fields may have any names."""
+    start = file.tell()
+    head = file.read(_HEAD_BYTES)
+    file.seek(start)
+    name = given
+    if given == AUTO:
+        name = recognise(head.decode(errors="replace")) or "csv"
+    if head.startswith(CBOR_MAGIC):
+        name = _CBOR
+    if name not in ("gong", "operations", "json", "csv", "porcupine"):
+        raise HistoryError(f"--field applies to JSON and CSV, but the format is {name}")
+    return "json" if name == "porcupine" else name
+
+
+def first_records(path: str) -> list[Record]:
+    """Return the first records of a JSON or CSV file as they are written. Raises HistoryError."""
+    from gong.history.formats import tables  # noqa: PLC0415 - only after a refusal
+
+    with opened(path, []) as file:
+        name = _of_records(file, AUTO)
+        if name == "csv":
+            head = file.read(_HEAD_BYTES).decode(errors="replace")
+            return list(tables.untyped_records(head.rpartition("\n")[0]))
+        _, records = take_header(extra_fields.records_of(file, name, path, []), source=path)
+        return [record for _, record in islice(records, _SAMPLE)]
 
 
 def _read_directory(directory: Path, format_name: str) -> History:

@@ -14,7 +14,7 @@ from dataclasses import replace
 from io import BytesIO
 from itertools import islice
 from pathlib import Path
-from typing import Any, BinaryIO, Final
+from typing import TYPE_CHECKING, Any, BinaryIO, Final
 
 import msgspec
 from msgspec import structs
@@ -31,6 +31,9 @@ from gong.history.schema.fields import Record, plain
 from gong.history.schema.header import Records
 from gong.history.schema.keyed import has_keys, split
 from gong.history.values import shown
+
+if TYPE_CHECKING:
+    from gong.history.schema.mapping import FieldMap
 
 EDN: Final = "jepsen-edn"
 _CBOR: Final = "cbor"
@@ -79,9 +82,16 @@ def joined_key(parts: Sequence[Any]) -> Any:  # noqa: ANN401 - any JSON value
 class ExtraFields:
     """Reads the ignored fields of some operations from their file; see `History.extra_fields`."""
 
-    def __init__(self, source: Source, file: BinaryIO, format: str) -> None:  # noqa: A002
+    def __init__(
+        self,
+        source: Source,
+        file: BinaryIO,
+        format: str,  # noqa: A002
+        mapping: "FieldMap | None" = None,
+    ) -> None:
         """`file` is the opened `source`, positioned at its beginning."""
         self.format = format
+        self.mapping = mapping
         self.name = name_of(source)
         self._path: Path | None = None
         self._text: bytes | None = None
@@ -125,15 +135,22 @@ class ExtraFields:
         with opened(self._path, [], is_text=self.format != _CBOR) as file:
             yield file
 
+    def records(self, file: BinaryIO) -> Records:
+        """Return all records of the reopened file."""
+        return records_of(file, self.format, self.name, [], self.mapping)
+
     def _read(self, file: BinaryIO, lines: Sequence[int], watch: Watch) -> list[Record]:
         start, wanted = file.tell(), set(map(place_of, lines))
+        if self.mapping is not None:
+            found = _ignored(watch(self.records(file)), wanted)
+            return [found.get(place_of(line), {}) for line in lines]
         if self.format == "csv" and not _has_ignored_column(file, self.name):
             return [{} for _ in lines]
         file.seek(start)
         found = _ignored(watch(_in_lines(file, self.format, lines)), wanted)
         if len(found) < len(wanted):  # the file does not have one record per line
             file.seek(start)
-            found = _ignored(watch(records_of(file, self.format, self.name, [])), wanted)
+            found = _ignored(watch(self.records(file)), wanted)
         return [found.get(place_of(line), {}) for line in lines]
 
 
@@ -197,8 +214,14 @@ def _in_lines(file: BinaryIO, format: str, lines: Sequence[int]) -> Records:  # 
         yield line, record
 
 
-def records_of(file: BinaryIO, format: str, source: str, warnings: list[str]) -> Records:  # noqa: A002
-    """Return all records of a file as they are written, each with its line."""
+def records_of(
+    file: BinaryIO,
+    format: str,  # noqa: A002
+    source: str,
+    warnings: list[str],
+    mapping: "FieldMap | None" = None,
+) -> Records:
+    """Return all records of a file, each with its line. Only JSON and CSV take a `mapping`."""
     from gong.history.files import lines  # noqa: PLC0415 - not needed to load
     from gong.history.formats import (  # noqa: PLC0415
         cbor_codec as cbor,
@@ -215,13 +238,19 @@ def records_of(file: BinaryIO, format: str, source: str, warnings: list[str]) ->
         return edn.read_all(whole, source=source, unwrap=True, warnings=warnings)
     if format == _CBOR:
         return cbor.items(file, source=source, warnings=warnings)
+    records: Records
     if format == "csv":
-        return tables.records_of(file, source=source, warnings=warnings)
-    if format == "json":
-        objects = json_text.objects_of(file, source=source, warnings=warnings)
-        return relined.decoded(objects, source=source)
-    decoded = lines.decoded_lines(lines.numbered(file), _RECORDS, source=source, warnings=warnings)
-    return json_lines.without_gaps(decoded, source)
+        records = tables.records_of(file, source=source, warnings=warnings, mapping=mapping)
+    elif format == "json":
+        array = mapping.array if mapping else None
+        objects = json_text.objects_of(file, source=source, warnings=warnings, array=array)
+        records = relined.decoded(objects, source=source)
+    else:
+        decoded = lines.decoded_lines(
+            lines.numbered(file), _RECORDS, source=source, warnings=warnings
+        )
+        records = json_lines.without_gaps(decoded, source)
+    return records if mapping is None else mapping.apply(records)
 
 
 def odd_stamp(history: object) -> str | None:
@@ -231,7 +260,7 @@ def odd_stamp(history: object) -> str | None:
         return None
     # The caller has an error of its own, to which this only adds.
     with suppress(HistoryError), extra.reopened() as file:
-        for line, record in records_of(file, extra.format, extra.name, []):
+        for line, record in extra.records(file):
             stamp = record.get("stamp", record.get(":stamp"))
             if stamp is not None and stamp_of(stamp) is None:
                 parts = stamp[-1:] if isinstance(stamp, list) else [stamp]
@@ -256,15 +285,16 @@ def of_several(histories: Sequence[History], names: Sequence[str]) -> FieldReade
     return read
 
 
-def read_with_key(
+def read_rewritten(
     file: BinaryIO,
     format: str,  # noqa: A002 - named like the command-line option
     key_fields: Sequence[str],
     *,
     source: str,
     keyed: bool | None,
+    mapping: "FieldMap | None",
 ) -> History:
-    """Read a history in which the fields `key_fields` together name the object of an operation.
+    """Read a history through `mapping`, or in which `key_fields` together name the object.
 
     Raises:
         HistoryError: the file is not a history, or no operation has one of the fields.
@@ -281,10 +311,13 @@ def read_with_key(
     if format == _CBOR:
         return keys.assign(split(cbor.read(file, source=source, through=keys.take), keyed))
     warnings: list[str] = []
-    records = keys.take(records_of(file, format, source, warnings))
+    records = records_of(file, format, source, warnings, mapping)
+    if key_fields:
+        records = keys.take(records)
     objects = ((line, msgspec.json.encode(record)) for line, record in records)
     history = relined.read_objects(objects, source=source, warnings=warnings, format=format)
-    return keys.assign(split(history, keyed))
+    history = split(history, keyed)
+    return keys.assign(history) if key_fields else history
 
 
 class _Keys:

@@ -16,6 +16,7 @@ from msgspec import UNSET
 from msgspec.structs import replace
 
 from gong.history.columns import Columns, OperationsView
+from gong.history.errors import MinorWarning
 from gong.history.event import KINDS, Event, Fail, Info, Invocation, Ok, Value
 from gong.history.formats import edn
 from gong.history.history import History
@@ -84,8 +85,10 @@ def without_remarks(
         line, first = remarks[0]
         more = f" (and {len(remarks) - 1} more)" if remarks[1:] else ""
         warnings.append(
-            f"the :info of :{first.f} in line {line}{more} is skipped as a client's remark, "
-            "because no process invokes that operation"
+            MinorWarning(
+                f"the :info of :{first.f} in line {line}{more} is skipped as a client's remark, "
+                "because no process invokes that operation"
+            )
         )
     return kept
 

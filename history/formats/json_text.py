@@ -82,10 +82,13 @@ def read(file: BinaryIO, *, source: str | None = None) -> History:
     return read_objects(objects, source=source, warnings=warnings, format=NAME)
 
 
-def objects_of(file: BinaryIO, *, source: str | None, warnings: list[str]) -> Objects:
+def objects_of(
+    file: BinaryIO, *, source: str | None, warnings: list[str], array: str | None = None
+) -> Objects:
     """Yield the objects of a file in any of these forms, each with the line in which it begins.
 
-    The scalar members of a wrapper object become a header.
+    The scalar members of a wrapper object become a header. `array` names its member that holds the
+    history, or is "*" for all its arrays.
 
     Raises:
         HistoryError: the text is not JSON, has something else where objects belong, or is
@@ -94,7 +97,7 @@ def objects_of(file: BinaryIO, *, source: str | None, warnings: list[str]) -> Ob
     text = read_rest(file, source)
     if not text.isascii():
         decoded(text, source)  # validate it here, because unused members are never decoded
-    return positioned(_Reader(text, source, warnings).read())
+    return positioned(_Reader(text, source, warnings, array).read())
 
 
 def concatenated_objects(file: BinaryIO, *, source: str | None) -> Objects:
@@ -117,7 +120,10 @@ def concatenated_objects(file: BinaryIO, *, source: str | None) -> Objects:
 class _Reader:
     """Finds the objects of one JSON text in a single pass."""
 
-    def __init__(self, text: bytes, source: str | None, warnings: list[str]) -> None:
+    def __init__(
+        self, text: bytes, source: str | None, warnings: list[str], array: str | None
+    ) -> None:
+        self._array = array
         self._text = text
         self._source = source
         self._warnings = warnings
@@ -166,28 +172,33 @@ class _Reader:
 
     def _object_or_its_list(self, begin: int, end: int, *, is_first: bool) -> Iterator[_Located]:
         lists = self._lists_in(begin, end) if is_first else {}
-        if len(lists) > 1:
+        if self._array not in (None, "*"):
+            name = str(self._array).rpartition(".")[2]
+            if name not in lists:
+                raise self._error(f"the object has no array of objects named {name}", begin)
+            lists = {name: lists[name]}
+        if len(lists) > 1 and self._array is None:
             lists = {name: at for name, at in lists.items() if name in _LISTS} or lists
-        if len(lists) > 1:
+        if len(lists) > 1 and self._array is None:
             raise self._error(
                 f"the object has several arrays ({', '.join(lists)}); name the one that holds the "
-                'history "events"',
+                "history with --field records=NAME, or pass --field 'records=*' for all",
                 begin,
             )
         line = self._cursor.record_at(begin)
         if not lists:
             yield line, self._text[begin:end]
             return
-        (elements,) = lists.values()
         members = self._members(begin, end).items()
         plain = {name: member for name, member in members if memoryview(member)[0] not in b"[{"}
         yield line, msgspec.json.encode({**plain, "history": VERSION})
-        yield from self._elements(elements)
+        for elements in sorted(lists.values()):
+            yield from self._elements(elements)
 
     def _lists_in(self, begin: int, end: int) -> dict[str, int]:
         """Return the offset of each array of objects in a wrapper object, by name."""
         members = self._members(begin, end)
-        if _is_record(members):
+        if self._array is None and _is_record(members):
             return {}
         found: dict[str, int] = {}
         for name, member in members.items():

@@ -77,7 +77,7 @@ def merge_histories(histories: Sequence[History]) -> History:
         warnings=[
             *unnamed,
             *(
-                f"{name}: {warning}"
+                type(warning)(f"{name}: {warning}")  # a minor warning stays one
                 for name, history in zip(names, histories, strict=True)
                 for warning in history.warnings
             ),

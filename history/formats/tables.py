@@ -10,11 +10,11 @@ from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 from itertools import islice
-from typing import Any, BinaryIO, Final
+from typing import TYPE_CHECKING, Any, BinaryIO, Final
 
 import msgspec
 
-from gong.history.errors import HistoryError
+from gong.history.errors import HistoryError, MinorWarning
 from gong.history.formats.cells import flags, meanings
 from gong.history.formats.relined import read_objects
 from gong.history.formats.text import decoded, read_rest
@@ -22,6 +22,9 @@ from gong.history.history import History
 from gong.history.marks import FLAGS
 from gong.history.schema import fields
 from gong.history.schema.fields import Record
+
+if TYPE_CHECKING:
+    from gong.history.schema.mapping import FieldMap
 
 NAME: Final = "csv"
 
@@ -56,7 +59,7 @@ _PARTS: Final = (*_SORTS.values(), frozenset(fields.NAME), frozenset(fields.TYPE
 class _Header:
     delimiter: str
     row: int
-    """The number of rows above the header."""
+    """The number of rows above the header, or -1 if the table has none."""
     names: Sequence[str]
 
 
@@ -74,11 +77,12 @@ def read(file: BinaryIO, *, source: str | None = None) -> History:
 
 
 def records_of(
-    file: BinaryIO, *, source: str | None, warnings: list[str]
+    file: BinaryIO, *, source: str | None, warnings: list[str], mapping: "FieldMap | None" = None
 ) -> Iterator[tuple[int, Record]]:
-    """Return the rows below the header, each with its line."""
+    """Return the rows below the header, each with its line. `mapping` only decides their types."""
     text = decoded(read_rest(file, source), source)
-    header = _header(text[:_HEAD_CHARACTERS])
+    head = text[:_HEAD_CHARACTERS]
+    header = _header(head) if mapping is None else _any_header(head)
     if header is None:
         raise HistoryError(
             "no header row was found, expected one such as process,f,value,call,return,output",
@@ -87,9 +91,30 @@ def records_of(
         )
     if not text.endswith("\n"):
         warnings.append(
-            "the last row has no newline; if its writer was interrupted, part of it is missing"
+            MinorWarning(
+                "the last row has no newline; if its writer was interrupted, part of it is missing"
+            )
         )
-    return _records(text, header)
+    return _records(text, header, mapping)
+
+
+def untyped_records(text: str) -> Iterator[Record]:
+    """Yield the rows of anything that looks like a table, with their cells as text."""
+    if (header := _any_header(text[:_HEAD_CHARACTERS])) is not None:
+        for _, row in _body(text, header):
+            yield {name: cell or None for name, cell in zip(header.names, row, strict=False)}
+
+
+def _any_header(text: str) -> _Header | None:
+    """Also accept unknown names in the first row. If that is data, number the columns from 0."""
+    first = text.partition("\n")[0]
+    delimiter = max(_DELIMITERS, key=first.count)
+    if (known := _header(text)) is not None or first.count(delimiter) < _PARTS_MIN - 1:
+        return known
+    _, row = next(_rows(first, delimiter))
+    if any(cell[:1].isdecimal() for cell in row):
+        return _Header(delimiter, -1, [str(column) for column in range(len(row))])
+    return _Header(delimiter, 0, [name.strip() for name in row])
 
 
 def _header(text: str) -> _Header | None:
@@ -119,13 +144,15 @@ def _rows(text: str, delimiter: str) -> Iterator[tuple[int, list[str]]]:
         raise HistoryError(f"invalid CSV: {why}", line) from why
 
 
-def _records(text: str, header: _Header) -> Iterator[tuple[int, Record]]:
+def _records(
+    text: str, header: _Header, mapping: "FieldMap | None"
+) -> Iterator[tuple[int, Record]]:
     """Yield the records. A cell's type depends on all rows, so parse twice instead of storing them."""
     names = header.names
     columns = [(column, name) for column, name in enumerate(names) if name]
     if len({name for _, name in columns}) < len(columns):
         raise HistoryError("two columns have the same name", header.row + 1)
-    known = _meanings(header, _body(text, header))
+    known = _meanings(header, _body(text, header), mapping)
     for line, row in _body(text, header):
         present = len(row)
         yield (
@@ -144,10 +171,14 @@ def _body(text: str, header: _Header) -> Iterator[tuple[int, list[str]]]:
 
 
 def _meanings(
-    header: _Header, rows: Iterator[tuple[int, list[str]]]
+    header: _Header, rows: Iterator[tuple[int, list[str]]], mapping: "FieldMap | None"
 ) -> Sequence[Mapping[str, Any]]:
     """Return, for each column, a map from the text of a cell to its value."""
-    sorts = [_sort(name) for name in header.names]
+    sorts = [_sort(mapping.name_of(name) if mapping else name) for name in header.names]
+    # A word that is about to be translated, such as nil, says nothing about the type of the others.
+    words: dict[str | None, set[str]] = {sort: set() for sort in sorts}
+    for name, sort in zip(header.names, sorts, strict=True):
+        words[sort].update(mapping.words_in(name) if mapping else ())
     spellings: dict[str | None, dict[str, int]] = {sort: {} for sort in sorts}
     columns = [spellings[sort] for sort in sorts]
     for line, row in rows:
@@ -166,7 +197,9 @@ def _meanings(
             return {text: _stamp(text) for text in found}
         if sort == "flag":
             return flags(found)
-        return meanings(found, has_decimal_point=header.delimiter == ",")
+        typed = {text: line for text, line in found.items() if text not in words[sort]}
+        untyped = {word: word for word in words[sort]}
+        return meanings(typed, has_decimal_point=header.delimiter == ",") | untyped
 
     known = {sort: values(sort, found) for sort, found in spellings.items()}
     return [known[sort] for sort in sorts]

@@ -20,7 +20,7 @@ def _words(text: str) -> tuple[str, ...]:
     return tuple(text.split())
 
 
-_UNITS: Final = {
+UNITS: Final = {
     **dict.fromkeys(_words("ns nsec nanos nanoseconds"), 1),
     **dict.fromkeys(_words("us usec micros microseconds"), 10**3),
     **dict.fromkeys(_words("ms msec millis milliseconds"), 10**6),
@@ -32,7 +32,7 @@ _UNITS: Final = {
 def _timed(bases: str, endings: str = "") -> dict[str, int | None]:
     """Combine each base with each ending and unit. Map each name to its unit, or to `None`."""
     names = ["".join(pair) for pair in product(_words(bases), ("", *_words(endings)))]
-    units = {name + unit: scale for name, (unit, scale) in product(names, _UNITS.items())}
+    units = {name + unit: scale for name, (unit, scale) in product(names, UNITS.items())}
     return {**units, **dict.fromkeys(names)}
 
 

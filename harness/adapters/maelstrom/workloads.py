@@ -1,4 +1,4 @@
-"""Maelstrom's workloads: the requests of each, their form as messages, and the model to check."""
+"""Maelstrom's workloads: the requests of each, and their form as messages."""
 
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, replace
@@ -6,6 +6,7 @@ from functools import partial
 from random import Random
 from typing import Any, Final
 
+from gong.checker.models.maelstrom import PROMISES
 from gong.harness.adapters.maelstrom.kafka import (
     COMMIT,
     FINAL_POLL,
@@ -99,34 +100,41 @@ def _mix(operations: Iterable[str], make: Callable[[int, Random], Any]) -> Load:
     return ask_objects(_Arguments(make), dict.fromkeys(operations, 1.0), keys=None)
 
 
+def _model(settings: Settings) -> str:
+    return PROMISES[settings.workload].model
+
+
 def _value_as(field: str) -> Callable[[Any, Any], Body]:
     return lambda _, value: {field: value}
 
 
 def _echo(settings: Settings) -> Binding:
-    del settings
     return Binding(
-        workload=Workload(_mix(["echo"], lambda number, _: f"Please echo {number}"), model="echo"),
+        workload=Workload(
+            _mix(["echo"], lambda number, _: f"Please echo {number}"), model=_model(settings)
+        ),
         calls={"echo": Call("echo", _value_as("echo"), "echo")},
         availability=1.0,
     )
 
 
 def _unique_ids(settings: Settings) -> Binding:
-    del settings
     return Binding(
-        workload=Workload(_mix(["generate"], lambda *_: None), model="unique-ids"),
+        workload=Workload(_mix(["generate"], lambda *_: None), model=_model(settings)),
         calls={"generate": Call("generate", result="id")},
     )
 
 
 def _converging(
-    model: str, update: Call, read: Call, make: Callable[[int, Random], Any]
+    settings: Settings, update: Call, read: Call, make: Callable[[int, Random], Any]
 ) -> Binding:
     """Return a workload of updates and reads, whose final reads must reflect all updates."""
     return Binding(
         workload=Workload(
-            _mix([update.type, "read"], make), model=model, final=Request(FINAL_READ), settles=True
+            _mix([update.type, "read"], make),
+            model=_model(settings),
+            final=Request(FINAL_READ),
+            settles=True,
         ),
         calls={update.type: update, "read": read, FINAL_READ: read},
         settings=("recovery_s",),
@@ -135,7 +143,7 @@ def _converging(
 
 def _broadcast(settings: Settings) -> Binding:
     binding = _converging(
-        "eventual-set",
+        settings,
         Call("broadcast", _value_as("message")),
         Call("read", result="messages", shape=list, if_null=list),
         lambda number, _: number,
@@ -145,9 +153,8 @@ def _broadcast(settings: Settings) -> Binding:
 
 
 def _g_set(settings: Settings) -> Binding:
-    del settings
     return _converging(
-        "eventual-set",
+        settings,
         Call("add", _value_as("element")),
         Call("read", result="value", shape=list, if_null=list),
         lambda number, _: number,
@@ -155,9 +162,8 @@ def _g_set(settings: Settings) -> Binding:
 
 
 def _counter(least: int, settings: Settings) -> Binding:
-    del settings
     return _converging(
-        "eventual-counter",
+        settings,
         Call("add", _value_as("delta")),
         Call("read", result="value", shape=int),
         lambda _, random: random.randint(least, 4),
@@ -170,7 +176,7 @@ def _kafka(settings: Settings) -> Binding:
     return Binding(
         workload=Workload(
             KafkaLoad(key_count=settings.key_count, sends_per_key=settings.max_writes_per_key),
-            model="kafka-log",
+            model=_model(settings),
             final=poll_to_end,
             settles=True,
         ),
@@ -206,7 +212,7 @@ def _lin_kv(settings: Settings) -> Binding:
                 keys=keys,
                 requests_a_key=_REQUESTS_PER_REGISTER,
             ),
-            model="kv",
+            model=_model(settings),
         ),
         calls={
             "read": Call("read", lambda key, _: {"key": _index(key)}, "value"),
@@ -225,8 +231,8 @@ def _index(key: str) -> int:
     return int(key[1:])
 
 
-def _transactions(model: str, settings: Settings) -> Binding:
-    is_list = model == "txn-list-append"
+def _transactions(settings: Settings) -> Binding:
+    is_list = settings.workload == "txn-list-append"
     value = list[int] | int | None if is_list else int | None
     return Binding(
         workload=Workload(
@@ -238,7 +244,7 @@ def _transactions(model: str, settings: Settings) -> Binding:
                 steps_max=settings.max_txn_length,
                 writes_per_key=settings.max_writes_per_key,
             ),
-            model=model,
+            model=_model(settings),
         ),
         calls={"txn": Call("txn", _value_as("txn"), "txn", list[tuple[str, int, value]])},  # type: ignore[valid-type]
         settings=("consistency_models", "key_count", "max_txn_length", "max_writes_per_key"),
@@ -254,7 +260,7 @@ WORKLOADS: Final[dict[str, Callable[[Settings], Binding]]] = {
     "pn-counter": partial(_counter, -5),
     "kafka": _kafka,
     "lin-kv": _lin_kv,
-    "txn-list-append": partial(_transactions, "txn-list-append"),
-    "txn-rw-register": partial(_transactions, "txn-rw-register"),
+    "txn-list-append": _transactions,
+    "txn-rw-register": _transactions,
 }
 """The function that makes each workload, by Maelstrom's name for it."""

@@ -109,7 +109,7 @@ def test_a_process_treated_as_a_non_client_is_named() -> None:
 
 
 def test_annotations_stay_out_of_the_evidence() -> None:
-    remarks = _by("monitor", ("kill", "n1", None))
+    remarks = _by("nemesis", ("kill", "n1", None))
     history = [*remarks, *_by(1, ("write", 1, None), ("read", None, 2), start=1)]
     verdict = check(history, REGISTER, shrink=False)
     assert isinstance(verdict, NotLinearizable)
@@ -155,7 +155,7 @@ def test_an_annotation_that_looks_like_an_operation_is_rejected() -> None:
 def _stream(*asked: tuple[str, str]) -> str:
     checker = StreamingChecker(REGISTER)
     for process, f in asked:
-        checker.feed(Invocation(process=process, f=f, value=1))
+        checker.feed(Invocation(process=process, f=f, value=None if f == "read" else 1))
         checker.feed(Ok(process=process, f=f))
     return checker.finish().kind
 
@@ -172,3 +172,15 @@ def test_a_stream_also_distinguishes_clients_from_non_client_processes() -> None
         _stream(("client-1", "write"), ("client-1", "swap"))
     with pytest.raises(OperationError, match=r"were treated as annotations.*'turn'"):
         _stream(("client-1", "turn"), ("client-1", "write"))
+
+
+@pytest.mark.parametrize(("model", "result"), [("register", 1), ("eventual-set", [1])])
+def test_no_violation_is_reported_after_a_process_was_left_out(model: str, result: object) -> None:
+    history = [*_by("writer", ("upload", 1, None)), *_by(1, ("read", None, result), start=1)]
+    with pytest.raises(OperationError, match='without process "writer"'):
+        check(history, find_model(model))
+
+
+def test_a_stream_raises_no_alarm_after_a_process_was_left_out() -> None:
+    with pytest.raises(OperationError, match='without process "writer"'):
+        _stream(("c", "write"), ("writer", "erase"), ("c", "read"))

@@ -209,7 +209,7 @@ def test_a_negative_number_that_is_read_with_another_type_is_refused(value, read
 def test_a_history_in_which_nothing_committed_is_undecided():
     verdict = check(written("fail 0: a x 1", "info 1: a x 2"), LISTS)
     assert isinstance(verdict, Undecided)
-    assert verdict.reason.startswith("no transaction committed")
+    assert verdict.reason.startswith("no transaction succeeded")
 
 
 def test_a_search_that_gives_up_says_what_is_unknown(monkeypatch):

@@ -41,7 +41,8 @@ def saved(path: Path, *parts: list[Line], timed: bool = True) -> Path:
 def warnings_of(gong: Gong, file: Path, model: str = "register") -> str:
     result = gong("check", file, "--model", model, "--json")
     assert result.code == 0
-    return "\n".join(json.loads(result.out)["warnings"])
+    found = json.loads(result.out)
+    return "\n".join(found["warnings"] + found["minor_warnings"])
 
 
 @pytest.mark.parametrize("engine", ["auto", "reference"])

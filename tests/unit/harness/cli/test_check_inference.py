@@ -97,7 +97,7 @@ def test_models_with_different_promises_get_a_command_each(gong, steps, codes):
     commands = [shlex.split(each)[1:] for each in re.findall("`(.*?)`", result.err)]
     assert {command[-1]: gong(*command).code for command in commands} == codes
     report = gong("report", "a run")
-    assert (report.code, "--model" in Path(report.out.strip()).read_text()) == (254, True)
+    assert (report.code, "--model" in Path(report.out.strip()).read_text()) == (0, True)
 
 
 @pytest.mark.parametrize("steps", [[("book", 1)], [("write", 1), ("read", "nil", "[1 2 3]")]])
@@ -233,7 +233,7 @@ def test_a_run_falls_back_on_its_text_and_skips_remarks(gong, edn):
         Path(RUN, "history.edn").write_text(edn)
     lines = "0 :invoke :write 1", '1 :info :log "connected"', "0 :ok :write 1"
     Path(RUN, "history.txt").write_text("".join(f"{line}\n" for line in lines))
-    result = gong("check", RUN)
+    result = gong("check", RUN, "--verbose")
     assert (result.code, ":log in line 2 is skipped" in result.err) == (0, True)
     Path(RUN, "history.txt").write_text("0 :invoke :read nil\n1 :info :write 1\n")
     assert gong("check", RUN).code == 254

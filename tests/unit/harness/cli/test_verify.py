@@ -129,7 +129,8 @@ def test_warnings_are_on_stderr_and_in_the_json_and_change_nothing(
     )
     result = gong("check", "--model", "register", "--json", history)
     assert result.code == ExitCode.NOT_VALID
-    (warning,) = json.loads(result.out)["warnings"]
+    first, warning = json.loads(result.out)["warnings"]
+    assert first == "no write succeeded in 1 attempt"
     assert warning.startswith("write 7 was recorded as failed (line 1) but read later (line 3)")
     assert f"{history}: warning: {warning}\n" in result.err
 

@@ -1,0 +1,156 @@
+"""`--field` reads other layouts, and a refusal prints a command that does."""
+
+import json
+import shlex
+
+import pytest
+
+from gong.history import HistoryError, Outcome, load
+from tests.support.command_line import caller
+
+
+def operations(last_read):
+    """Yield the client, name, argument, result, call and success. Only a read of "a" is stale."""
+    yield 1, "Get", "", "", 10, True
+    yield 1, "Put", "a", "", 20, True
+    yield 2, "Put", "b", "", 30, True
+    yield 1, "Put", "c", "", 40, False
+    yield 1, "Get", "", last_read, 50, True
+
+
+def nested(operation):
+    client, f, value, result, time, is_ok = operation
+    yield {
+        "client_id": client, "input": {"type": f, "key": "x", "value": value}, "call": time,
+        "output": {"status": "ok" if is_ok else "error", "value": result}, "return_time": time + 5,
+    }  # fmt: skip
+
+
+def flat(operation):
+    client, f, value, result, time, is_ok = operation
+    yield {
+        "worker_no": client, "what": f.replace("Put", "SET"), "key": "x", "write_value": value,
+        "read_value": result or "nil", "sent_us": time, "latency_us": 5,
+        "err": "" if is_ok else "connection reset",
+    }  # fmt: skip
+
+
+def enums(operation):
+    client, f, value, result, time, is_ok = operation
+    yield {
+        "client": client, "op": {f: {"key": "x", "value": value or None}},
+        "start": {"secs": time, "nanos": 7}, "end": {"secs": time + 5, "nanos": 0},
+        "result": {"Ok": result or None} if is_ok else "Timeout",
+    }  # fmt: skip
+
+
+def events(operation):
+    client, f, value, result, time, is_ok = operation
+    yield {"thread": client, "ev": "inv", "cmd": f, "key": "x", "v": value, "t": time}
+    yield {"thread": client, "ev": "res", "got": result, "success": is_ok, "t": time + 5}
+
+
+def save(path, records):
+    if path.suffix == ".csv":
+        names = list(dict.fromkeys(name for record in records for name in record))
+        rows = [names, *([record.get(name, "") for name in names] for record in records)]
+        path.write_text("".join(",".join(map(str, row)) + "\n" for row in rows))
+    elif path.suffix == ".json":
+        path.write_text(json.dumps(records))
+    else:
+        path.write_text("".join(json.dumps(record) + "\n" for record in records))
+    return path
+
+
+def history(path, layout, last_read="c"):
+    return save(path, [record for each in operations(last_read) for record in layout(each)])
+
+
+@pytest.mark.parametrize(("last_read", "status"), [("c", 0), ("a", 1)])
+@pytest.mark.parametrize(
+    ("layout", "name"),
+    [
+        (nested, "h.json"), (nested, "h.jsonl"), (flat, "h.csv"), (flat, "h.json"),
+        (enums, "h.jsonl"), (events, "h.jsonl"), (events, "h.csv"),
+    ],
+)  # fmt: skip
+def test_the_advised_command_gives_the_verdict(
+    capsys, tmp_path, *, layout, name, last_read, status
+):
+    gong = caller(capsys)
+    code, _, refusal = gong("check", history(tmp_path / name, layout, last_read), "--json")
+    assert (code, refusal.count("\n")) == (254, 1)
+    assert "The file has the fields " in refusal
+    code, out, err = gong(*shlex.split(refusal.split("`")[-2])[1:])
+    assert code == status, refusal + err
+    result = json.loads(out)
+    assert (result["ok"], result["info"], result["warnings"]) == (4, 1, [])
+
+
+RULES = "f=input.type", "value=input.value", "output=output.value:=null"
+
+
+def flags(*rules):
+    return [word for rule in rules for word in ("--field", rule)]
+
+
+@pytest.mark.slow
+def test_every_command_takes_the_option(capsys, tmp_path):
+    gong, file = caller(capsys), history(tmp_path / "h.json", nested)
+    proof, copy = tmp_path / "proof.json", tmp_path / "copy.jsonl"
+    for command, *rest in (
+        ["check", "--certificate", proof], ["verify", proof], ["stats"], ["report"], ["convert", copy],
+    ):  # fmt: skip
+        code, _, err = gong(command, file, *rest, *flags(*RULES, "outcome=output.status:e*=info"))
+        assert code == 0, err
+    assert gong("check", copy)[0] == 0
+
+
+@pytest.mark.parametrize(
+    ("rule", "problem"),
+    [
+        ("key=input.key", "has an ambiguous outcome"),
+        ("key=input.kye", "no record has the field input.kye. The file has the fields client_id"),
+        ("name=input.type", "expected one of process, f"),
+        ("key", "expected NAME=PATH"),
+        ("f=other", "f is given twice"),
+        ("outcome=output.status:error", "expected WORD=MEANING"),
+        ("outcome=output.status:error=bad", "must mean one of ok, fail, info"),
+        ("duration_ms=return_time", "name the units of both"),
+    ],
+)
+def test_wrong_or_incomplete_rules_are_refused(capsys, tmp_path, rule, problem):
+    file = history(tmp_path / "h.json", nested)
+    code, _, err = caller(capsys)("check", file, *flags(*RULES, rule))
+    assert code == 254
+    assert problem in err
+
+
+def test_a_table_without_a_header_has_numbered_columns(tmp_path):
+    file = tmp_path / "h.csv"
+    file.write_text("0,7,,1,2,y\n9,,,2,3,y\n1,7,8,3,4,y\n0,9,,5,6,n\n")
+    fields = {
+        "process": "", "f": "0:0=write,1=cas,9=skip", "value": "2|1", "call": "3", "return": "4",
+        "cas.value": "1,2", "cas.output": "5:y=true,n=false", "write.outcome": "5:y=ok,n=fail",
+    }  # fmt: skip
+    found = [(o.line, o.f, o.value, o.outcome) for o in load(file, fields=fields).operations]
+    assert found == [
+        (1, "write", 7, Outcome.OK), (3, "cas", [7, 8], Outcome.OK), (4, "write", 9, Outcome.FAILED),
+    ]  # fmt: skip
+
+
+def test_the_array_can_be_named(tmp_path):
+    write = {"process": 1, "f": "write", "value": 1, "call": 1, "return": 2}
+    file = save(tmp_path / "h.json", {"a": [write], "b": [write | {"process": 2}]})
+    with pytest.raises(HistoryError, match="records=NAME"):
+        load(file)
+    for name, processes in ("b", [2]), ("*", [1, 2]):
+        assert [o.process for o in load(file, fields={"records": name}).operations] == processes
+
+
+def test_a_path_need_only_be_in_one_of_several_files(tmp_path):
+    times = {"process": 1, "call": 10**14, "return": 10**14 + 5}
+    writer = save(tmp_path / "w.json", [{"f": "write", "sent": 1, **times}])
+    reader = save(tmp_path / "r.json", [{"f": "read", "seen": 1, **times}])
+    merged = load([writer, reader], fields={"value": "sent", "output": "seen"})
+    assert {(o.value, o.output) for o in merged.operations} == {(1, None), (None, 1)}
