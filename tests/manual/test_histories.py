@@ -34,6 +34,16 @@ def test_a_spreadsheet_and_a_history_in_two_files_are_checked(page):
     page.follow()
 
 
+@follows("histories/history-files.md", Step("calls.jsonl --model", status=254), "calls.jsonl")
+def test_a_refusal_leads_to_the_command_that_reads_the_file(page):
+    page.follow()
+
+
+@follows("histories/checking.md", Step("check down.csv", status=2), ".csv")
+def test_the_three_verdicts_are_printed_as_shown(page):
+    page.follow()
+
+
 @follows("README.md", "gong check examples")
 def test_the_history_of_the_readme_has_a_stale_read(page):
     page.follow()
