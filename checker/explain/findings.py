@@ -19,6 +19,9 @@ from gong.history import Operation
 LISTED_MAX: Final = 10
 """An explanation lists at most this many operations that its reason does not refer to."""
 
+_UNKNOWN_MAX: Final = 4
+"""A crash leaves about one update of each client unknown. More would bury the other steps."""
+
 
 class Mention(Struct, frozen=True):
     """An operation that an explanation refers to."""
@@ -80,6 +83,19 @@ WHOLE = Scope()
 # Findings of the general search, for every model.
 
 
+class UnknownUpdates(Struct, frozen=True):
+    """Updates with unknown outcomes, without which a reader could not work out the expected values."""
+
+    latest: tuple[Mention, ...] = ()
+    earlier_count: int = 0
+
+
+def unknown_updates(updates: list[Mention]) -> UnknownUpdates:
+    """List the latest of these updates, and count the others."""
+    latest = sorted(updates, key=lambda one: one.operation.call)[-_UNKNOWN_MAX:]
+    return UnknownUpdates(tuple(latest), len(updates) - len(latest))
+
+
 class NoStateAllows(Struct, frozen=True):
     """No state that the object can have had allows the result."""
 
@@ -121,6 +137,7 @@ class NoLinearizationPoint(Struct, frozen=True):
     """Whether operations with unknown outcome may have led to further states."""
     origin: NoStateAllows | OnlyInitialState | Sources | Undone | None = None
     """Where the result could have come from, or None if that was not examined."""
+    unknown: UnknownUpdates = UnknownUpdates()
 
 
 class Difference(Struct, frozen=True):
@@ -178,6 +195,7 @@ class FaultyWrites(Struct, frozen=True):
     """The number of later responses that the order also explains."""
     seen_later: Mention | None
     """A later result that needs the missing write. The later results are valid if only the culprit is wrong."""
+    unknown: UnknownUpdates = UnknownUpdates()
 
 
 class InvalidPrefix(Struct, frozen=True):

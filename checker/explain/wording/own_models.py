@@ -5,7 +5,7 @@ from typing import Final
 from gong.checker.explain import findings
 from gong.checker.explain.explanation import Anomaly
 from gong.checker.explain.findings import Difference
-from gong.checker.explain.wording.phrases import Words, all_of, sentences, words_for
+from gong.checker.explain.wording.phrases import Words, all_of, allowing_for, sentences, words_for
 from gong.checker.explain.wording.timeline import Timeline
 from gong.checker.values import ELLIPSIS, Value, show
 
@@ -52,15 +52,16 @@ def _(found: findings.FaultyWrites, timeline: Timeline) -> Words:
     how = "is impossible" if found.difference is None else differs(found.difference)
     difference = f"The result of {step} {how}."
     right = f"It would be right if {_supposed(fault, timeline)}"
+    unknown = allowing_for(found.unknown, timeline)
     if found.seen_later is not None:
         seen = f"But {timeline.step(found.seen_later)} shows that effect, so it was not lost."
-        return Words(Anomaly.STALE_READ, summary, sentences(difference, f"{right}.", seen))
+        return Words(Anomaly.STALE_READ, summary, sentences(difference, f"{right}.", seen, unknown))
     if found.later_count:
         later = "result" if found.later_count == 1 else f"{found.later_count} results"
         right += f", and so would the next {later}"
     also = " or if ".join(_supposed(one, timeline) for one in others)
     also = also and f"The same holds if {also}."
-    return Words(anomaly, summary, sentences(difference, f"{right}.", also))
+    return Words(anomaly, summary, sentences(difference, f"{right}.", also, unknown))
 
 
 def _supposed(fault: findings.Fault, timeline: Timeline) -> str:

@@ -56,6 +56,16 @@ def count_of(number: int, noun: str) -> str:
     return f"{number} {noun}" if number == 1 else f"{number} {noun}s"
 
 
+def allowing_for(unknown: findings.UnknownUpdates, timeline: Timeline) -> str:
+    """Say which updates with unknown outcomes the previous sentences take into account, if any."""
+    if not unknown.latest:
+        return ""
+    updates = timeline.several(unknown.latest)
+    if unknown.earlier_count:
+        updates += f", and {count_of(unknown.earlier_count, 'earlier update')}"
+    return f"This allows for {updates}, which may or may not have taken effect."
+
+
 def times(number: int) -> str:
     """Return `once`, `twice` or `3 times`."""
     return {1: "once", 2: "twice"}.get(number, f"{number} times")

@@ -9,7 +9,7 @@ from gong.checker.explain import findings
 from gong.checker.explain.explanation import Anomaly
 from gong.checker.explain.findings import Mention
 from gong.checker.explain.wording.collections import unexplained_removal
-from gong.checker.explain.wording.phrases import Words, sentences, states, words_for
+from gong.checker.explain.wording.phrases import Words, allowing_for, sentences, states, words_for
 from gong.checker.explain.wording.sets_and_locks import unexplained_lock
 from gong.checker.explain.wording.timeline import Timeline
 from gong.checker.limits import LimitReached
@@ -29,7 +29,12 @@ def _(found: findings.NoLinearizationPoint, timeline: Timeline) -> Words:
         f"the result of {step} is impossible in every order of the operations",
     )
     anomaly, summary = _named(found) or fallback
-    reason = sentences(_possible(found, timeline), _expected(found), _origin(found, timeline))
+    reason = sentences(
+        _possible(found, timeline),
+        _expected(found),
+        allowing_for(found.unknown, timeline),
+        _origin(found, timeline),
+    )
     return Words(
         anomaly,
         summary,

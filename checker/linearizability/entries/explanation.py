@@ -58,6 +58,7 @@ def explained(sweep: Sweep, stuck: Stuck, operations: Sequence[Operation]) -> Co
         anomaly = Anomaly.STALE_READ if is_read else anomaly
         earlier = model.describe(structs.replace(update.behaviour.action, output=None))
         summary = f"{words}, which fits the state before {earlier}"
+    listed += _unknown_updates(sweep, places)[-_SHOWN_MAX:]
     lines = [(one.operation, model.describe(one.behaviour.action)) for one in dict.fromkeys(listed)]
     lines.append((culprit, words))
     found = counterexample_of(anomaly, culprit.key, summary, lines, _reason(sweep, call, places))
@@ -92,6 +93,18 @@ def _updates(sweep: Sweep, place: Place, culprit: Operation) -> list[int]:
         and any(before != after for before, after in _moves_of(stage))
     )
     return list(islice(found, _EARLIER_MAX))
+
+
+def _unknown_updates(sweep: Sweep, places: list[Place]) -> list[Call]:
+    """Return the calls with unknown outcomes that may have computed one content of an entry from another."""
+    found = {
+        call: None
+        for place in places
+        for call, moves in sweep.entries[place].moves.items()
+        if call.operation.return_ is None
+        and any(before not in (ANY, after) for before in moves for after in moves[before])
+    }
+    return sorted(found, key=lambda call: call.operation.call)
 
 
 def _contents_before(stages: list[Stage], number: int) -> list[Content]:

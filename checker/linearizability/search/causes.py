@@ -23,11 +23,14 @@ from gong.checker.explain.findings import (
     OnlyInitialState,
     Sources,
     Undone,
+    unknown_updates,
 )
 from gong.checker.linearizability.key_engine import Refuted, refuted
 from gong.checker.linearizability.search.prepare import Problem
 from gong.checker.linearizability.search.table import IMPOSSIBLE
 from gong.checker.linearizability.search.wing_gong import SearchStuck
+from gong.checker.model import UNKNOWN
+from gong.checker.models.built_in import traits_of
 from gong.history import Operation
 
 _NEIGHBOURS_MAX: Final = 12
@@ -63,6 +66,7 @@ def explain(problem: Problem, stuck: SearchStuck) -> Refuted:
             origin=_origin(problem, event, evidence)
             if stuck.are_all and stuck.is_explored
             else None,
+            unknown=unknown_updates(_uncertain(problem, event) if stuck.states else []),
         )
     shown = {event}
     if evidence.burial is None:
@@ -86,6 +90,25 @@ def mention(problem: Problem, number: int) -> Mention:
     """Return operation `number` together with its action and model."""
     action = problem.table.actions[problem.classes[number]]
     return Mention(problem.operations[number], action, problem.table.model)
+
+
+def _uncertain(problem: Problem, event: int) -> list[Mention]:
+    """Return the updates with unknown outcomes that the possible states may include.
+
+    A value in a register or a collection shows which write it comes from, but a sum does not.
+    """
+    model, end = problem.table.model, problem.operations[event].return_ or 0
+    traits = traits_of(model)
+    if traits.has_common_operations and not traits.is_counter:
+        return []
+    optional = (mention(problem, n) for n in range(problem.live_count, len(problem.operations)))
+    return [
+        one
+        for one in optional
+        if one.operation.call < end
+        and one.action.output is UNKNOWN
+        and not (model.is_observer(one.action) or model.overwrites(one.action))
+    ]
 
 
 def _gather(problem: Problem, event: int) -> _Evidence:

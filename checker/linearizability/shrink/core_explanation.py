@@ -79,7 +79,9 @@ def explain_core(
     if Rule.COUNTED in rules:
         return explanation_of(_counted(core, model, part), found.key, context=context)
     finding = as_recorded(core.finding, originals)
-    return explanation_of(finding, found.key, _scope(core, model, part), context)
+    return explanation_of(
+        finding, found.key, _scope(core, model, part, (finding, *context)), context
+    )
 
 
 def with_faulty_writes(found: Counterexample, faulty: FaultyWrites) -> Counterexample:
@@ -94,7 +96,7 @@ def with_faulty_writes(found: Counterexample, faulty: FaultyWrites) -> Counterex
         listed = {step.operation for step in found.details.steps}
         if first.write.operation.index in listed:
             return found
-    named = (faulty.culprit, *(fault.write for fault in faulty.faults))
+    named = (faulty.culprit, *(fault.write for fault in faulty.faults), *faulty.unknown.latest)
     shown = sorted({*found.operations, *(one.operation.index for one in named)})
     return replace(found.explained(details), operations=tuple(shown))
 
@@ -129,7 +131,9 @@ def _of_own_model(
         about = [o.index for o in remaining if entries.intersection(scalars([o.value, o.output]))]
         listed += about[-LISTED_MAX:]
     context = [mention(originals[index], model) for index in listed]
-    return explanation_of(differs, found.key, _scope(core, model, part), context)
+    return explanation_of(
+        differs, found.key, _scope(core, model, part, (differs, *context)), context
+    )
 
 
 def _names_its_cause(finding: Finding) -> bool:
@@ -140,13 +144,16 @@ def _names_its_cause(finding: Finding) -> bool:
     )
 
 
-def _scope(core: Core, model: Model, part: Sequence[Operation]) -> Scope:
+def _scope(core: Core, model: Model, part: Sequence[Operation], shown: tuple[object, ...]) -> Scope:
     """Derive from the shrinking steps which part of the history the core's finding is true of."""
+    # The operations that an explanation omits are irrelevant only if it shows the whole core.
+    is_shown = {one.operation.index for one in mentions_in(shown)}.issuperset(core.operations)
+    is_part = len(core.operations) < len(part) or any(step.keep for step in core.steps)
     begun = [step.operation for step in core.steps if step.rule in BEGINNINGS]
     last = next((o for o in part if begun and o.index == begun[-1]), None)
     return Scope(
         elements=next((step.elements for step in core.steps if step.elements is not None), ()),
-        is_part=len(core.operations) < len(part) or any(step.keep for step in core.steps),
+        is_part=is_part and is_shown,
         since=None if last is None else mention(last, model),
         is_settled=any(step.rule is Rule.SETTLED for step in core.steps),
     )

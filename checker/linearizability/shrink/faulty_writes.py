@@ -18,7 +18,7 @@ from msgspec.structs import replace
 from gong.checker.budget import Meter
 from gong.checker.errors import ModelError
 from gong.checker.explain.diagnosis.own_models import closest_difference
-from gong.checker.explain.findings import Fault, FaultyWrites, mention
+from gong.checker.explain.findings import Fault, FaultyWrites, Mention, mention, unknown_updates
 from gong.checker.limits import LimitReached, limited, watched
 from gong.checker.linearizability.key_engine import Accepted, Refuted
 from gong.checker.linearizability.search.general import OutOfBudget, search_key
@@ -43,6 +43,9 @@ All hypotheses together must stay well below `_WORK_MAX`, or no work is left to 
 _LIKELIEST: Final = 3
 _LIKELIEST_WORK: Final = 150_000
 """The first hypotheses get more work. This also bounds the memory, because a search keeps its states."""
+
+_CONCLUDING_WORK: Final = 5 * _LIKELIEST_WORK
+"""Choosing among the hypotheses takes at most four searches, and a few steps."""
 
 _BEFORE: Final = 30
 """The search may reorder this many operations before the changed write."""
@@ -156,7 +159,13 @@ class _Experiments:
                 if not (is_explained and hypothesis.rollback):
                     work = _LIKELIEST_WORK if len(outcomes) < _LIKELIEST else _SEARCH_WORK
                     outcomes.append(_Outcome(hypothesis, self._reach(hypothesis, work)))
-        outcomes = [one for one in outcomes if one.reach > self._end]
+        # The experiments may have used up the allowance, and must not have been in vain.
+        fresh = Meter(self._meter.budget, deadline=self._meter.deadline)
+        self._meter = fresh.allowing(_CONCLUDING_WORK)
+        with limited(self._meter):
+            return self._conclusion([one for one in outcomes if one.reach > self._end])
+
+    def _conclusion(self, outcomes: list[_Outcome]) -> FaultyWrites | None:
         # If the later results are valid as they are, only the culprit's may be wrong.
         is_alone = any(one.reach < inf for one in outcomes) and self._reach(None) == inf
         if is_alone:
@@ -211,7 +220,26 @@ class _Experiments:
             ),
             later_count=len(explained) - 1,
             seen_later=mention(completed[len(explained)], model) if is_stale else None,
+            unknown=unknown_updates(self._uncertain(chosen)),
         )
+
+    def _uncertain(self, chosen: list[_Hypothesis]) -> list[Mention]:
+        """Return the updates with unknown outcomes that may account for a part of the culprit's result."""
+        positions = {one.index: at for at, one in enumerate(self._order)}
+        first = min(positions.get(one.writes[0].index, self._first) for one in chosen)
+        # If no replay of the order has fitted, the search may have used updates that the order lacks.
+        is_reordered = any(one.position is None for one in chosen)
+        model, state, found = self._model, self._states[-1], []
+        usual = self._gap([state])
+        for one in self._part:
+            at = positions.get(one.index)
+            is_used = is_reordered if at is None else at >= first - _BEFORE
+            if is_used and one.return_ is None and one.call < self._end:
+                with suppress(ModelError):  # the model need not expect this state
+                    after = model.after(state, model.action(one))
+                    if after is not ILLEGAL and self._gap([after]) != usual:
+                        found.append(mention(one, model))
+        return found
 
     # Replays
 
