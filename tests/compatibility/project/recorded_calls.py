@@ -47,3 +47,9 @@ if __name__ == "__main__":
     recording.object.items = [2]
     recording.object.get()
     recording.save("counted.jsonl")
+
+    # From 0.9.0 on, `len` is an operation, and the header names `__iter__` as forwarded.
+    recording = gong.record([], list)
+    recording.object.append(len(recording.object))
+    iter(recording.object)
+    recording.save("special.jsonl")
