@@ -2,7 +2,7 @@
 
 import re
 from pathlib import Path
-from typing import Final
+from typing import Any, Final
 
 import pytest
 
@@ -20,7 +20,7 @@ def blocks(page: str, language: str) -> list[str]:
 class Client:
     """Of a store that keeps its promise."""
 
-    def __init__(self, port: int) -> None:
+    def __init__(self) -> None:
         self.values: dict[str, int] = {}
 
     def put(self, key: str, value: int) -> None:
@@ -32,16 +32,14 @@ class Client:
 
 def test_the_programs_about_recording_run(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.chdir(tmp_path)
-    wrap, judge, mark, by_hand, _ = blocks("histories/recording.md", "python")
-    names = {"gong": gong, "Client": Client, "port": 1, "server": Client(1)}
-    exec(wrap, names)
-    store = names["store"]
-    assert isinstance(store, Client) or store
-    exec("store.put('x', 1)\nassert store.get('x') == 1", names)
+    program, judge, mark, _, by_hand, _ = blocks("histories/recording.md", "python")
+    names: dict[str, Any] = {"server": Client()}
+    exec(program, names)
     exec(mark, names)
-    exec(judge, names)
-    assert [event.f for event in gong.load("store.jsonl").annotations] == ["kill", "restart"]
-    assert "Linearizable" in Path("store.html").read_text()
+    with pytest.raises(AssertionError, match="Stale read"):
+        exec(judge, names)
+    assert [event.f for event in names["recording"].annotations] == ["kill", "restart"]
+    assert "Stale read" in Path("store.html").read_text()
     exec(by_hand, names)
     assert gong.check(gong.load("load.jsonl"), gong.find_model("kv"))
 

@@ -1,4 +1,4 @@
-"""The example of docs/histories/recording.md does what the page says."""
+"""The example of docs/histories/thread-safe-class.md finds its race."""
 
 from tests.support.history.examples import example
 
