@@ -40,6 +40,7 @@ plugins:
 nav:
   - Home: index.md
   - tutorial.md
+  - coming-from-jepsen.md
   - Test a database:
       - databases/tutorial.md
       - Guides:
@@ -65,6 +66,7 @@ nav:
   - Check a history:
       - histories/tutorial.md
       - Guides:
+          - histories/thread-safe-class.md
           - histories/recording.md
           - histories/analysing.md
       - Reference:
@@ -94,6 +96,7 @@ nav:
       - faults/steps.md
       - faults/custom-faults.md
       - faults/fault-reference.md
+  - troubleshooting.md
   - Bugs found: findings.md
   - gong's own store:
       - store/replicas.md

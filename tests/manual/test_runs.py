@@ -23,7 +23,6 @@ NOT_RUN = {
     ("README.md", "make "): "It installs gong. `.ci/run` runs both targets.",
     ("README.md", "activate"): "It prepares the installation.",
     **{(page, ""): "It needs a particular release of a third-party system." for page in FINDINGS},
-    ("applications/call-faults.md", "shop_test.py"): "The application is the reader's own.",
     ("running/ci.md", "docker run"): "It needs Docker and an image.",
     (
         "databases/remote-hosts.md",
@@ -60,9 +59,7 @@ def test_a_paused_redis_master_loses_writes(page):
 @follows(
     "faults/disk-faults.md",
     Step("appendfsync=always", add=LIGHT),
-    Step(
-        "--system redis", status=1, add="--keys 100 --rate 300", prints="NOT LINEARIZABLE", tries=2
-    ),
+    Step("--system redis", seconds=None, prints="lost bytes"),
 )
 def test_redis_survives_a_power_cut_only_if_it_always_syncs(page):
     need_disks()
@@ -96,7 +93,7 @@ def test_a_lock_is_granted_twice_when_the_clock_strobes(page):
 @follows(
     "faults/injecting.md",
     Step("membership", add=LIGHT, seconds=25),
-    Step("--system etcd", add=LIGHT, seconds=10),
+    Step("etcd:upgrade", add=LIGHT, seconds=10),
 )
 def test_etcd_survives_membership_changes_and_upgrades(page):
     page.follow()
@@ -104,13 +101,7 @@ def test_etcd_survives_membership_changes_and_upgrades(page):
 
 @follows(
     "running/suites.md",
-    Step(
-        "--repeat 5",
-        replace={"--repeat 5": "--repeat 1"},
-        add=LIGHT,
-        prints="4 cells",
-        seconds=5,
-    ),
+    Step("--system sqlite", prints="4 cells"),
     "gong report",
 )
 def test_a_suite_has_a_cell_for_each_combination(page):
@@ -121,6 +112,7 @@ def test_a_suite_has_a_cell_for_each_combination(page):
 @follows(
     "running/writing-tests.md",
     Step("all,rewrite", seconds=10),
+    Step("gong run forgetful.py", seconds=None, prints="was taken twice"),
     Step("tickets.py", seconds=8),
 )
 def test_tickets_are_unique(page):
@@ -136,11 +128,6 @@ def test_a_maelstrom_node_gets_the_shown_verdict(page):
 
 @follows("databases/simulating-your-own-program.md", "python ")
 def test_the_simulation_finds_the_shown_seed(page):
-    page.follow()
-
-
-@follows("histories/recording.md", "python ")
-def test_only_the_naive_counter_has_a_race(page):
     page.follow()
 
 

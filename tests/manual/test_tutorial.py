@@ -51,11 +51,12 @@ def test_the_adapter_conforms(page):
 @follows(
     "running/debugging.md",
     Step("--fail-fast", status=1, add="--clients 1 --keys 1 --rate 100"),
-    Step("gong shrink", status=1, add="--attempts 1 --measure 1", prints="gong replay"),
 )
 def test_a_failing_run_stops_early_and_is_shrunk(page):
     save_server(page, cache_s=5)
     page.follow()
+    status, printed = page.shell("gong shrink runs/latest --attempts 1 --measure 1")
+    assert (status, "gong replay" in printed) == (1, True), printed
 
 
 @follows(
