@@ -30,6 +30,7 @@ from gong.checker.verdict import Invalid, Linearizable, NotLinearizable, Undecid
 from gong.history import History, Operation, Outcome
 from gong.history.errors import MinorWarning
 from gong.history.operation import READS, is_transaction
+from gong.history.schema.kinds import meaning_of
 
 OPERATIONS_MAX: Final = 50_000
 """The number of operations to examine. A recorder's mistakes appear early, and lint must be fast.
@@ -232,12 +233,15 @@ def _answers(operations: list[Operation], model: Model) -> Iterator[str]:
         and operation.f in model.answers
         and is_unused(model.answers[operation.f], operation.value, operation.output)
     ]
+    informative = [operation for operation in found if meaning_of(operation.output) != "ok"]
+    found = informative or found
     for operation in found[:_EXAMPLES_MAX]:
         asked = operation.f if operation.value is None else f"{operation.f} {show(operation.value)}"
-        yield (
+        warning = (
             f"{asked} returned {show(operation.output)} ({_place(operation)}){_more(len(found))}: "
             f"the model {model.name} ignores this result, so it is not checked"
         )
+        yield warning if informative else MinorWarning(warning)
 
 
 def _overlaps(operations: list[Operation]) -> Iterator[str]:

@@ -1,5 +1,6 @@
 """Add to the refusal of a JSON or CSV file which fields it has, and a command that maps them."""
 
+import re
 import shlex
 from collections.abc import Sequence
 from pathlib import Path
@@ -37,5 +38,8 @@ def field_advice(files: Sequence[str], *, is_mapped: bool) -> str | None:
         command = ["gong", *(typed or ["check", *files])]
         for rule in rules:
             command += ["--field", rule]
-        advice += f". To say what they mean, start from this guess: `{shlex.join(command)}`"
+        advice += ". To say what they mean, start from this guess"
+        if blanks := dict.fromkeys(re.findall(r"[=,](PATH|NAME|MEANING)\b", " ".join(rules))):
+            advice += f", and fill in {' and '.join(blanks)}"
+        advice += f": `{shlex.join(command)}`"
     return visible(advice)

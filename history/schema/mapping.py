@@ -81,7 +81,7 @@ class FieldMap:
             if timeouts[process]:
                 ours["process"] = f"{process} ({timeouts[process] + 1})"
             is_sequential = process != "nemesis" and "session" not in ours
-            if is_sequential and _is_unknown(ours) and not is_finished(ours):
+            if is_sequential and is_unknown(ours) and not is_finished(ours):
                 timeouts[process] += 1
             yield line, ours
         self._files_left -= 1
@@ -135,6 +135,8 @@ class _Rewriter:
                     pass
                 case [None] if part in ("key", "f"):
                     pass  # a response has those of its invocation
+                case [int(node)] if part == "node":
+                    ours[part] = str(node)
                 case [int(seconds), int(nanoseconds)] if part in TIMES:
                     ours[rule.name] = seconds * SECOND_NS + nanoseconds
                 case [None, None] | [_]:
@@ -182,7 +184,8 @@ def _operation_of(ours: Record) -> str:
     return word_of(name).lower()
 
 
-def _is_unknown(ours: Record) -> bool:
+def is_unknown(ours: Record) -> bool:
+    """Whether a record says that the outcome of its operation is unknown."""
     names = (*fields.TYPE, "outcome", "status")
     meanings = {meaning_of(value) for name, value in ours.items() if _plain(name) in names}
     return "info" in meanings and "invoke" not in meanings

@@ -8,12 +8,15 @@ import re
 from collections.abc import Collection, Iterator, Sequence
 from typing import Final
 
+from msgspec import UNSET
+
 from gong.history.event import Value
 from gong.history.operation import WITH_ARGUMENT, WITHOUT_ARGUMENT
 from gong.history.schema import fields
 from gong.history.schema.fields import Record, plain
 from gong.history.schema.kinds import RETURNED, UNCLEAR, meaning_of
-from gong.history.schema.rules import ALIASES, word_of
+from gong.history.schema.mapping import is_unknown
+from gong.history.schema.rules import ALIASES, value_at, word_of
 
 _DEPTH_MAX: Final = 3
 _WORDS_MAX: Final = 8
@@ -22,6 +25,8 @@ _WORDS_MAX: Final = 8
 _TOKEN: Final = re.compile(r"[A-Z]?[a-z]+|[A-Z]+(?![a-z])")
 _TIME: Final = re.compile(r"-?[\d.]+([eE]\+?\d+)?|\d{4}-\d\d-\d\d.*|")
 _ABSENT: Final = re.compile(r"nil|null|none|.*(notfound|nokey|nosuchkey)|404")
+_SUCCESS: Final = re.compile(rf"{_ABSENT.pattern}|2\d\d|value|found|committed|applied")
+_TROUBLE: Final = re.compile(r"err|fail|time|lost|unavail|unknown|pending|leader|^[345]\d\d$")
 
 _RENAMED: Final = {
     "r": "read",
@@ -82,12 +87,11 @@ def _leaves(path: str, value: Value) -> Iterator[tuple[str, Value]]:
 
 def proposed_rules(records: Sequence[Record]) -> list[str]:
     """Return a rule for each part that gong would not find, or not understand, by itself."""
-    proposal = _Proposal(words_by_path(records))
+    proposal = _Proposal(records)
     are_events = proposal.add_type()
     has_cas = proposal.add_name()
     proposal.add_times(are_events=are_events)
-    process = proposal.take(fields.PROCESS) or proposal.take(["id"])
-    proposal.add("process", process or ("PATH" if are_events else ""))
+    proposal.add_process(are_events=are_events)
     proposal.add("key", proposal.take(fields.KEY))
     proposal.add_outcome()
     proposal.add_values(has_cas=has_cas)
@@ -101,7 +105,9 @@ def _tokens(path: str) -> list[str]:
 class _Proposal:
     """Gives each field to the first part that it suits."""
 
-    def __init__(self, words: dict[str, list[str]]) -> None:
+    def __init__(self, records: Sequence[Record]) -> None:
+        self._records = records
+        words = words_by_path(records)
         self.rules: list[str] = []
         self._words = words
         self._has_outcomes = False
@@ -160,7 +166,8 @@ class _Proposal:
         found = [p for p in self._enumerations() if _OPERATIONS & {*map(plain, self._words[p])}]
         path = self.take((*fields.NAME, *fields.TYPE), found or None) or self._take_first(found)
         names = self._words[path] if path else []
-        words = {name: _RENAMED[plain(name)] for name in names if plain(name) in _RENAMED}
+        words = {name: name[1:] for name in names if name.startswith(":")}
+        words |= {name: _RENAMED[plain(name)] for name in names if plain(name) in _RENAMED}
         words |= {name: "NAME" for name in names[:_WORDS_MAX] if name.isdecimal()}
         self.add("f", path or "PATH", words)
         return "cas" in map(plain, names)
@@ -193,13 +200,44 @@ class _Proposal:
         never = [w for w in ("0", "-1") if part == "return" and w in self._words.get(path, ())]
         self.add("_".join([part, *units[-1:]]), path, dict.fromkeys(never, "null"))
 
+    def add_process(self, *, are_events: bool) -> None:
+        """Find a client, or else an ID, that every record has."""
+        everywhere = [
+            path
+            for path in self._free
+            if all(value_at(record, path) not in (None, UNSET) for record in self._records)
+        ]
+        path = self.take(fields.PROCESS, everywhere) or self.take(["id"], everywhere)
+        path = path or self.take(fields.PROCESS)
+        if path is None:
+            self.rules.append("process=PATH" if are_events else "process=")
+        elif are_events and self._goes_on_after_timeout(path):
+            self.rules.append(f"process={path}")  # any rule allows that
+        else:
+            self.add("process", path)
+        if any(isinstance(record.get("node"), int) for record in self._records):
+            self.rules.append("node=node")  # a rule makes names of numbers
+
+    def _goes_on_after_timeout(self, path: str) -> bool:
+        timed_out = set()
+        for record in self._records:
+            process = repr(value_at(record, path))
+            if is_unknown(record):
+                timed_out.add(process)
+            elif process in timed_out:
+                return True
+        return False
+
     def add_outcome(self) -> None:
-        """Translate each unknown word as `info`, which never causes a false violation."""
+        """Translate each error as `info`, which never causes a false violation."""
         with_ok = [
             p for p in self._enumerations() if {"ok", "success"} & {*map(plain, self._words[p])}
         ]
         # A field with the results of reads may have "OK" for writes.
-        with_ok = [p for p in with_ok if not re.search(r"\d", "".join(self._words[p]))]
+        values = {
+            w for p in self._free if _tokens(p)[-1:] == ["value"] for w in self._words[p] if w
+        }
+        with_ok = [path for path in with_ok if values.isdisjoint(self._words[path])]
         path = self.take(("outcome", "status", "ok", "success")) or self._take_first(with_ok)
         if path is not None:
             clear = ("ok", "fail", "info", RETURNED)
@@ -215,11 +253,18 @@ class _Proposal:
         output = self.take(fields.VALUE, results) or self.take(_OF_RESULTS)
         old = self.take(("old", "expected", "expect", "from")) if has_cas else None
         new = self.take(("new", "to")) if old else None
-        value = self.take(fields.VALUE) or self.take((*fields.ARGUMENT, "v", "data", "payload"))
+        names = (*fields.ARGUMENT, "v", "data", "payload")
+        value = self.take(fields.VALUE) or self.take(names)
+        if value and value[-1].isdecimal():  # of arg1 and arg2, either may be the key
+            self.rules += ["key=PATH", "value=PATH"]
+            return
         self.add("value", value or new, None if output else self._nulls(value))
         self.add("output", output, self._nulls(output))
         if old:
             self.rules.append(f"cas.value={old},{new or value or 'PATH'}")
+        flags = [p for p in self._free if {*map(plain, self._words[p])} <= {"true", "false"}]
+        if has_cas and (swapped := self.take(("swapped", "applied", "cas"), flags)):
+            self.rules.append(f"cas.output={swapped}")
 
     def _nulls(self, path: str | None) -> dict[str, str]:
         words = self._words[path] if path else []
@@ -231,4 +276,7 @@ def _is_invocation(word: str) -> bool:
 
 
 def _outcome_of(word: str) -> str:
-    return "ok" if _ABSENT.fullmatch(plain(word)) or re.fullmatch(r"2\d\d", word) else "info"
+    if _SUCCESS.fullmatch(plain(word)):
+        return "ok"
+    # Taking a success for an unknown outcome would leave its result unchecked.
+    return "info" if meaning_of(word) == UNCLEAR or _TROUBLE.search(plain(word)) else "MEANING"

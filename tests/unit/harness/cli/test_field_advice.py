@@ -50,6 +50,23 @@ def events(operation):
     yield {"thread": client, "ev": "res", "got": result, "success": is_ok, "t": time + 5}
 
 
+def keywords(operation):
+    client, f, value, result, _, is_ok = operation
+    head = {"process": client, "f": f":{f}", "node": 3}
+    yield {**head, "type": ":invoke", "value": value or None}
+    yield {**head, "type": ":ok" if is_ok else ":info", "value": value or result or None}
+
+
+def paired_by_id(operation):
+    client, f, value, result, time, is_ok = operation
+    yield {"op_id": time, "client": client, "event": "call", "op": f, "value": value}
+    yield {
+        "op_id": time,
+        "event": "return" if is_ok else "timeout",
+        "result": "OK" if value else result,
+    }
+
+
 def save(path, records):
     if path.suffix == ".csv":
         names = list(dict.fromkeys(name for record in records for name in record))
@@ -71,7 +88,8 @@ def history(path, layout, last_read="c"):
     ("layout", "name"),
     [
         (nested, "h.json"), (nested, "h.jsonl"), (flat, "h.csv"), (flat, "h.json"),
-        (enums, "h.jsonl"), (events, "h.jsonl"), (events, "h.csv"),
+        (enums, "h.jsonl"), (events, "h.jsonl"), (events, "h.csv"), (keywords, "h.jsonl"),
+        (paired_by_id, "h.jsonl"),
     ],
 )  # fmt: skip
 def test_the_advised_command_gives_the_verdict(
@@ -84,7 +102,16 @@ def test_the_advised_command_gives_the_verdict(
     code, out, err = gong(*shlex.split(refusal.split("`")[-2])[1:])
     assert code == status, refusal + err
     result = json.loads(out)
-    assert (result["ok"], result["info"], result["warnings"]) == (4, 1, [])
+    assert (result["ok"], result["info"]) == (4, 1)
+    if status == 0:
+        assert result["warnings"] == []
+
+
+def test_a_word_that_may_mean_success_is_left_to_the_user(capsys, tmp_path):
+    record = {"process": 1, "f": "read", "output": 1, "call": 1, "return": 2, "status": "served"}
+    _, _, refusal = caller(capsys)("check", save(tmp_path / "h.jsonl", [record]))
+    assert "fill in MEANING" in refusal
+    assert refusal.endswith(" --field outcome=status:served=MEANING`\n")
 
 
 RULES = "f=input.type", "value=input.value", "output=output.value:=null"
