@@ -67,7 +67,8 @@ def take_turns(entries: Sequence[Entry]) -> Result:
     while True:
         one = min(running, key=lambda one: one.debt)
         furthest = max(entry.search.reached for entry in entries)
-        note_reached(furthest)
+        # The other searches may guess, or count several passes through the history.
+        note_reached(max(entry.search.reached for entry in entries if entry.is_complete))
         try:
             if (found := one.take_turn(furthest)) is not None:
                 return found
