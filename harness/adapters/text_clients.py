@@ -21,6 +21,8 @@ from gong.harness.adapters.connection import Unreachable, connect
 
 __all__ = ["HttpClient", "LineClient", "RespClient", "TextClient", "UnexpectedReply", "Unreachable"]
 
+EMPTY_OR_CUT_OFF: Final = "200 without a Content-Length"
+"""The reply if the connection has ended after the headers, which it also does in a crash."""
 _REDIRECTS_MAX: Final = 3
 """During an election, nodes may name each other as the leader."""
 _REPLY_BYTES_MAX: Final = 1 << 20
@@ -102,6 +104,8 @@ class HttpClient(TextClient):
                 text = _normalized(response.read(_REPLY_BYTES_MAX))
         if response.length:
             raise ConnectionError("the reply is incomplete")
+        if response.status == 200 and not text and response.length is None and not response.chunked:
+            return EMPTY_OR_CUT_OFF
         if response.status // 100 == 3:
             text = response.getheader("Location", text)
         return f"{response.status} {text}".rstrip()
@@ -113,7 +117,7 @@ class HttpClient(TextClient):
             return None
         has_scheme = "://" in location
         url = urlsplit(location if has_scheme or location.startswith("/") else f"//{location}")
-        node = self._node_at(url.netloc) if url.netloc else self.served_by
+        node = self._node_at(url.netloc) if url.netloc or has_scheme else self.served_by
         method, path, *body = request.split(" ", 2)
         if url.path.strip("/") and url.path != path.partition("?")[0]:
             path = url._replace(scheme="", netloc="").geturl()

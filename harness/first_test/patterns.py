@@ -34,11 +34,12 @@ def pattern_of(
 
     `values` has the value in each reply to a read. The last group that matches then captures it.
     """
-    wide = _alternatives(replies, values, is_narrow=False)
-    if not matches_any(wide, refusals):
-        return wide
-    narrow = _alternatives(replies, values, is_narrow=True)
-    return wide if matches_any(narrow, refusals) else narrow
+    forms = defaultdict[tuple[int | None, tuple[str, ...]], list[list[str]]](list)
+    for number, reply in enumerate(replies):
+        pieces = _split(reply)
+        place = pieces.index(values[number]) if values else None
+        forms[place, tuple(pieces[::2])].append(pieces)
+    return "|".join(_form(rows, place, refusals) for (place, _), rows in forms.items())
 
 
 def matches_any(pattern: str, replies: Collection[str]) -> bool:
@@ -54,32 +55,31 @@ def _split(reply: str) -> list[str]:
     return pieces
 
 
-def _alternatives(replies: Sequence[str], values: Sequence[str], *, is_narrow: bool) -> str:
-    forms = defaultdict[tuple[int | None, tuple[str, ...]], list[list[str]]](list)
-    for number, reply in enumerate(replies):
-        pieces = _split(reply)
-        place = pieces.index(values[number]) if values else None
-        forms[place, tuple(pieces[::2])].append(pieces)
-    return "|".join(_form(rows, place, is_narrow=is_narrow) for (place, _), rows in forms.items())
-
-
-def _form(rows: list[list[str]], place_of_value: int | None, *, is_narrow: bool) -> str:
+def _form(rows: list[list[str]], place_of_value: int | None, refusals: Collection[str]) -> str:
     """Return the pattern of replies that have the same punctuation."""
-    pattern = ""
-    for index, column in enumerate(zip(*rows, strict=True)):
-        words = sorted(set(column))
-        before = "".join(rows[0][:index])
-        # Two codes may both mean success, as 200 and 201 do.
-        is_code = len(words) <= 2 and all(map(str.isdigit, words))
+    columns = [sorted(set(column)) for column in zip(*rows, strict=True)]
+    parts = []
+    for index, words in enumerate(columns):
         if index == place_of_value:
-            pattern += f"({VALUE})"
-        elif is_code and (is_narrow or _BEFORE_STATUS.search(before)):
-            pattern += _one_of(words)
-        elif is_narrow and all(re.fullmatch(r"[1-9]\d*", word) for word in words):
-            pattern += r"[1-9]\d*"
+            parts.append(f"({VALUE})")
+        elif _is_status(words, before="".join(rows[0][:index])):
+            parts.append(_one_of(words))
         else:
-            pattern += _one_of([_widened(word, forms=len(words)) for word in words])
-    return pattern
+            parts.append(_one_of([_widened(word, forms=len(words)) for word in words]))
+    # A number is a flag if only the successes or only the refusals have 0 there.
+    for index, words in enumerate(columns):
+        if parts[index] == r"\d+" and matches_any("".join(parts), refusals):
+            narrowed = parts.copy()
+            narrowed[index] = "0" if words == ["0"] else r"[1-9]\d*"
+            if not matches_any("".join(narrowed), refusals):
+                parts = narrowed
+    return "".join(parts)
+
+
+def _is_status(words: Sequence[str], *, before: str) -> bool:
+    # Two codes may both mean success, as 200 and 201 do.
+    is_code = len(words) <= 2 and all(map(str.isdigit, words))
+    return is_code and _BEFORE_STATUS.search(before) is not None
 
 
 def _widened(word: str, *, forms: int) -> str:
@@ -90,7 +90,7 @@ def _widened(word: str, *, forms: int) -> str:
     if re.fullmatch(r"(k|n|node)\d+", word):  # a key, or the name of a node
         return r"\w+\d"
     if re.search(r"\d", word):
-        return r"\[.*\]" if word.startswith("[") else r"[\w.-]*\d[\w.-]*"
+        return r"\[.+\]" if word.startswith("[") else r"[\w.-]*\d[\w.-]*"
     if forms >= _RANDOM_MIN:
         return r"[\w.-]+"
     # `re.escape` would also escape spaces, which is hard to read.

@@ -16,7 +16,7 @@ import trio
 
 from gong.harness.adapters import Node, System
 from gong.harness.adapters.connection import connect
-from gong.harness.adapters.text_clients import TextClient, UnexpectedReply
+from gong.harness.adapters.text_clients import EMPTY_OR_CUT_OFF, TextClient, UnexpectedReply
 from gong.harness.cluster.calling import ask
 from gong.harness.cluster.nodes import SystemCluster
 from gong.harness.first_test.patterns import matches_any, pattern_of, trial_value
@@ -107,7 +107,8 @@ class Trial:
                 "value. If the server ignores repeated request IDs, use {nonce} for them."
             )
         readers = {each.node.name: each.node for each in found}
-        absent = [await self._get(node, self._new_key()) for node in readers.values()]
+        asked = [*readers.values()] * _KEYS_PER_NODE
+        absent = [await self._get(node, self._new_key()) for node in asked]
         self.shown += absent[:1]
         lost = [each for each in writes if each not in acknowledged]
         unserved = [each for each in reads if each.node.name not in readers]
@@ -208,7 +209,7 @@ class Trial:
     ) -> str | None:
         """Return the pattern for an absent key, or None if an error may look the same."""
         replies = _replies(absent)
-        if not replies or any(map(_GENERIC_ERROR.match, replies)):
+        if not replies or EMPTY_OR_CUT_OFF in replies or any(map(_GENERIC_ERROR.match, replies)):
             return None
         # A node without a quorum shows how a read fails even if all nodes serve reads.
         for other in found.served_by.others:
@@ -275,6 +276,11 @@ def _add_notes(lessons: Lessons, lost: Sequence[Exchange], reads: Sequence[Excha
         lessons.notes.append(
             "A write got the reply of a success, but no node returned its value. If that reply can "
             "also be a refusal, give the server another one, or the test will report lost writes."
+        )
+    if any(each.reply is None for each in reads):
+        lessons.notes.append(
+            "A node did not reply to a read. Let followers refuse with a reply, because the test "
+            "takes a silent node to be stuck."
         )
     if lessons.absent is None:
         lessons.notes.append(
