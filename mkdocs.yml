@@ -44,6 +44,8 @@ nav:
   - Test a database:
       - databases/tutorial.md
       - Guides:
+          - databases/init.md
+          - databases/writing-an-adapter.md
           - databases/transactions.md
           - databases/embedded-stores.md
           - databases/client-protocol.md

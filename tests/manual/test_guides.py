@@ -102,6 +102,11 @@ def test_a_compose_file_runs_from_source(page):
     page.follow()
 
 
+@follows("databases/workloads.md", Step("gong run", prints="runs/cas-register-"))
+def test_a_named_workload_runs(page):
+    page.follow()
+
+
 @follows("databases/embedded-stores.md", Step("gong run", prints=r"power-cut \d"))
 def test_lmdb_survives_power_cuts(page):
     need_disks()
