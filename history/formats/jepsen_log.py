@@ -107,8 +107,8 @@ class _Lines:
             if line == len(self._lines) and words[-1].isalnum():
                 self._warnings.append(
                     MinorWarning(
-                        f"line {line} is the last line and has no newline; if it was truncated, its "
-                        "content may be wrong"
+                        f"line {line} is the last line and has no newline; if it was "
+                        "truncated, its content may be wrong"
                     )
                 )
             has_error = event.error is not None  # an error may continue on the next lines

@@ -67,8 +67,8 @@ def rejoined(events: list[Lined], *, warnings: list[str]) -> list[Lined]:
         if is_common and _are_joined(clients, numbers):
             warnings.append(
                 MinorWarning(
-                    "the file is a concatenation of parts with separate processes, so the events are "
-                    f"ordered by :{field}"
+                    "the file is a concatenation of parts with separate processes, so the "
+                    f"events are ordered by :{field}"
                 )
             )
             return _in_order_of(events, field)

@@ -119,7 +119,10 @@ def test_the_stored_verdict_is_shown(gong, tmp_path, results, text):
 def test_a_routine_run_is_quiet_unless_verbose(gong, tmp_path, command):
     absent = done("read", "[0 nil]", "[0 nil], :error :key-does-not-exist", "fail")
     run = save(tmp_path, "lin-kv", absent, done("write", "[0 1]"), done("read", "[0 nil]", "[0 1]"))
-    heal = "{:time 9000000, :type :info, :process :nemesis, :f :stop-partition, :value :network-healed}\n"
+    heal = (
+        "{:time 9000000, :type :info, :process :nemesis, "
+        ":f :stop-partition, :value :network-healed}\n"
+    )
     text = (run / "history.edn").read_text().replace(":time 2000000", ":time 999000")
     (run / "history.edn").write_text(text + 2 * heal)
     code, out, err = gong(command, run, "--json")

@@ -126,7 +126,8 @@ def test_every_command_takes_the_option(capsys, tmp_path):
     gong, file = caller(capsys), history(tmp_path / "h.json", nested)
     proof, copy = tmp_path / "proof.json", tmp_path / "copy.jsonl"
     for command, *rest in (
-        ["check", "--certificate", proof], ["verify", proof], ["stats"], ["report"], ["convert", copy],
+        ["check", "--certificate", proof], ["verify", proof], ["stats"], ["report"],
+        ["convert", copy],
     ):  # fmt: skip
         code, _, err = gong(command, file, *rest, *flags(*RULES, "outcome=output.status:e*=info"))
         assert code == 0, err
@@ -162,7 +163,8 @@ def test_a_table_without_a_header_has_numbered_columns(tmp_path):
     }  # fmt: skip
     found = [(o.line, o.f, o.value, o.outcome) for o in load(file, fields=fields).operations]
     assert found == [
-        (1, "write", 7, Outcome.OK), (3, "cas", [7, 8], Outcome.OK), (4, "write", 9, Outcome.FAILED),
+        (1, "write", 7, Outcome.OK), (3, "cas", [7, 8], Outcome.OK),
+        (4, "write", 9, Outcome.FAILED),
     ]  # fmt: skip
 
 
