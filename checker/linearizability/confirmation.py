@@ -41,6 +41,9 @@ STRICT_PROOFS: Final = "GONG_STRICT_PROOFS"
 _CORE_WORK: Final = 1_000_000
 """The work for verifying a core. One of a dozen operations takes about a thousandth of it."""
 
+_PER_CORE_OPERATION: Final = 500
+"""The further work for each operation of a core, which is long if it has not been shrunk yet."""
+
 _TRACED_WORK: Final = 20_000_000
 """The same for a proof from a trace, which is worth nothing without the verifier."""
 
@@ -82,6 +85,7 @@ def confirmed(
     declared = [name for name in _DECLARATIONS if defines(model, name)]
     is_proved, flaw = False, None
     most = (_TRACED_WORK if is_traced else _CORE_WORK) + _PER_OPERATION * len(operations)
+    most += _PER_CORE_OPERATION * len(found.core)
     if found.core:
         is_proved, flaw = _within(most, meter, lambda: _verify_core(found, operations, model)) or (
             False,
@@ -202,6 +206,8 @@ def with_caveat(
     verdict: Linearizable, operations: Sequence[Operation], model: Model, meter: Meter
 ) -> Linearizable:
     """Add a warning if the history has results, but the model rejects nothing that gong tries."""
+    if class_model(model) is not None:  # gong compares its results itself
+        return verdict
     most = _CORE_WORK + _PER_OPERATION * len(operations)
     if not _within(most, meter, lambda: _accepts_all(verdict.witness.order, operations, model)):
         return verdict

@@ -51,6 +51,8 @@ class EntrySearch:
         """The number of entries that a sample of the calls has accessed."""
         self.progress = 0
         """The number of events that all passes through the history have got past together."""
+        self.swept = 0
+        """The number of events that the latest sweep has got past."""
 
     def steps(self) -> Iterator[Accepted | Refuted | None]:
         """Yield None after each bit of work, and at last the result. End without one to give up."""
@@ -113,6 +115,7 @@ class EntrySearch:
             if (stuck := sweep.advance(number, event)) is not None:
                 return stuck, events[:number]
             self.progress += 1
+            self.swept = number
             yield None
         return None, events
 

@@ -43,8 +43,8 @@ from gong.checker.linearizability.search.turns import (
 )
 from gong.checker.linearizability.search.unwrapped import unwrapped_searches
 from gong.checker.linearizability.search.wing_gong import SearchStopped
-from gong.checker.models.source.rewriting import is_users
 from gong.checker.support.progress import suspect
+from gong.checker.support.rewriting import is_users
 
 _FIRST_WORK: Final = 2_000
 """The work before any guess is made. It decides a short key, and shows some real states."""
@@ -59,18 +59,30 @@ _ABREAST_SHARE: Final = 5
 """The share of the exhaustive search while it keeps up with the others. If they are stuck at a violation, it is
 the likeliest to prove that."""
 
+_CATCHING_UP_WORK: Final = 1_000
+"""The work for each response, within which the exhaustive search usually refutes a history of five clients."""
+
+_MARGIN: Final = 200
+"""If single entries show no violation within this many events after a probable one, the whole object may."""
+
 _STUCK_WORK: Final = 200_000
 """After this much work without progress, the response that the greedy search cannot get past is a suspect."""
 
 
-def search_in_turns(exhaustive: ExhaustiveSearch) -> Result | SearchStopped:
-    """Return the result of the first search that has one, or what is known when a limit is reached."""
+def search_in_turns(exhaustive: ExhaustiveSearch, ordered: int = 0) -> Result | SearchStopped:
+    """Return the result of the first search that has one, or what is known when a limit is reached.
+
+    `ordered` is the response at which the live search has given up.
+    """
     has_growth, searches = exhaustive.lowered.reachability is not None, None
     try:
         if found := exhaustive.advance(_LOOKING_AHEAD_WORK if has_growth else _FIRST_WORK):
             return found
         by_entries = ByEntries(exhaustive)
-        if found := by_entries.while_quick():
+        found = by_entries.while_quick(until=ordered + _MARGIN) or _catch_up(exhaustive, ordered)
+        if found is None and by_entries.is_promising:
+            found = by_entries.while_quick()
+        if found is not None:
             return found
         searches = _Searches(exhaustive)
         share = _LOOKING_AHEAD_SHARE if has_growth else 1
@@ -82,6 +94,20 @@ def search_in_turns(exhaustive: ExhaustiveSearch) -> Result | SearchStopped:
         return (
             searches.stopped(str(why)) if searches else SearchStopped(str(why), exhaustive.reached)
         )
+
+
+def _catch_up(exhaustive: ExhaustiveSearch, ordered: int) -> Result | None:
+    """Let the exhaustive search run alone if it gets quickly to the probable violation.
+
+    Up to there, the searches that only find orders would just repeat what the live search has done.
+    """
+    meter, start = current_meter(), current_meter().spent
+    while exhaustive.reached <= ordered:
+        if meter.spent - start >= _CATCHING_UP_WORK * min(exhaustive.reached, ordered):
+            break
+        if found := exhaustive.advance():
+            return found
+    return None
 
 
 class _Steps:

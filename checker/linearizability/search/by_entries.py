@@ -2,6 +2,7 @@
 
 from collections.abc import Iterator
 from contextlib import suppress
+from math import inf
 from typing import Final
 
 from gong.checker.limits import LimitReached, current_meter
@@ -33,6 +34,8 @@ class ByEntries:
         self._exhaustive, model = exhaustive, problem.table.model
         self._search: EntrySearch | None = None
         self._slices: Slices = iter(())
+        self._spent = 0
+        """The work of all calls of `while_quick`."""
         if isinstance(model, ClassModel):
             self._search = EntrySearch(model, problem.operations, problem.classes)
             self._slices = self._converted(self._search.steps())
@@ -51,15 +54,17 @@ class ByEntries:
         """Continue the search."""
         return self._slices
 
-    def while_quick(self) -> Result | None:
-        """Search for as long as that makes good progress."""
+    def while_quick(self, until: float = inf) -> Result | None:
+        """Search for as long as that makes good progress, and no sweep has got past the event `until`."""
         meter = current_meter()
-        start = meter.spent
+        start = meter.spent - self._spent
         for found in self._slices:
             if found is not None:
                 return found
-            is_slow = meter.spent - start > _HEAD_START + _PER_EVENT * self.reached
-            if is_slow or not self.is_promising:
+            assert self._search is not None
+            self._spent = meter.spent - start
+            is_slow = self._spent > _HEAD_START + _PER_EVENT * self.reached
+            if is_slow or not self.is_promising or self._search.swept > until:
                 break
         return None
 

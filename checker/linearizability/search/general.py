@@ -129,7 +129,13 @@ def _live_first(
             return order
     except LimitReached as why:
         return SearchStopped(str(why), live.reached)
-    return search(problem, meter) if native is None else _search(native, problem, meter)
+    ordered = live.reached
+    del live  # this frees its copies
+    found = search(problem, meter) if native is None else _search(native, problem, meter, ordered)
+    if isinstance(found, SearchStopped) and found.event < ordered:
+        # The other searches were stuck where there is an order, so they suspect the wrong result.
+        return SearchStopped(found.why, ordered, missing_declarations=found.missing_declarations)
+    return found
 
 
 def _undeclared(table: TransitionTable) -> dict[str, list[str]]:
@@ -204,7 +210,7 @@ def _name(native: NativeSearch | None) -> str:
 
 
 def _search(
-    native: NativeSearch, problem: Problem, meter: Meter
+    native: NativeSearch, problem: Problem, meter: Meter, ordered: int
 ) -> SearchAccepted | SearchStuck | Refuted | SearchStopped:
     """Run the native equivalent of `gong.checker.linearizability.search.wing_gong.search`."""
     apart, model = lower(problem), as_written(problem.table.model)
@@ -216,7 +222,7 @@ def _search(
         exhaustive = ExhaustiveSearch(native, problem, lowered, apart=apart)
         if is_built_in(model) or isinstance(model, Projection):
             return _search_with_guide(exhaustive)
-        return search_in_turns(exhaustive)
+        return search_in_turns(exhaustive, ordered)
     share = meter if outgrown is None else meter.allowing(_AS_IT_IS_WORK)
     answer = run(native, problem.table, lowered, share)
     if isinstance(answer, SearchStopped):

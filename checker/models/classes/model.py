@@ -22,6 +22,7 @@ from gong.checker.model import (
 )
 from gong.checker.models.classes.binding import Binder
 from gong.checker.models.classes.calls import Bound, ExitParameters, Parameters, returns_nothing
+from gong.checker.models.classes.iterations import hides_order
 from gong.checker.models.classes.locks import WouldWait
 from gong.checker.models.classes.orders import observed, without_order
 from gong.checker.models.classes.results import (
@@ -422,12 +423,16 @@ class ClassModel(Model):
         return list(result) if isinstance(result, Iterator | ValuesView) else result
 
     def _watched_call(self, value: object, action: Action, seen: list[str]) -> Value:
-        """Add the `Unordered` dictionaries over which the method iterates to `seen`."""
-        outer = observed.set(seen)
+        """Add the `Unordered` dictionaries whose order the method may have seen to `seen`."""
+        iterated: list[str] = []
+        outer = observed.set(iterated)
         try:
             return self._call(value, action)
         finally:
             observed.reset(outer)
+            if iterated and action.f in self._observers:
+                iterated = [name for name in iterated if not hides_order(value, action.f, name)]
+            seen += iterated
 
     def _call(self, value: object, action: Action) -> Value:
         try:

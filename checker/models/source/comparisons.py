@@ -10,7 +10,7 @@ from typing import Any, NamedTuple
 
 from gong.checker.model import ILLEGAL, UNKNOWN, Action, Model, State
 from gong.checker.models.classes.model import class_model
-from gong.checker.models.source.rewriting import Rewriter, hook, is_users
+from gong.checker.support.rewriting import Rewriter, hook, is_users
 
 
 class FailedComparison(NamedTuple):

@@ -8,7 +8,7 @@ import copy
 from typing import Final
 
 from gong.checker.models.source.constructs import EXPRESSIONS, STATEMENTS
-from gong.checker.models.source.rewriting import ADDED, hook, hook_value
+from gong.checker.support.rewriting import ADDED, hook, hook_value
 
 Shape = tuple["Shape | str", ...] | None
 """The form of the target of an assignment: None for a name, and `STAR` for a starred name."""

@@ -7,10 +7,10 @@ from functools import cache, partial
 from types import FunctionType, MethodType
 from typing import Final
 
-from gong.checker.models.source.rewriting import is_users
 from gong.checker.models.source.symbols import Lazy, Symbol
 from gong.checker.models.source.terms import ATOMS, Data
 from gong.checker.support.records import field_names, fields_of
+from gong.checker.support.rewriting import is_users
 from gong.checker.values import Token
 
 CONTAINERS: Final = (tuple, list, set, frozenset)

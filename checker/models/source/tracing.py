@@ -24,7 +24,6 @@ from gong.checker.models.source.calls import call_library
 from gong.checker.models.source.constructs import unlisted_value
 from gong.checker.models.source.instrumenting import STAR, Instrumenter, Shape
 from gong.checker.models.source.plain_data import CONTAINERS, is_atom, is_concrete, is_record
-from gong.checker.models.source.rewriting import Rewriter, is_users
 from gong.checker.models.source.symbols import (
     Lazy,
     Symbol,
@@ -46,6 +45,7 @@ from gong.checker.models.source.terms import (
     call,
 )
 from gong.checker.support.records import field_names, fields_of
+from gong.checker.support.rewriting import Rewriter, is_users
 from gong.checker.support.user_code import place_at
 
 _PATHS_MAX: Final = 200

@@ -19,7 +19,7 @@ from types import FunctionType, MemberDescriptorType
 from typing import Any, Final, Generic
 
 from gong.checker.models.classes.locks import Lock
-from gong.checker.models.source.rewriting import syntax_of
+from gong.checker.support.rewriting import syntax_of
 
 _CONTAINERS: Final = (list, dict, set, deque, Counter, OrderedDict, defaultdict, Lock)
 """`with` leaves a lock as it was. Any other context manager has special methods, which the proof examines."""

@@ -1,12 +1,15 @@
 """Let the other searches of a user's model decide histories that the exhaustive search would decide at once."""
 
 from gong.checker.limits import LimitReached
-from gong.checker.linearizability.search import attempts
+from gong.checker.linearizability.search import attempts, general
 from gong.checker.linearizability.search.exhaustive import ExhaustiveSearch
 
 
 def hold_back_exhaustive_search(monkeypatch, *, turns, then_stops=False):
-    """It waits for some turns. After them it searches, or with `then_stops` it ends the check as a limit would."""
+    """It waits for some turns. After them it searches, or with `then_stops` it ends the check as a limit would.
+
+    The live search does not run either.
+    """
     advance = ExhaustiveSearch.advance
 
     def first_look(self, work):
@@ -23,3 +26,4 @@ def hold_back_exhaustive_search(monkeypatch, *, turns, then_stops=False):
     monkeypatch.setattr(ExhaustiveSearch, "advance", first_look)
     monkeypatch.setattr(ExhaustiveSearch, "slices", slices)
     monkeypatch.setattr(attempts, "_STUCK_WORK", 10_000)
+    monkeypatch.setattr(general, "suits", lambda _model: False)

@@ -8,7 +8,7 @@ from typing import Final
 from gong.checker.errors import ModelError
 from gong.checker.limits import current_meter, spend
 from gong.checker.linearizability.search.prepare import Problem
-from gong.checker.model import ILLEGAL, Several, State
+from gong.checker.model import ILLEGAL, UNKNOWN, Several, State
 from gong.checker.models.classes.model import ClassModel
 from gong.checker.models.classes.snapshots import restored, snapshot_and_parts
 from gong.checker.models.watching.purity import changes_nothing
@@ -110,7 +110,14 @@ class _Stepped(LiveObject):
             (action.f, action.output is False, is_declared)
             for action, is_declared in zip(self.actions, self._declared, strict=True)
         ]
-        self.reads = set(self.families)
+        with_results = {one.f for one in self.actions if one.output not in (None, UNKNOWN)}
+        self.reads = {
+            family
+            for family, action, is_declared in zip(
+                self.families, self.actions, self._declared, strict=True
+            )
+            if is_declared or action.f in with_results
+        }
 
     def play(self, number: int) -> bool:
         self._state = self._model.after(self._state, self.actions[number])

@@ -24,9 +24,12 @@ _PENDING: Final = 1.0
 """The cost of placing a completed operation before its response, or of taking that back."""
 
 _RECENT: Final = 1.5
-_OLD: Final = 7.0
+_OLD: Final = 10.0
 _SOON: Final = 30
 """The costs of an unknown outcome, which mostly takes effect within this many responses, or never."""
+
+_CAUTION: Final = 4.0
+"""The further cost of an unknown outcome in a second attempt; see `Repairs.cautious_until`."""
 
 _REORDERED: Final = 2.0
 """The further cost of operations that have been tried in another order, which often gives the same state."""
@@ -52,6 +55,8 @@ class Repairs:
         self._states: dict[Hashable, set[Hashable]] = {}
         """For each set of placed operations, the states that all orders but the first have given."""
         self._goal = 0
+        self.cautious_until = 0
+        """Before this response, an unknown outcome is the last resort."""
         self._called = [0] * walk.end
         """The first response after the call of each completed operation."""
         for event, called in enumerate(walk.problem.arrivals):
@@ -64,7 +69,8 @@ class Repairs:
         end = meter.spent + work
         self._goal, self._tasks, self._states = last.event, [], {}
         self._go_back(0, last)
-        self._add(_RELATED, self._move_related)
+        caution = _CAUTION if self._goal < self.cautious_until else 0
+        self._add(_RELATED + caution, self._move_related)
         while self._tasks and meter.spent < end:
             meter.spend(_BRANCH_WORK)
             cost, _, task, arguments = heapq.heappop(self._tasks)
@@ -93,6 +99,8 @@ class Repairs:
                 self._add(cost, self._follow, node, place, move)
         if usual != node.event:
             self._add(cost, self._leave_out, node, place)
+        if self._goal < self.cautious_until:
+            cost += _CAUTION
         crashed = walk.problem.crashed_before
         old, recent = crashed[node.event - _SOON] if node.event >= _SOON else 0, crashed[node.event]
         if old < recent:

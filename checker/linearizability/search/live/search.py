@@ -1,10 +1,12 @@
 """Place each operation at its response, and repair the order wherever a result does not fit."""
 
+from collections.abc import Iterator
 from contextlib import suppress
 from typing import Final
 
 from gong.checker.errors import ModelError
 from gong.checker.limits import current_meter
+from gong.checker.linearizability.search.live.appearances import ranks_of
 from gong.checker.linearizability.search.live.repair import Repairs
 from gong.checker.linearizability.search.live.walk import Node, Walk
 from gong.checker.linearizability.search.prepare import Problem
@@ -13,17 +15,25 @@ from gong.checker.model import Model, Restarted, as_written, defines
 from gong.checker.models.built_in import is_built_in
 from gong.checker.models.classes.snapshots import UncopyableError
 from gong.checker.models.source.projection import Projection
+from gong.checker.support.progress import note_reached
 
 _PATIENCE_MIN: Final = 20_000
-_PATIENCE_MAX: Final = 300_000
+_PATIENCE_MAX: Final = 200_000
 _PATIENCE_PER_OPERATION: Final = 200
 """The work for one repair. A short history gets less, because the other searches would not take long."""
 
-_REPLAYS_WORK: Final = 30
+_BRIEF_MAX: Final = 10_000
+_BRIEF_PER_OPERATION: Final = 20
+"""The same, while another preference among the updates remains to be tried."""
+
+_REPLAYS_WORK: Final = 15
 """The further work for each response so far, because a repair may replay the order a few times."""
 
 _PER_RESPONSE: Final = 1_000
 """A search that needs more work than this on average is no faster than the others."""
+
+_REWOUND: Final = 100
+"""The number of updates that a second attempt takes back."""
 
 _KEPT: Final = 64
 """Of the states of a `step`, the search keeps this many recent ones, and one in this many before them."""
@@ -47,12 +57,12 @@ class LiveSearch:
 
     def __init__(self, problem: Problem) -> None:
         self._problem = problem
-        self._path: list[Node] = []
+        self._walk: Walk | None = None
 
     @property
     def reached(self) -> int:
-        """The first response that the best order has not got past."""
-        return self._path[-1].event if self._path else 0
+        """The first response that no order has got past."""
+        return 0 if self._walk is None else self._walk.reached
 
     def run(self) -> SearchAccepted | None:
         """Return an order, or None to give up.
@@ -61,43 +71,115 @@ class LiveSearch:
             LimitReached: see `gong.checker.limits`.
         """
         with suppress(ModelError, UncopyableError):  # the exhaustive search reports these
-            walk = Walk(self._problem)
-            if self._extend(walk):
-                order = walk.root.observed.copy()
-                for node in self._path[1:]:
-                    order.append(node.move)
-                    order += node.observed
-                if walk.object.confirms(order):
-                    return SearchAccepted(order)
+            walk = self._walk = Walk(self._problem)
+            order = self._complete_order(walk)
+            if order is not None and walk.object.confirms(order):
+                return SearchAccepted(order)
         return None
 
-    def _extend(self, walk: Walk) -> bool:
-        path = self._path = [walk.root]
-        repairs, meter = Repairs(walk, path), current_meter()
+    def _complete_order(self, walk: Walk) -> list[int] | None:
+        """Try each preference with little patience, and then continue with the one that has got furthest."""
+        brief = min(_BRIEF_MAX, _BRIEF_PER_OPERATION * walk.end)
+        orders = []
+        for ranks in _preferences(walk):
+            orders.append(order := _Order(walk, ranks))
+            if order.extend(brief):
+                return order.numbers()
+        order = max(orders, key=lambda one: one.reached)
         patience = min(_PATIENCE_MAX, _PATIENCE_MIN + _PATIENCE_PER_OPERATION * walk.end)
-        started, thinned = meter.spent, 0
-        while (last := path[-1]).event < walk.end:
-            if (found := walk.child(last, last.event)) is not None:
+        while not order.extend(patience):
+            if not order.gets_further_with_caution(patience // 2):
+                return None
+        return order.numbers()
+
+
+def _preferences(walk: Walk) -> Iterator[dict[int, int]]:
+    """Yield ranks for the updates: first none, and then those that the results suggest."""
+    yield {}
+    if ranks := ranks_of(walk, is_newest_first=False):
+        yield ranks
+        has_lists = any(type(action.output) is list for action in walk.object.actions)
+        if has_lists and (others := ranks_of(walk, is_newest_first=True)) != ranks:
+            yield others
+
+
+class _Order:
+    """A valid order that grows. Before an update is placed, so are those in flight that have lower ranks."""
+
+    def __init__(self, walk: Walk, ranks: dict[int, int]) -> None:
+        self._walk, self._ranks = walk, ranks
+        self._path = [walk.root]
+        self._repairs = Repairs(walk, self._path)
+        self._ranked_bits = [number - walk.end for number in ranks if number >= walk.end]
+        self._thinned = 0
+
+    @property
+    def reached(self) -> int:
+        return self._path[-1].event
+
+    def numbers(self) -> list[int]:
+        numbers = self._path[0].observed.copy()
+        for node in self._path[1:]:
+            numbers.append(node.move)
+            numbers += node.observed
+        return numbers
+
+    def gets_further_with_caution(self, patience: int) -> bool:
+        """Repeat the end of the order with as few unknown outcomes as possible.
+
+        After one too many, as in a counter, the results may fit for a while if all later updates are delayed.
+        """
+        path = self._path
+        kept = max(1, len(path) - _REWOUND)
+        if path[kept - 1].used == path[-1].used:
+            return False
+        stuck = self._repairs.cautious_until = self.reached
+        del path[kept:]
+        return self.extend(patience, until=stuck + 1)
+
+    def extend(self, patience: int, *, until: int | None = None) -> bool:
+        """Return True at `until` or the last response, or False if a repair needs more than about this much work."""
+        walk, path, meter = self._walk, self._path, current_meter()
+        started, first = meter.spent, path[-1].event
+        end = walk.end if until is None else until
+        while (last := path[-1]).event < end:
+            move = self._preferred(last) if last.event in self._ranks else last.event
+            found = walk.child(last, move)
+            if found is None and move != last.event:
+                found = walk.child(last, last.event)
+            if found is not None:
                 path.append(found)
             else:
-                saved = _PER_RESPONSE * last.event - (meter.spent - started)
-                found = repairs.repaired(patience + min(saved, _REPLAYS_WORK * last.event))
-                if found is None:
+                saved = _PER_RESPONSE * (last.event - first) - (meter.spent - started)
+                work = patience + _REPLAYS_WORK * last.event + min(saved, 0)
+                if (found := self._repairs.repaired(work)) is None:
                     return False
-                _reroute(path, found)
-            # Growing states would otherwise take quadratic memory.
-            if walk.object.spacing == 1 and len(path) > thinned + 2 * _KEPT:
-                for node in path[thinned + 1 : thinned + _KEPT]:
-                    node.copy = None
-                thinned += _KEPT
+                self._reroute(found)
+            if len(path) > self._thinned + 2 * _KEPT:
+                note_reached(last.event)
+                self._thin()
         return True
 
+    def _preferred(self, node: Node) -> int:
+        end, called = self._walk.end, self._walk.problem.crashed_before[node.event]
+        moves = [number for number in node.pending if number in self._ranks]
+        moves += (
+            end + bit for bit in self._ranked_bits if bit < called and not node.used >> bit & 1
+        )
+        return min(moves, key=self._ranks.__getitem__)
 
-def _reroute(path: list[Node], last: Node) -> None:
-    """Make the path lead to this node."""
-    added = []
-    while last.depth >= len(path) or last is not path[last.depth]:
-        added.append(last)
-        assert last.parent is not None
-        last = last.parent
-    path[last.depth + 1 :] = reversed(added)
+    def _reroute(self, last: Node) -> None:
+        """Make the path lead to this node."""
+        path, added = self._path, []
+        while last.depth >= len(path) or last is not path[last.depth]:
+            added.append(last)
+            assert last.parent is not None
+            last = last.parent
+        path[last.depth + 1 :] = reversed(added)
+
+    def _thin(self) -> None:
+        """Forget some old states, which would take quadratic memory if they grow."""
+        if self._walk.object.spacing == 1:
+            for node in self._path[self._thinned + 1 : self._thinned + _KEPT]:
+                node.copy = None
+        self._thinned += _KEPT

@@ -34,6 +34,8 @@ class Walk:
         self.problem: Final = problem
         self.end: Final = problem.live_count
         self.object: Final = live_object(problem)
+        self.reached = 0
+        """The first response that no order has got past."""
         self.root: Final = Node(None, -1, [], -1, [], 0, 0, 0, self.object.copy())
         self._place_reads(self.root, [])
         self._at: Node | None = self.root
@@ -83,6 +85,8 @@ class Walk:
             event += 1
             if event == self.end:
                 break
+            if event > self.reached:  # noqa: PLR1730 - for speed
+                self.reached = event
             called = self.problem.arrivals[event]
         pending.sort()
         node.event = event

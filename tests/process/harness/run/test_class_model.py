@@ -4,6 +4,7 @@ import json
 import shutil
 import subprocess
 import sys
+from functools import partial
 
 import pytest
 
@@ -65,12 +66,14 @@ test = gong.Test(system=Redis, workload=workload, faults=["kill"], clients=3, ra
 """
 
 
+def run_gong(folder, *arguments):
+    command = [sys.executable, "-m", "gong", *arguments]
+    return subprocess.run(command, cwd=folder, capture_output=True, text=True, check=False)
+
+
 @pytest.mark.parametrize(("durable", "status"), [("yes", 0), ("no", 1)])
 def test_a_class_tells_a_durable_server_from_one_that_forgets(durable, status, tmp_path):
-    def gong(*arguments):
-        command = [sys.executable, "-m", "gong", *arguments]
-        return subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, check=False)
-
+    gong = partial(run_gong, tmp_path)
     (tmp_path / "totals.py").write_text(TEST.replace("DURABLE", durable))
     run = gong("run", "totals.py", "--nemesis-interval", "2", "--json")
     assert run.returncode == status, run.stderr
@@ -80,3 +83,71 @@ def test_a_class_tells_a_durable_server_from_one_that_forgets(durable, status, t
     checked = gong("check", history, "--model", "totals.py:Totals", "--certificate", "proof.json")
     assert checked.returncode == status, checked.stderr
     assert gong("verify", history, "proof.json").returncode == 0
+
+
+CLUSTER = """
+import gong
+from gong.harness.adapters import redis_sentinel
+
+class Seats:
+    def __init__(self):
+        self.taken = {}
+
+    def book(self, seat, name):
+        return self.taken.setdefault(seat, name) == name
+
+    @gong.read_only
+    def holder(self, seat):
+        return self.taken.get(seat)
+
+class Client:
+    def __init__(self, redis):
+        self.redis = redis
+
+    def close(self):
+        self.redis.close()
+
+    def book(self, seat, name):
+        return bool(self.redis.ask("HSETNX", "seats", seat, name))
+
+    def holder(self, seat):
+        return self.redis.ask("HGET", "seats", seat)
+
+class Volatile(redis_sentinel.System):
+    # A master without persistence restarts before its sentinels replace it, and its replicas copy the loss.
+    def set_up(self, node):
+        super().set_up(node)
+        with (node.data / "server.conf").open("a") as settings:
+            print("appendonly no", file=settings)
+
+    def begin(self, nodes):
+        super().begin(nodes)
+        for node in nodes:
+            sentinel = redis_sentinel.Connection(node.address("sentinel"))
+            redis_sentinel.ask(sentinel, "SENTINEL", "SET", "gong", "down-after-milliseconds", "30000")
+            sentinel.close()
+
+    def client(self, node):
+        return Client(super().client(node))
+
+def load(context):
+    seat = f"s{context.random.randrange(200)}"
+    if context.random.random() < 0.7:
+        return gong.Request("holder", value=seat)
+    return gong.Request("book", value=[seat, f"n{context.random.getrandbits(60)}"])
+
+workload = gong.Workload(load, model=Seats)
+test = gong.Test(system=Volatile, workload=workload, faults=["kill-leader"], clients=8, rate=300, time_limit_s=8)
+"""
+
+
+def test_a_marked_class_convicts_a_cluster_that_loses_writes_when_its_leader_is_killed(tmp_path):
+    (tmp_path / "seats.py").write_text(CLUSTER)
+    run = run_gong(tmp_path, "run", "seats.py", "--nemesis-interval", "3", "--json")
+    assert run.returncode == 1, run.stderr
+    result = json.loads(run.stdout)
+    assert result["verdict"] == "not-linearizable"
+    assert result["faults"]["kill-leader"] >= 1
+    folder = tmp_path / result["run"]
+    verified = run_gong(tmp_path, "verify", folder / "history.jsonl", folder / "certificate.json")
+    assert verified.returncode == 0, verified.stderr

@@ -359,7 +359,7 @@ def unsound_shrinker(monkeypatch):
 @pytest.mark.usefixtures("unsound_shrinker", "wrong_proofs")
 def test_a_core_that_the_verifier_rejects_is_never_reported(monkeypatch):
     verdict = gong.check(STALE, model_of(register))
-    assert (verdict.is_confirmed, verdict.counterexample.core) == (True, ())
+    assert (verdict.is_confirmed, verdict.counterexample.core) == (True, (0, 1, 2, 3))
     monkeypatch.setattr(confirmation, "CONFIGURATIONS_MAX", 1)
     assert "step 2 is not sound" in gong.check(STALE, model_of(register)).reason
 
