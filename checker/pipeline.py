@@ -696,7 +696,8 @@ def _settled(
                 return verdict, structs.replace(decision, is_confirmed=True)
         # The verifier needs a smaller core, so this shrinking is not limited to the allowance.
         return confirm(shrink(decision, options)), None
-    return confirm(decision.verdict), None
+    # After Ctrl-C, the verifier makes only the short attempt that needs no core.
+    return confirm(decision.verdict), None  # type: ignore[unreachable]
 
 
 def _is_for_verifier(verdict: Verdict, options: Options) -> bool:

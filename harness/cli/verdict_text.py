@@ -51,7 +51,7 @@ def headline(verdict: Verdict, consistency: str, seconds: float) -> str:
             words = guarantee
         case Invalid(guarantee):
             words = f"NOT {guarantee}"
-        case Undecided():
+        case _:
             is_probable = verdict.suspicion is not None and verdict.suspicion.assumption is not None
             words = "undecided, but probably NOT linearizable" if is_probable else "undecided"
     return f"{words} ({judged})"
