@@ -31,6 +31,7 @@ _READ_BY_REPLAYS: Final = ("plan.json", "changes.json", "shell.json", "fingerpri
 """A replay reads these. The names of events in them were masked when the events occurred."""
 _JSON_STRING: Final = re.compile(rb'"[^"\\\n]*(?:\\.[^"\\\n]*)*"')
 _PROBED_BYTES: Final = 4096
+_PIECE_BYTES: Final = 1 << 20
 _PART_BYTES: Final = 6
 """A text that was shortened may have only the beginning or the end of a secret."""
 _COLOUR_STARTS: Final = (b"\x1b[", b"\\u001b[")
@@ -83,9 +84,11 @@ def mask_files(run: Path, secrets: Secrets) -> None:
                 continue
             if path == run / _HISTORY:
                 _overwrite(path, _masked_history(path.read_bytes(), secrets))
+            elif path.suffix not in {".json", ".jsonl"}:
+                _mask_text(path, secrets)
             else:
                 is_own = path.parent in (run, run / "virtual-time")
-                _overwrite(path, _masked_file(path, secrets, is_own=is_own))
+                _overwrite(path, _masked_json_file(path, secrets, is_own=is_own))
     _mask_names(run, secrets)
 
 
@@ -150,10 +153,23 @@ def _has_secret(path: Path, secrets: Secrets) -> bool:
             return is_known or any(pattern.search(text) for pattern in MARKED)
 
 
-def _masked_file(path: Path, secrets: Secrets, *, is_own: bool) -> bytes:
+def _mask_text(path: Path, secrets: Secrets) -> None:
+    """Mask a file piece by piece, because a log may exceed the memory. Masks keep its length."""
+    # A secret with line breaks may lie in two pieces, and may have colour codes between its lines.
+    overlap = 2 * max(map(len, secrets.spellings), default=0)
+    with path.open("r+b") as file:
+        before = b""
+        while lines := file.read(_PIECE_BYTES) + file.readline():
+            piece = before + lines
+            masked = secrets.masked(piece)
+            if masked != piece:
+                file.seek(-len(piece), os.SEEK_CUR)
+                file.write(masked)
+            before = masked[-overlap:] if overlap else b""
+
+
+def _masked_json_file(path: Path, secrets: Secrets, *, is_own: bool) -> bytes:
     data = path.read_bytes()
-    if path.suffix not in {".json", ".jsonl"}:
-        return secrets.masked(data)
     if not is_own:
         return _with_masked_strings(data, secrets)
     texts = data.split(b"\n") if path.suffix == ".jsonl" else [data]
