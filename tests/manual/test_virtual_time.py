@@ -12,6 +12,11 @@ def test_a_failure_repeats_exactly(page):
     page.follow()
 
 
-@follows("running/search.md", Step("gong search", seconds=None, prints=r"search +\d+ runs? "))
+@follows("running/search.md", Step("early-ack", seconds=None, prints=r"search +\d+ runs? "))
 def test_a_search_finds_a_bug_of_the_scoreboard(page):
+    page.follow()
+
+
+@follows("running/search.md", Step("--system etcd", replace={"--cpu 30": "--cpu 3"}, seconds=None))
+def test_a_search_that_passes_has_the_lines_that_the_page_explains(page):
     page.follow()
