@@ -364,8 +364,7 @@ class System(adapters.System):
         if find_program("etcd"):
             return ""
         return (
-            f"etcd is missing: {install_command('etcd')} (version 3.5.1), or apt install "
-            "etcd-server (version 3.4)"
+            f"etcd is missing: {install_command('etcd')}, or apt install etcd-server (version 3.4)"
         )
 
 
@@ -462,7 +461,7 @@ class Upgrade(System):
             return ""
         return (
             "two releases of etcd are needed, at most one minor release apart: apt install "
-            f"etcd-server (version 3.4), and {install_command('etcd')} (version 3.5.1)"
+            f"etcd-server (version 3.4), and {install_command('etcd')}"
         )
 
 

@@ -21,7 +21,7 @@ from gong.harness.run.user_tests.definition import Test
 from gong.harness.run.user_tests.pickling import pickled_test
 from gong.harness.run.user_tests.references import UNNAMED
 from gong.harness.search.cpu_meter import CpuMeter
-from gong.harness.search.planning import try_out
+from gong.harness.search.planning import Trial, try_out
 from gong.harness.search.running import Search
 from gong.harness.search.stored import read_failures
 from gong.harness.search.tally import Tally
@@ -72,9 +72,7 @@ def search(
     folder = None if failures is None else Path(failures)
     with reusing_workers():
         trial = try_out(job, read_failures(folder) if folder else {}, changed)
-        if trial.why_real_time:
-            trial.warnings.append(f"this search ran in real time: {trial.why_real_time}")
-        trial.announce()
+        _announce(trial)
         cores = _default_jobs(is_virtual=trial.is_virtual)
         perform, jobs = place_runs(
             None, jobs, shares_servers=trial.shares_servers, local_jobs=cores
@@ -100,6 +98,13 @@ def search(
     if searching.signal is not None:
         raise_signal(searching.signal)  # Ctrl-C must also stop the caller, such as pytest
     return _finished(searching, result, is_for_rounds=rounds is not None)
+
+
+def _announce(trial: Trial) -> None:
+    """Also keep the reason for real time in the result, because a script may not show stderr."""
+    trial.announce()
+    if trial.why_real_time:
+        trial.warnings.append(f"this search ran in real time: {trial.why_real_time}")
 
 
 def _finished(searching: Search, result: RunResult, *, is_for_rounds: bool) -> FinishedRun:

@@ -152,10 +152,16 @@ def try_check(job: Job, retry: Retry) -> Trial:
             "is the fix, pass the option"
             for name, value in run.test.options.items()
             if name not in {"system", "workload", *_OF_THE_STEPS}
-            and not _values(value) <= _values(getattr(run.options, name))
+            and not _values(value) <= _stored_values(run.options, name)
         ]
         + _other_variables(retry.source),
     )
+
+
+def _stored_values(options: RunOptions, name: str) -> set[object]:
+    if name == "keys":  # the write-once keys may have been taken from the test's number
+        return {options.keys, options.keys + (options.write_once_keys or 0)}
+    return _values(getattr(options, name))
 
 
 def _values(option: object) -> set[object]:

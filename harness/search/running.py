@@ -248,6 +248,8 @@ class Search:
         if not result.operations:
             signs += FindingKind.SERVER_EXITED, FindingKind.NEVER_HEALTHY
         found = {each.kind for each in result.findings}
+        if FindingKind.HUNG_RUN in found and result.ok:
+            return None  # a server that worked has entered an endless loop, which is a bug
         otherwise = FindingKind.TOO_QUIET if is_starved(result) else None
         return next((sign for sign in signs if sign in found), otherwise)
 

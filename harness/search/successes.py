@@ -6,7 +6,7 @@ from typing import Final
 
 from gong.harness.formatting.plurals import count_of
 from gong.harness.run.checks.evidence import operation_check
-from gong.harness.run.result import FindingKind, RunResult
+from gong.harness.run.result import FindingKind, Found, RunResult
 
 _SUCCESSES_MIN: Final = 100
 """The first run of a search is meant to send two or three times as many requests."""
@@ -50,15 +50,18 @@ class Successes:
         """The highest number of runs that any kind of operation has had without ever succeeding."""
         return max(self._lacking.values(), default=0)
 
-    def why_too_few(self, *, has_whole_round: bool) -> str | None:
+    def why_too_few(self, *, has_whole_round: bool) -> Found | None:
         """Return the reason for which the search cannot pass, if there is one."""
         for f, runs in self._lacking.most_common(1):
             # A short search may end just after the first, sparse run of a further workload.
             if has_whole_round or runs > 1 or runs == self._runs:
-                return f"too quiet: no {f} succeeded in {count_of(runs, 'run')}"
+                text = f"too quiet: no {f} succeeded in {count_of(runs, 'run')}"
+                kind = FindingKind.NO_SUCCESS.value
+                return Found(level="inconclusive", kind=kind, subject=f, text=text)
         if self._was_starved and self._total < _SUCCESSES_MIN:
-            return (
+            text = (
                 f"too quiet: only {count_of(self._total, 'operation')} succeeded, and a busy loop "
                 "makes the runs costly; let that loop sleep, or search for longer"
             )
+            return Found(level="inconclusive", kind=FindingKind.TOO_QUIET.value, text=text)
         return None

@@ -329,12 +329,11 @@ class Tally:
                 return False
 
     def _why_unchecked(self) -> str | None:
-        """Say that some check has evidently no chance to run, or that too little has succeeded."""
+        """Say that some check has evidently no chance to run."""
         for check, skips in self._skips.most_common():
             if skips >= _SKIPS_MIN and self._checks.get(check) == "skipped":
                 return f"{check} never ran to its end, although it was due in {skips:,} runs"
-        has_whole_round = bool(self.rounds and self.rounds.completed)
-        return self._successes.why_too_few(has_whole_round=has_whole_round)
+        return None
 
     def why_too_few_runs(self) -> str | None:
         """Return the warning for a pass that rests on very few runs."""
@@ -422,6 +421,10 @@ class Tally:
         choices = with_injected(self._choices, self.faults)
         notes = [*filter(None, [untried_note(choices)])]
         problem = self.problem or self._why_unchecked() or self.named.why_untested()
+        found = [*self._remarks(places), *map(Found.note, notes)]
+        has_whole_round = bool(searched.rounds)
+        if not problem and (few := self._successes.why_too_few(has_whole_round=has_whole_round)):
+            problem, found = few.text, [few, *found]
         sizes = count_of(passed.cluster_size, "node")
         if len(self._sizes) > 1:
             sizes = f"{min(self._sizes)} to {max(self._sizes)} nodes"
@@ -446,7 +449,7 @@ class Tally:
             unsatisfied=sorted(name for name, held in self._assertions.items() if not held),
             choices=choices,
             search=searched,
-        ).with_findings([*self._remarks(places), *map(Found.note, notes)])
+        ).with_findings(found)
 
     def progress_line(self, elapsed_s: float, checking: int = 0) -> str:
         """Describe how far the search has come. The last parts are left out if they do not fit."""

@@ -114,6 +114,8 @@ def _note_busy_thread(observed: Observed, busy: Busy | None) -> bool:
         "endless loop, raise --busy-limit"
     )
     observed.problem_kind, observed.signal = FindingKind.HUNG_RUN, None
+    if busy.needs_real_time:
+        observed.problem, observed.problem_kind = str(busy), FindingKind.NEEDS_REAL_TIME
     return True
 
 

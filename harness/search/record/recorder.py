@@ -83,7 +83,8 @@ class Recorder:
             rounds.begin_with(continued(stored, rounds))
         elif stored.share < 1:
             self.warnings.append(
-                "the record's round had other options or another checklist, so gong has begun a new round"
+                "the record's round had other options or another checklist, so gong has begun a "
+                "new round"
             )
 
     def _read_or_set_aside(self, test: str) -> Record | None:

@@ -29,8 +29,8 @@ def _server():
     subprocess.run(["sh", Path(adapter.__file__).with_name("build.sh")], check=True)
 
 
-def run(out, name, trials, *left_out, kept=10):
-    options = {"system": f"{adapter.__file__}:{name}", "nemesis": ("catching-up", *left_out)}
+def run(out, name, trials, *left_out, kept=10, drill="catching-up"):
+    options = {"system": f"{adapter.__file__}:{name}", "nemesis": (drill, *left_out)}
     options |= {"virtual_time": True, "seed": 1, "rate": 15, "clients": 18, "time_limit_s": 200}
     options |= {"settings": (f"snapshot-count={kept}",), "trials": trials, "out": out}
     return launch(prepare(options))
@@ -61,4 +61,13 @@ def test_the_correct_server_passes_without_a_crash_that_is_left_out_and_the_run_
     assert not {"pause", "kill"} & {k for each in plan for k in effects_of(each)}
     logs = "".join(log.read_text() for log in finished.path.glob("logs/*.log"))
     assert logs.count("Installed remote snapshot") >= 2
+    assert launch(prepare_replay(finished.path, {})).result["replay"] == "identical"
+
+
+def test_each_trial_crashes_a_follower_further_into_its_snapshot_and_the_run_repeats(tmp_path):
+    finished = run(tmp_path, "hashicorp", 5, drill="catching-up-crashes")
+    finished.assert_passed()
+    tried = [each for each in finished.result["crash_points"]["points"] if each["tried"]]
+    assert [each["tried"] for each in tried] == [1] * 5
+    assert any(each["point"].startswith("after `create snapshots/") for each in tried)
     assert launch(prepare_replay(finished.path, {})).result["replay"] == "identical"

@@ -230,3 +230,11 @@ def test_a_stored_failure_is_not_tried_if_one_of_its_steps_is_left_out(search, r
     search([failed()], *SEARCH)
     done = search([PASSED], *SEARCH, "--faults=all,kill-at-event,-kill")
     assert "was not tried: it needs kill, which this search leaves out" in done.out
+
+
+def test_a_check_does_not_take_the_write_once_keys_for_a_change_of_the_test(search):
+    source = f"import gong\ntest = gong.Test({SYSTEM!r}, keys=100)"
+    Path("keyed.py").write_text(source)
+    search([failed()], "run", "keyed.py", "--no-virtual-time", "--no-vary")
+    assert RunDirectory(Path("runs/latest")).read_options().keys < 100
+    assert "stored --keys" not in search([PASSED] * 5, *CHECK).out

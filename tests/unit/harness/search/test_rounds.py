@@ -79,6 +79,18 @@ def test_a_further_run_is_as_large_as_the_rest_of_its_obligation():
     ]
 
 
+@pytest.mark.parametrize(
+    ("points", "maintained", "applies"),
+    [({}, ["transfer"], False), ({"a point": 1}, ["transfer"], True), ({}, [], True)],
+)
+def test_maintenance_that_touches_no_file_needs_no_disk_faults(points, maintained, applies):
+    errors = obligation("errors", 5, Measure.POINTS, focus=Focus(method="transfer"))
+    rounds = Rounds([obligation("another drill", 1), errors], wanted=1)
+    survey = Handover(amounts={"transfer": 2}, points={"transfer": points})
+    perform(rounds, faults={"kill": 1}, handover=survey, maintained=maintained)
+    assert rounds.is_finished != applies
+
+
 def test_a_drill_owes_the_targets_that_it_has_observed():
     rounds = Rounds([obligation("crashes", 1, Measure.POINTS, focus=Focus())], wanted=1)
     perform(rounds, handover=Handover(hits={"write log": 4, "fsync log": 0}))
