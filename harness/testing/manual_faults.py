@@ -31,6 +31,7 @@ from gong.harness.faults.execution.injection import Injection
 from gong.harness.faults.fault import Kind, variant
 from gong.harness.faults.interface import ActiveFault
 from gong.harness.faults.record import FaultRecord
+from gong.harness.faults.traits import why_not
 from gong.harness.planning.faults import select_faults
 from gong.harness.streams import stream
 from gong.harness.testing.errors import Misuse, NoAnswer, NotJudged
@@ -176,6 +177,9 @@ class ManualFaults:
         except InputError as why:
             problem = why.problem if why.where == "--faults" else str(why)
             raise Misuse(f"cannot inject {problem}") from why
+        # Only a run finds the leader by its writes. A test function may have no load at the moment.
+        if not self.cluster.system.implements("leads") and why_not(kind, {Need.LEADER: "leads"}):
+            raise Misuse(f"cannot inject {name}: the adapter does not implement `leads`")
         for need in kind.needs:
             self._require_set_up(need)
         chosen = selected.kinds[name]
