@@ -328,7 +328,17 @@ class System(ABC):
     def shard_of(self, key: Any) -> str | int | Awaitable[str | int]:  # noqa: ANN401 - the workload's
         """Return the shard of a key, by the name that `leads` uses. Each shard then has its own figures.
 
-        gong calls this for each key after the final reads, so a key must stay in its shard.
+        gong calls this during failovers and after the final reads, so a key must stay in its shard.
+        """
+        raise NotImplementedError
+
+    def replicated_shards(
+        self, node: Node
+    ) -> Collection[str | int] | Awaitable[Collection[str | int]]:
+        """Return the shards of which the node holds a replica. A node with none is a router.
+
+        gong calls this once for each node, after `begin`. Partitions spare the routers, majorities are
+        those of each shard, and with `shard_of` the final reads ask a replica only for its own keys.
         """
         raise NotImplementedError
 

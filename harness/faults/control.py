@@ -265,8 +265,9 @@ class ClusterControl(FaultRecord):
         clients = range(self._run.clients)
         return clients[node - 1 :: len(self.nodes)] or clients
 
-    def expect_failover(self) -> None:
-        """Let the plan lengthen this fault until other nodes have taken over, as after a kill."""
+    def expect_failover(self, *nodes: int) -> None:
+        """Let the plan lengthen this fault until other nodes have taken over from these."""
+        self._note_leaders(nodes)
         self._state.causes_failover = True
 
     async def kill(
@@ -274,6 +275,7 @@ class ClusterControl(FaultRecord):
     ) -> None:
         """Send SIGKILL to those of the nodes that are running, or only to their main processes."""
         running = self.running(*nodes)
+        self._note_leaders(running)
         held = [] if only_main else await self._kill_held(running)
         for node in running:
             if self._cluster.is_up(node):  # it may have shared a process with another node
@@ -313,6 +315,7 @@ class ClusterControl(FaultRecord):
     async def terminate(self, *nodes: int) -> None:
         """Shut down those of the nodes that are running, and wait until they have ended."""
         assert isinstance(self._cluster, SystemCluster), "list Need.TERMINATE in `needs`"
+        self._note_leaders(self.running(*nodes))
         async with trio.open_nursery() as stopping:
             for node in self.running(*nodes):
                 self._hit([node])
@@ -387,6 +390,7 @@ class ClusterControl(FaultRecord):
     async def pause(self, *nodes: int) -> None:
         """Send SIGSTOP to those of the nodes that are running."""
         if running := self.running(*nodes):
+            self._note_leaders(running)
             for node in running:
                 self._cluster.pause(node)
             self._paused += running
@@ -404,11 +408,12 @@ class ClusterControl(FaultRecord):
             await self._cluster.settle()
 
     async def isolate(self, *nodes: int) -> None:
-        """Cut the links between these nodes and all others. This needs `Ability.CUT`."""
+        """Cut the links between these nodes and all others but routers. This needs `Ability.CUT`."""
         self._validate(nodes)
         if Ability.CUT not in self.network.abilities:
             raise TypeError("to cut links, the fault must have `needs = (Ability.CUT,)`")
-        cuts = apart(nodes, [node for node in self._all_hosts if node not in nodes])
+        spared = (*nodes, *self.stats.replica_sets.routers)
+        cuts = apart(nodes, [node for node in self._all_hosts if node not in spared])
         await self.set_links(partial(cut_links, cuts), counts=Ability.CUT)
 
     def silence(self, links: Iterable[tuple[int, int]]) -> int:

@@ -5,7 +5,7 @@ from dataclasses import dataclass, field
 from math import inf
 from pathlib import Path
 from random import Random
-from typing import Protocol
+from typing import Final, Protocol
 
 import trio
 
@@ -15,6 +15,7 @@ from gong.harness.cluster.disk.mount import Disk
 from gong.harness.cluster.interface import Node, System
 from gong.harness.cluster.leadership import Leadership
 from gong.harness.cluster.network.interface import Network
+from gong.harness.cluster.shards import ReplicaSets
 from gong.harness.faults.coverage.calls import CallCoverage
 from gong.harness.faults.coverage.crashes import CrashCoverage
 from gong.harness.faults.coverage.events import EventCoverage
@@ -26,6 +27,9 @@ from gong.harness.faults.traits import Traits
 from gong.harness.formatting.secret_values import Secrets
 from gong.harness.workloads.steering import Steering
 from gong.history import Recorder
+
+BOUND_DEFAULT_S: Final = 10.0
+"""How long gong waits for the progress of a system that promises none."""
 
 
 @dataclass(slots=True)
@@ -92,6 +96,8 @@ class FaultStats:
     """What each injected fault declares."""
     injections: int = 0
     """The number of kills, cuts and other actions of all faults. One fault may consist of many."""
+    replica_sets: ReplicaSets = field(default_factory=ReplicaSets)
+    """The replicas and routers that the adapter has declared."""
 
     @property
     def points(self) -> tuple[PointCoverage, ...]:
@@ -236,6 +242,8 @@ class ActiveFault:
     """Whether the other nodes are expected to take over from the nodes that it hit."""
     set_links: Callable[[Network], None] | None = None
     """Applies a network fault again, after the end of another has restored all links."""
+    leadership: Leadership | None = None
+    """What its nodes led, if it has taken out a leader and leaves the other nodes alone."""
 
 
 @with_old_members
@@ -286,6 +294,8 @@ class Target:
     """The nodes to which a fault is confined, if it is aimed at a role."""
     secrets: Secrets = field(default_factory=Secrets)
     """What is masked in log lines, after which stored steps are named."""
+    failover_bound_s: float = BOUND_DEFAULT_S
+    """After this long, a failover is missing."""
 
     @property
     def hosts(self) -> list[int]:
@@ -300,6 +310,16 @@ class Target:
         """Return these nodes, and those that share a process with them."""
         hosts = set(map(self.host_of, nodes))
         return [node for node in self.cluster.nodes if self.host_of(node) in hosts]
+
+    def tolerates(self, fault: ActiveFault) -> bool:
+        """Return whether a failover is to be expected. Two nodes may be the majority of a shard."""
+        broken = {*map(self.host_of, fault.nodes)}
+        replica_sets = self.fault_stats.replica_sets
+        if len(broken) > 1 and replica_sets.shards:
+            return replica_sets.survives(broken)
+        if len(broken) > 1 and fault.leadership and fault.leadership.shards:
+            return False
+        return 2 * len(broken) < len(self.hosts)
 
 
 class Nemesis(Protocol):

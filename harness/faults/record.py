@@ -1,5 +1,6 @@
 """Count one injection of a fault, and record its start, its steps and its end in the history."""
 
+import time
 from collections.abc import Mapping, Sequence
 from typing import Final
 
@@ -9,6 +10,7 @@ from gong.harness.concurrency.waiting import notify
 from gong.harness.faults.interface import ActiveFault, Target
 from gong.harness.faults.moments.watch import Event
 from gong.harness.faults.traits import Traits
+from gong.harness.timeline.faults import LEADER_LOSS, LeaderLoss
 
 AUDIT: Final = "audit"
 """The step in which a drill only reads."""
@@ -78,6 +80,26 @@ class FaultRecord:
         step, nodes, self._step, self._step_nodes = self._step, self._step_nodes, "", ()
         if step:
             self._annotate_end(name or f"heal-{step}", nodes)
+
+    def _note_leaders(self, nodes: Sequence[int]) -> None:
+        """Remember what the nodes lead, before the fault's first action takes them out."""
+        if not self._traits.is_confined or self._state.causes_failover:
+            return
+        out = self._run.on_hosts_of(nodes)
+        if len(out) < len(self._cluster.nodes) and any(map(self._cluster.leads, out)):
+            self._state.leadership = self._cluster.leadership(*nodes)
+
+    def _note_healing(self) -> None:
+        """Add what the measurement of a failover needs to the annotation of the fault's end."""
+        run, state = self._run, self._state
+        if state.leadership is not None and LEADER_LOSS not in self.results:
+            self.results[LEADER_LOSS] = LeaderLoss(
+                nodes=tuple(map(self.name_of, run.on_hosts_of(state.nodes))),
+                shards=tuple(state.leadership.shards),
+                until=time.monotonic_ns(),
+                bound_s=run.failover_bound_s,
+                is_tolerable=run.tolerates(state),
+            )
 
     def _hit(self, nodes: Sequence[int]) -> None:
         """Add nodes to the fault. The first call counts the fault and makes it active."""

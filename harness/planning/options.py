@@ -365,6 +365,8 @@ class RunOptions(Options):
     """Whether gong's own store is sent these operations. Only the runs of old versions lack them."""
     lists_keys: bool = False
     """Whether its final reads include listings. Only the runs of old versions lack them."""
+    extends_load: bool = False
+    """Whether the user has set no time limit, so that the load goes on for each shard's failover."""
     workload_file: str | None = None
     """The FILE.py:NAME of the workload, if `--workload` gave one."""
     fault_files: tuple[str, ...] = ()
@@ -487,6 +489,7 @@ class PartialOptions(TypedDict, total=False):
     write_once_keys: int | None
     appends_and_deletes: bool
     lists_keys: bool
+    extends_load: bool
     workload_file: str | None
     fault_files: tuple[str, ...]
     drawn_faults: tuple[str, ...]

@@ -1,24 +1,25 @@
 """Format the summary of each shard as a row, for the report and for the terminal."""
 
-from collections.abc import Mapping
-from math import inf
+from collections.abc import Mapping, Sequence
 from typing import Final
 
-from gong.harness.formatting.plurals import count_of
 from gong.harness.formatting.text import name_text
 from gong.harness.timeline.bands import NUMBERED_SHARD
+from gong.harness.timeline.failovers import Failover
 from gong.harness.timeline.shard_summaries import ShardSummary
 
 _LEADERS_SHOWN: Final = 8
 
 
-def shard_rows(shards: Mapping[str, ShardSummary]) -> list[dict[str, str]]:
+def shard_rows(
+    shards: Mapping[str, ShardSummary], failovers: Sequence[Failover]
+) -> list[dict[str, str]]:
     """Return the cells of each shard by their headings. A cell is empty if nothing is known."""
     return [
         {
             "shard": name_text(name),
             "leaders": _leaders(each),
-            "recovery": _recovery(each),
+            "failover": failover_text([one for one in failovers if one.shard == name]),
             "longest outage": ", ".join(
                 f"{kind} {seconds:.1f} s" for kind, seconds in each.longest_unavailable_s.items()
             ),
@@ -34,14 +35,12 @@ def _leaders(shard: ShardSummary) -> str:
     return f"{names} and {more:,} more" if more > 0 else names
 
 
-def _recovery(shard: ShardSummary) -> str:
-    if (slowest_s := shard.slowest_recovery_s) is None:
-        return ""
-    faults = count_of(len(shard.recoveries), "fault")
-    if slowest_s == inf:
-        last = next(each for each in shard.recoveries if None in each.recovery_s.values())
-        fault = f"{name_text(last.fault)} at {last.start_s:.1f} s"
-        return f"had not recovered from {fault} when the load ended"
-    if slowest_s == 0:
-        return f"had no outage in {faults}"
-    return f"recovered from {faults} within {slowest_s:.1f} s"
+def failover_text(failovers: Sequence[Failover]) -> str:
+    """Describe the worst of the failovers of one shard. A missing one is worse than any other."""
+    measured = [each for each in failovers if each.outcome != "not measured"]
+    if not measured:
+        return failovers[0].result if failovers else ""
+    worst = max(measured, key=lambda each: (each.outcome == "missing", each.seconds))
+    text = f"{worst.result} (the worst of {len(measured):,})" if measured[1:] else worst.result
+    others = len(failovers) - len(measured)
+    return f"{text}; {others:,} not measured" if others else text

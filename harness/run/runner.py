@@ -29,6 +29,7 @@ from gong.harness.faults.coverage.housekeeping import Survey
 from gong.harness.faults.drills.drill import take_over
 from gong.harness.faults.execution.progress import ProgressWait
 from gong.harness.faults.execution.schedule import Schedule
+from gong.harness.faults.interface import BOUND_DEFAULT_S
 from gong.harness.faults.plan import Plan
 from gong.harness.faults.selection import never_injected
 from gong.harness.faults.traits import Need
@@ -217,6 +218,8 @@ class _Run:
             is_varied=context.options.vary,
             at_full_minutes=context.options.fault_order == "full minutes",
             secrets=run.secrets,
+            failover_bound_s=context.options.progress_within_s
+            or max(BOUND_DEFAULT_S, context.options.max_unavailable_s or 0),
         )
         self._schedule = Schedule(
             target,
@@ -234,6 +237,7 @@ class _Run:
             successes=(lambda: context.progress.ok) if context.options.limits_downtime else None,
             cues=tested.cues,
             calls=testbed.calls if context.options.fault_order == "repeated outage" else None,
+            extends_load=context.options.extends_load,
         )
 
     async def perform(self) -> None:
@@ -313,11 +317,14 @@ class _Run:
                         await self._load_after_trials()
                     else:
                         await trio.sleep_forever()
+                if self._options.extends_load:
+                    with trio.move_on_at(early_end):
+                        await self._schedule.wait_overtime(all_injected)
                 if overtime_s:
                     with trio.move_on_after(overtime_s):
                         await all_injected.wait()
             self._stop_loading()  # undoing the last fault counts as healing
-            if early_end < end or self._observed.early_failure:
+            if early_end <= trio.current_time() or early_end < end or self._observed.early_failure:
                 await self._schedule.end_early()
                 injecting.cancel_scope.cancel()
 

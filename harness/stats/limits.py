@@ -9,6 +9,7 @@ from gong.harness.stats.sources import Skipped
 from gong.harness.stats.summary import FaultSummary, Limits, Measured, Uncertain
 from gong.harness.stats.tables import seconds_text
 from gong.harness.timeline.availability import KINDS, Availability, Overlong
+from gong.harness.timeline.failovers import never_failed_over
 from gong.harness.timeline.recoveries import Aftermath
 
 _Outcome = Literal["passed", "failed", "undecided"]
@@ -65,11 +66,15 @@ def _findings(history: Measured, limits: Limits) -> Iterator[tuple[_Outcome, str
         yield from _outages(history, limits.unavailable_s)
     if limits.recovery_s is not None:
         yield from _recoveries(history, limits.recovery_s)
+    yield from (("undecided", str(each)) for each in never_failed_over(summary.failovers))
     # A stored history cannot be probed, so it cannot show that a suspect would have recovered.
     yield from (("undecided", text) for text in history.suspects)
 
 
 def _outages(history: Measured, limit_s: float) -> Iterator[tuple[_Outcome, str]]:
+    if late := [each for each in history.summary.failovers if each.stalled_s > limit_s]:
+        yield from (("failed", f"{each}; --max-unavailable allows {limit_s:g} s") for each in late)
+        return
     longest: dict[str, Overlong] = {}
     for each in history.overlong:
         longest.setdefault(each.requests, each)

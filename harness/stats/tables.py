@@ -13,6 +13,7 @@ from gong.harness.stats.comparison import Group, Recoveries, Spread
 from gong.harness.stats.summary import ANY, FaultSummary, Operations, Outages, Summary
 from gong.harness.timeline.availability import KINDS
 from gong.harness.timeline.bands import nodes_text
+from gong.harness.timeline.failovers import Failover
 from gong.history.analysis import UNAVAILABLE_S
 
 _PERCENTILES: Final = ("p50", "p90", "p99", "max")
@@ -93,6 +94,7 @@ def tables_of_history(summary: Summary) -> list[Table]:
         _performance("Operations", "operation", [*total, *names], has_times=summary.has_times),
         _performance("Nodes", "node", nodes, has_times=summary.has_times),
         _outages(summary),
+        _failovers(summary),
         *_recoveries(summary),
         _during_faults(summary),
         _unpaired(summary),
@@ -134,8 +136,18 @@ def _outages(summary: Summary) -> Table:
     return Table("Outages", ("of", "count", "total s", "longest s"), rows)
 
 
-def _named(fault: FaultSummary) -> list[str]:
+def _named(fault: FaultSummary | Failover) -> list[str]:
     return [fault.fault, nodes_text(fault.nodes), f"{fault.start_s:.1f}"]
+
+
+def _failovers(summary: Summary) -> Table:
+    shard = ["shard"] if any(each.shard_name for each in summary.failovers) else []
+    rows = [
+        [*_named(each), *([each.shard_name] if shard else []), each.result]
+        for each in summary.failovers
+    ]
+    headings = ("fault", "target", "at", *shard, "result")
+    return Table("Failovers", headings, rows, labels=2, ends_with_text=True)
 
 
 def _recoveries(summary: Summary) -> list[Table]:
@@ -179,6 +191,8 @@ def _recoveries(summary: Summary) -> list[Table]:
         "A fault shows the longest outage that overlaps it. The last column is how long an outage "
         "went on after the fault's end."
     )
+    if summary.failovers:
+        note += f' For writes, a failover takes its place, and a missing one has "{_NO_END}".'
     if any(_NO_END in recovery(each.recovery_s, each.met_requests) for each in summary.faults):
         note += f' A recovery has "{_NO_END}" if the load stopped during the outage.'
     if idle := sum(not any(fault.met_requests.values()) for fault in summary.faults):

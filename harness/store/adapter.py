@@ -11,6 +11,7 @@ import trio
 
 from gong.clients import Client, KvClient, Rejected, open_client
 from gong.clients.connection import CannotConnect, ask_status
+from gong.clients.shards import shard_of
 from gong.harness.cluster.interface import MAIN, Node, System
 from gong.harness.cluster.network.interface import CLIENTS
 from gong.harness.store.cluster import LocalCluster
@@ -92,6 +93,10 @@ class RunningStore(OwnStore):
         self._config = cluster.config
         self.protocol = cluster.config.protocol
         self.places: tuple[Node, ...] = tuple(map(self._place, cluster.replicas))
+
+    def shard_of(self, key: object) -> int:
+        """Return the shard to which the clients send a key."""
+        return shard_of(str(key), len(self._config.shards))
 
     def _place(self, replica: ReplicaId) -> Node:
         member = self._config.replica(replica)

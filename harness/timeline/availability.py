@@ -5,6 +5,7 @@ says nothing about another kind of operation, shard, node or key, so `Service` l
 sets separately:
 
 - `outages`, `by_kind` and `by_shard` have the periods in which a set waited for a success.
+- `failovers` has the result of each fault that a run has aimed at a leader.
 - `suspects` are the sets that worked, and then stopped permanently.
 - `refused_writes` has what only a guess about an error's name keeps from being an outage.
 
@@ -15,27 +16,22 @@ from bisect import bisect_left, bisect_right
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from functools import cached_property
-from itertools import count, pairwise
+from itertools import compress, count, pairwise
 from math import inf
 from typing import Final, NamedTuple
 
 from gong.harness.timeline.access import TXN, Access
+from gong.harness.timeline.failovers import Failover, failovers_of
 from gong.harness.timeline.load import Load
 from gong.harness.timeline.lone_failures import LoneFailures
 from gong.harness.timeline.parts import Parts, ShardOf
-from gong.harness.timeline.recoveries import (
-    Aftermath,
-    aftermaths_of,
-    first_successes,
-    recoveries_of,
-    requests_met,
-)
+from gong.harness.timeline.recoveries import Aftermath, aftermaths_of, recoveries_of, requests_met
 from gong.harness.timeline.responses import Responses
 from gong.harness.timeline.steps import OF_STEPS
 from gong.harness.timeline.successes import column_of
 from gong.harness.timeline.suspects import Requests, Suspect, suspects_in
 from gong.harness.timeline.timeline import Timeline
-from gong.history import Operation
+from gong.history import Operation, Outcome
 from gong.history.analysis import (
     NS_PER_S,
     UNAVAILABLE_S,
@@ -59,15 +55,13 @@ class Availability:
     """The same, without the time from the last unserved request to the next success. If a set gets few
     requests, it may have been available in that time."""
     recoveries_s: list[float | None]
-    """For each fault, the time until the end of its outage. It is None if there was no end, or if the
-    fault met no request."""
+    """For each fault, its failover, or else the longest outage that overlaps it. It is None if there
+    was no end, or if the fault met no request."""
     met_requests: list[bool]
     after_ends: list[Aftermath | None]
     """For each fault, what followed its end. It is None without an end or without requests."""
     confirmed_after_ends: list[Aftermath | None]
     """The same for the `confirmed` outages."""
-    first_served_s: list[float | None]
-    """For each fault, the time until the first request succeeded that was called after its start."""
 
 
 class Overlong(NamedTuple):
@@ -92,8 +86,8 @@ class Stall(NamedTuple):
     start: float
     end: float
     shard: str | None
-    nodes: Collection[str | None]
-    """The nodes that left a write unserved although it was sent after the bound had passed."""
+    unserved: Sequence[int]
+    """The positions in the history of the unserved writes that were sent after the bound had passed."""
 
 
 class Service:
@@ -131,15 +125,32 @@ class Service:
     @cached_property
     def by_kind(self) -> dict[str, Availability]:
         """The availability of each of `KINDS` that the load has."""
-        return self._availabilities(self.kinds)
+        return self._with_failovers(None, self._availabilities(self.kinds))
 
     @cached_property
     def by_shard(self) -> dict[str, dict[str, Availability]]:
         """The same for each shard, or nothing if the history does not have several."""
+        reading = self._parts.only_reading
         return {
-            shard: self.of(places, self._parts.only_reading.get(shard, ()))
+            shard: self._with_failovers(shard, self.of(places, reading.get(shard, ())))
             for shard, places in self._parts.shard_places.items()
         }
+
+    @cached_property
+    def failovers(self) -> list[Failover]:
+        """The result for each fault of a run that has taken out a leader, and for each of its shards."""
+        return [*failovers_of(self.timeline, self.load, self._parts)]
+
+    def _with_failovers(
+        self, shard: str | None, kinds: dict[str, Availability]
+    ) -> dict[str, Availability]:
+        """Make each measured failover the recovery of the writes, so that there is only one figure."""
+        for each in self.failovers if "writes" in kinds else ():
+            if each.shard == shard and each.outcome == "missing":
+                kinds["writes"].recoveries_s[each.number] = None
+            elif each.shard == shard and not each.reason:
+                kinds["writes"].recoveries_s[each.number] = each.seconds
+        return kinds
 
     def of(self, places: Sequence[int], reading: Collection[int] = ()) -> dict[str, Availability]:
         """Return `by_kind` for any set of requests, whose places are in ascending order.
@@ -157,7 +168,7 @@ class Service:
         """The availability of writes if `doubtful` refusals are errors. It is None without any."""
         if not (self.responses.doubtful and self.timeline.history.has_times):
             return None
-        return self._availability(self._writes[None])
+        return self._availability(self._parts.writes[None])
 
     def overlong(self, limit_s: float) -> Iterator[Overlong]:
         """Yield the outages of the system, of each kind and of each shard that exceed a limit.
@@ -171,8 +182,28 @@ class Service:
                 confirmed = {outage.begin_s for outage in _longer_than(limit_s, each.confirmed)}
                 for outage in _longer_than(limit_s, each.outages):
                     # One of many shards gets so few requests that the pauses between them are long.
-                    if shard is None or outage.begin_s in confirmed:
+                    if (shard is None and not self.load.is_of_run) or outage.begin_s in confirmed:
                         yield Overlong(kind, shard, outage, outage.begin_s in confirmed)
+
+    def without_success(self, limit_s: float) -> str | None:
+        """Describe the longest period beyond a limit in which nothing succeeded, if it is no outage.
+
+        A lock that is never released makes every request fail with a valid response.
+        """
+        responses = self.responses
+        acquires = compress(count(), map("acquire".__eq__, responses.names))
+        denied = [place for place in acquires if responses.accesses[place] == Access.READ]
+        timings = responses.timings.with_outcome(Outcome.FAILED, denied)
+        periods = self._outages(waits_of(timings, threshold_s=limit_s, end=self.load.end))
+        outages = _longer_than(limit_s, self.outages)
+        for period in _longer_than(limit_s, periods):
+            if not any(abs(each.end_s - period.end_s) < limit_s for each in outages):
+                return (
+                    f"no operation succeeded for {period.seconds:.1f} s, from {period.begin_s:.1f} s "
+                    f"to {period.end_s:.1f} s; gong did not count those failures as an outage, so "
+                    "check whether a working system may respond like that"
+                )
+        return None
 
     def stalls(
         self, start: float, end: float, *, bound_s: float, patience_s: float
@@ -182,7 +213,7 @@ class Service:
         They are those of the system, and then of each shard. An operation of unknown kind ends a
         stall, because it may be a write. A request that waits is unserved after `patience_s`.
         """
-        for shard, writes in self._writes.items():
+        for shard, writes in self._parts.writes.items():
             returns = writes.ok_returns
             times = returns[bisect_left(returns, start) : bisect_left(returns, end)]
             for left, right in pairwise([start, *times, end]):
@@ -192,14 +223,13 @@ class Service:
                     continue
                 has_waited = right - patience_s * NS_PER_S
                 unserved = (n for n in sent if _is_unserved(writes, n, right, has_waited))
-                nodes = {self.responses.nodes[writes.positions[n]] for n in unserved}
-                yield Stall(left, right, shard, nodes)
+                yield Stall(left, right, shard, [writes.positions[n] for n in unserved])
 
     def unwritten_shard(self, keys: Collection[object]) -> str | None:
         """Return a shard of these keys in which no write has succeeded, if there is one."""
         column = self.responses.in_order(column_of(self.timeline.history, "key"))
         for shard, places in self._parts.shard_places.items():
-            if not self._writes[shard].ok_returns and any(column[p] in keys for p in places):
+            if not self._parts.writes[shard].ok_returns and any(column[p] in keys for p in places):
                 return shard
         return None
 
@@ -246,19 +276,6 @@ class Service:
         """The part of `Responses.served` for each of `KINDS` that the load has."""
         return _split(self.responses.served, self.responses.accesses)
 
-    @cached_property
-    def _writes(self) -> dict[str | None, Timings]:
-        """The writes of the system and of each shard, among which the `doubtful` ones have failed."""
-        is_write = bytearray(access in KINDS["writes"] for access in self.responses.accesses)
-        for place in self.responses.doubtful:
-            is_write[place] = True
-        found: dict[str | None, Timings] = {None: self.responses.proven.chosen(bytes(is_write))}
-        for shard, places in self._parts.shard_places.items():
-            reading = self._parts.only_reading.get(shard, ())
-            writing = [place for place in places if is_write[place] and place not in reading]
-            found[shard] = self.responses.proven.at(writing)
-        return found
-
     def _availabilities(self, kinds: Mapping[str, Timings]) -> dict[str, Availability]:
         if not self.timeline.history.has_times:
             return {}
@@ -277,7 +294,6 @@ class Service:
             outages=self._outages(waits),
             confirmed=self._outages(confirmed),
             confirmed_after_ends=aftermaths_of(faults, confirmed, timings, threshold_s=threshold_s),
-            first_served_s=first_successes(faults, timings),
             recoveries_s=[s if has_met or s != 0 else None for s, has_met in pairs],
             met_requests=[has_met or s != 0 for s, has_met in pairs],
             after_ends=[

@@ -8,6 +8,7 @@ from itertools import count, filterfalse
 from math import inf
 from typing import Any, Final
 
+from msgspec import Struct, ValidationError, convert
 from msgspec.structs import asdict, replace
 
 from gong.harness.formatting.text import name_text, visible
@@ -24,6 +25,27 @@ EXITS_ALLOWED_UNTIL: Final = "exits_allowed_until"
 """The field of a fault's end that says from when on its nodes had to work again."""
 PAIRS: Final = "fault_pairs"
 """The field of a history's header in which the user names the annotations that belong together."""
+LEADER_LOSS: Final = "leader_loss"
+"""The field of a fault's end that has a `LeaderLoss`."""
+
+
+class LeaderLoss(Struct, frozen=True, kw_only=True):
+    """What a run records about a fault that has taken out a leader."""
+
+    nodes: tuple[str, ...]
+    """The nodes that were out, with the replicas in their processes."""
+    shards: tuple[str, ...]
+    """The shards that they led, if the system has several."""
+    until: int
+    """When the healing began. A restarted node may serve or vote long before the fault's end."""
+    bound_s: float
+    """After this long, the failover is missing."""
+    is_tolerable: bool
+    """Whether so few nodes were out that a failover is to be expected."""
+
+    def includes(self, node: object) -> bool:
+        """Return whether the node with this name was out."""
+        return node_number(str(node)) in map(node_number, self.nodes)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -67,6 +89,7 @@ class Fault:
     """Whether a power cut has discarded anything on disk. It is None for other faults."""
     has_effect: bool = True
     """It is false if the disk has reported that the fault hit no operation."""
+    leader_loss: LeaderLoss | None = None
 
     @property
     def healed(self) -> float:
@@ -169,7 +192,16 @@ def _fault_of(bands: Sequence[Band], size: int) -> Fault:
         has_lost_data=any(losses) if losses else None,
         has_effect=any(band.results.get("affected_operations") != 0 for band in bands),
         crash_points=tuple(visible(str(point)) for point in points if point),
+        leader_loss=_leader_loss(first),
     )
+
+
+def _leader_loss(band: Band) -> LeaderLoss | None:
+    try:
+        loss: LeaderLoss | None = convert(band.results.get(LEADER_LOSS), LeaderLoss | None)
+    except ValidationError:  # an annotation may have any value, so this one is not gong's
+        return None
+    return loss
 
 
 def _excused_period(band: Band) -> tuple[float, float]:

@@ -6,7 +6,7 @@ from functools import cached_property
 from itertools import compress, count
 from typing import Any, TypeAlias
 
-from gong.harness.timeline.access import TXN
+from gong.harness.timeline.access import TXN, Access
 from gong.harness.timeline.lone_failures import Sources, clients_of
 from gong.harness.timeline.responses import Responses
 from gong.harness.timeline.shards import recorded_shards, shards_of
@@ -15,6 +15,7 @@ from gong.harness.timeline.successes import arguments_at, column_of
 from gong.harness.timeline.suspects import Part
 from gong.harness.timeline.timeline import Timeline
 from gong.history import Outcome
+from gong.history.analysis import Timings
 
 ShardOf: TypeAlias = Callable[[Any], object] | Mapping[Any, object]
 """Gives the shard of a key, or None if that is unknown."""
@@ -25,7 +26,7 @@ class Parts:
 
     def __init__(self, timeline: Timeline, responses: Responses, shard_of: ShardOf | None) -> None:
         self._timeline = timeline
-        self._responses = responses
+        self.responses = responses
         self._shard_of = shard_of
 
     def labels(self, part: Part) -> Sequence[Hashable] | None:
@@ -33,8 +34,13 @@ class Parts:
         if part == "shard":
             return self._shards
         if part == "node":
-            return self._responses.in_order(self._responses.nodes)
-        keys = self._responses.in_order(column_of(self._timeline.history, "key"))
+            return self.responses.in_order(self.responses.nodes)
+        return self.responses.in_order(self.keys)
+
+    @cached_property
+    def keys(self) -> Sequence[Hashable]:
+        """The key of each operation, by its position in the history."""
+        keys = column_of(self._timeline.history, "key")
         if _are_hashable({*map(type, keys)}):
             return keys
         return [None if key is None else repr(key) for key in keys]
@@ -52,8 +58,8 @@ class Parts:
     @cached_property
     def steps(self) -> Steps:
         """The steps of the transactions among the requests."""
-        places = [*compress(count(), map(TXN.__eq__, self._responses.names))]
-        positions = map(self._responses.timings.positions.__getitem__, places)
+        places = [*compress(count(), map(TXN.__eq__, self.responses.names))]
+        positions = map(self.responses.timings.positions.__getitem__, places)
         transactions = arguments_at(self._timeline.history.operations, positions)
         return steps_of(zip(places, transactions, strict=True), self._find_shard)
 
@@ -68,6 +74,20 @@ class Parts:
         return {shard: places[shard] for shard in shards}
 
     @cached_property
+    def writes(self) -> dict[str | None, Timings]:
+        """The writes of the system and of each shard, among which the `doubtful` ones have failed."""
+        responses = self.responses
+        is_write = bytearray(each in (Access.WRITE, Access.UNKNOWN) for each in responses.accesses)
+        for place in responses.doubtful:
+            is_write[place] = True
+        found: dict[str | None, Timings] = {None: responses.proven.chosen(bytes(is_write))}
+        for shard, places in self.shard_places.items():
+            reading = self.only_reading.get(shard, ())
+            writing = [place for place in places if is_write[place] and place not in reading]
+            found[shard] = responses.proven.at(writing)
+        return found
+
+    @cached_property
     def only_reading(self) -> dict[str | None, set[int]]:
         """For each shard, the places of the transactions that write only to others."""
         found = defaultdict[str | None, set[int]](set)
@@ -80,13 +100,13 @@ class Parts:
     @cached_property
     def sources(self) -> Sources:
         """The node of each request, or else its client, by its position in the history."""
-        history, timings = self._timeline.history, self._responses.timings
-        if None not in self._responses.nodes:
-            return self._responses.nodes
-        processes = self._responses.in_order(column_of(history, "process"))
+        history, timings = self._timeline.history, self.responses.timings
+        if None not in self.responses.nodes:
+            return self.responses.nodes
+        processes = self.responses.in_order(column_of(history, "process"))
         unknown = timings.has(Outcome.UNKNOWN)
         clients = clients_of(processes, unknown, history.header.get("concurrency"))
-        pairs = [*zip(self._responses.in_order(self._responses.nodes), clients, strict=True)]
+        pairs = [*zip(self.responses.in_order(self.responses.nodes), clients, strict=True)]
         # A client that names nodes does not stand for one. Its errors without a node would otherwise
         # form a single streak, which none of its successes ends. Each is a source of its own.
         naming = {client for node, client in pairs if node is not None}
@@ -102,8 +122,8 @@ class Parts:
         history, shard_of = self._timeline.history, self._shard_of
         if shard_of is None:
             shards = shards_of(history)
-            return None if shards is None else self._responses.in_order(shards)
-        return [*map(self._find_shard, self._responses.in_order(column_of(history, "key")))]
+            return None if shards is None else self.responses.in_order(shards)
+        return [*map(self._find_shard, self.responses.in_order(column_of(history, "key")))]
 
     @cached_property
     def _transactions(self) -> dict[int, dict[str | None, bool]]:
@@ -114,7 +134,7 @@ class Parts:
         if TXN not in self._timeline.names or self._shards is None:
             return {}
         found = self.steps.writes_by_shard()
-        for place in compress(count(), self._responses.proven.outcomes):  # OK has the index 0
+        for place in compress(count(), self.responses.proven.outcomes):  # OK has the index 0
             written = {shard: True for shard, writes in found.get(place, {}).items() if writes}
             if written:
                 found[place] = written

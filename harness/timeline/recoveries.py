@@ -1,13 +1,12 @@
 """Find the outages during and after each fault. An overlap in time proves no cause."""
 
-from bisect import bisect_left, bisect_right
+from bisect import bisect_right
 from collections.abc import Sequence
 from itertools import accumulate
 from math import inf
 from typing import NamedTuple
 
 from gong.harness.timeline.faults import Fault
-from gong.history import Outcome
 from gong.history.analysis import NS_PER_S, Timings, Wait
 
 
@@ -58,16 +57,6 @@ def requests_met(faults: Sequence[Fault], timings: Timings, *, threshold_s: floa
         latest = found[until] = max(latest, max(ends[seen:called], default=-inf))
         seen = called
     return [found[until] >= fault.start for fault, until in zip(faults, untils, strict=True)]
-
-
-def first_successes(faults: Sequence[Fault], timings: Timings) -> list[float | None]:
-    """Return the seconds from each fault's start to the response of the first later success."""
-    is_ok = timings.has(Outcome.OK)
-    places = (is_ok.find(1, bisect_left(timings.calls, fault.start)) for fault in faults)
-    return [
-        None if place < 0 else (timings.returns[place] - fault.start) / NS_PER_S
-        for fault, place in zip(faults, places, strict=True)
-    ]
 
 
 class Aftermath(NamedTuple):

@@ -4,25 +4,22 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from math import inf
 
-from gong.harness.timeline.bands import Leader, node_number
-from gong.harness.timeline.faults import Fault
+from gong.harness.timeline.bands import Leader
 from gong.harness.timeline.figures import Figures
-from gong.harness.timeline.shards import in_order, victims_of
-from gong.history import History
+from gong.harness.timeline.shards import in_order
 from gong.history.analysis import NS_PER_S
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ShardRecovery:
-    """How a shard recovered from a fault that hit its leader, or that began an outage there."""
+    """How a shard recovered from a fault that hit its leader, or that overlaps an outage there."""
 
     fault: str
     start_s: float
     """When the fault started, in seconds since the first request."""
     recovery_s: Mapping[str, float | None]
-    """For "reads" and "writes", the time until the end of the outage. It is None if the load ended
-    first. If requests are rare, it is only an upper bound. A kind is missing if none of its requests
-    met the fault."""
+    """For "reads" and "writes", the failover or the longest outage. It is None if there was no end. A kind
+    is missing if none of its requests met the fault."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -54,7 +51,7 @@ def shard_summaries(figures: Figures) -> dict[str, ShardSummary]:
     return {
         shard: ShardSummary(
             leaders=_without_repeats([each.name for each in leaders.get(shard, ())]),
-            recoveries=[*_recoveries(figures, shard, leaders.get(shard, ()))],
+            recoveries=[*_recoveries(figures, shard)],
             longest_unavailable_s={
                 kind: round(each.outages.longest_s, 3)
                 for kind, each in figures.by_shard.get(shard, {}).items()
@@ -68,8 +65,9 @@ def _without_repeats(names: Sequence[str]) -> list[str]:
     return [name for place, name in enumerate(names) if not place or name != names[place - 1]]
 
 
-def _recoveries(figures: Figures, shard: str, leaders: Sequence[Leader]) -> Iterator[ShardRecovery]:
-    kinds, history = figures.by_shard.get(shard, {}), figures.timeline.history
+def _recoveries(figures: Figures, shard: str) -> Iterator[ShardRecovery]:
+    kinds = figures.by_shard.get(shard, {})
+    on_leader = {each.number for each in figures.service.failovers if each.shard == shard}
     for number, fault in enumerate(figures.timeline.faults):
         times = {
             kind: each.recoveries_s[number]
@@ -78,22 +76,9 @@ def _recoveries(figures: Figures, shard: str, leaders: Sequence[Leader]) -> Iter
         }
         # A shorter time is the rest of an outage that an earlier fault began.
         has_outage = any(s is None or s > figures.threshold_s for s in times.values())
-        hits_leader = _hits_leader(fault, leaders, history)
-        # A shard that gets few requests may have been down between two of them.
-        for kind in [kind for kind, s in times.items() if hits_leader and s == 0]:
-            if (served_s := kinds[kind].first_served_s[number]) is None:
-                del times[kind]
-            elif served_s > figures.threshold_s:
-                times[kind] = served_s
-        if has_outage or (times and hits_leader):
+        if has_outage or (times and number in on_leader):
             yield ShardRecovery(
                 fault=fault.name,
                 start_s=round((fault.start - figures.load.start) / NS_PER_S, 3),
                 recovery_s={kind: s and round(s, 3) for kind, s in times.items()},
             )
-
-
-def _hits_leader(fault: Fault, leaders: Sequence[Leader], history: History) -> bool:
-    leader = next((each for each in reversed(leaders) if each.time <= fault.start), None)
-    victims = map(node_number, victims_of(fault, history))
-    return leader is not None and node_number(leader.name) in victims

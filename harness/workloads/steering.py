@@ -4,6 +4,7 @@ A request that arrives at the moment of a fault is far more likely to expose a b
 The others can even hide one, because each write that a majority stores repairs the nodes' logs.
 """
 
+from collections import deque
 from collections.abc import Callable, Collection, Iterable, Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass, field, replace
@@ -31,6 +32,7 @@ from gong.history import MISMATCH, Fail, Ok, Response
 _DRAWS_MAX: Final = 12
 """The number of requests that are generated in search of one that suits a burst."""
 _LOOK_AGAIN_S: Final = 1.0
+_RECENT_MAX: Final = 500
 _REREAD_KEYS: Final = 40
 """The final reads ask every node, so they repeat only this many of the reads of a drill."""
 
@@ -114,6 +116,8 @@ class Steering:
         self.bursts: list[Burst] = []
         self.in_flight: dict[int | None, Burst] = {}
         """The burst to which each client's request belongs."""
+        self.recent = deque[Answered](maxlen=_RECENT_MAX)
+        """The latest responses, in which a fault looks for the end of a failover."""
         self.is_quiet = self.is_playing = False
         self.keys = DrillKeys()
         self._sent: Collection[str] = ()
@@ -220,6 +224,7 @@ class _Steered(Around):
         return Around.next(self, context)
 
     def update(self, answered: Answered, context: Context) -> Load:
+        self.steering.recent.append(answered)
         if burst := self.steering.in_flight.pop(answered.request.client, None):
             burst.answered = burst.answered or answered
             burst.has_ended.set()

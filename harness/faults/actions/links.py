@@ -89,19 +89,25 @@ class Partition(Links):
             await self._cut_aimed_links(cluster, random)
             return
         shapes = [each for each in self.shapes if not cluster.leaves_out(f"partition-{each}")]
-        nodes, shape = cluster.nodes, random.choice(shapes or self.shapes)
+        shape = random.choice(shapes or self.shapes)
+        target = cluster.host_of(cluster.targets[0]) if cluster.targets else None
+        nodes = _nodes_to_split(shape, target, cluster, random)
         if len(nodes) == 2 and shape in {"ring", "bridge"}:  # these would cut no link
             shape = "one"
-        if cluster.targets:
-            cuts = _cuts_around(shape, cluster.host_of(cluster.targets[0]), nodes, random)
+        if target is not None and target in nodes:
+            cuts = _cuts_around(shape, target, nodes, random)
         elif shape == "clients":
             # Clients may send everything to a leader, and not notice another node's absence.
             cuts = SHAPES[shape]([*filter(cluster.leads, nodes)] or nodes, random)
         else:
             cuts = SHAPES[shape](nodes, random)
         hit = _worst_hit(cuts)
-        if shape in {"one", "half"} and 2 * len(hit) < len(nodes):
-            cluster.expect_failover()
+        if shape == "clients":
+            cuts += apart(hit, [*{*cluster.nodes} - {*nodes}])
+        elif target in hit and len(nodes) == 2 < len(cluster.nodes):
+            hit = [node for node in hit if node == target]  # a primary and its standby
+        if shape in {"one", "half"} and 2 * len(hit) < len(cluster.nodes):
+            cluster.expect_failover(*hit)
         await cluster.set_links(partial(cut_links, cuts), counts=self.ability)
         if isinstance(cluster.network, HookedNetwork):
             cluster.stats.caveats["partition"] = (
@@ -131,6 +137,20 @@ class Partition(Links):
         await cluster.set_links(partial(cut_links, cuts), counts=self.ability)
         cut = describe_cuts(cluster, "", cuts)["cut"]
         cluster.begin(*hit or _callers(links), details={"cut": cut})
+
+
+def _nodes_to_split(
+    shape: str, target: int | None, cluster: ClusterControl, random: Random
+) -> list[int]:
+    """Return the replicas. Routers are on the clients' side, and a majority is that of one shard."""
+    declared = cluster.stats.replica_sets
+    nodes = [node for node in cluster.nodes if node not in declared.routers]
+    if declared.shards and shape in {"half", "ring", "bridge"}:
+        member = target if target is not None and target in nodes else random.choice(nodes)
+        replicas = declared.replicas(random.choice(declared.shards[member]))
+        if len(replicas) > 2:
+            return replicas
+    return nodes if len(nodes) > 1 else cluster.nodes
 
 
 def _some_links(links: Sequence[Cut], cluster: ClusterControl, random: Random) -> list[Cut]:
@@ -208,7 +228,8 @@ class PartitionStar(Partition):
         centre = cluster.host_of(
             cluster.targets[0] if cluster.targets else random.choice(cluster.nodes)
         )
-        others = [node for node in cluster.nodes if node != centre]
+        spared = (centre, *cluster.stats.replica_sets.routers)
+        others = [node for node in cluster.nodes if node not in spared]
         cuts = [*permutations(others, 2), *apart([centre], [*filter(cluster.leads, others)])]
         cluster.expect_failover()
         await cluster.set_links(partial(cut_links, cuts), counts=self.ability)

@@ -83,6 +83,7 @@ class Injection:
 
     async def heal(self) -> None:
         """Undo what is still in place."""
+        self.cluster._note_healing()  # noqa: SLF001 - the public methods are for faults
         await self._call_heal()
         await self.cluster.restore()
 

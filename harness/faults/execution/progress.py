@@ -4,22 +4,32 @@ Healing hides a liveness bug, because the nodes that return set the system in mo
 module only gives the system the time to show progress. `gong.harness.run.checks.progress` judges it.
 """
 
-from collections.abc import Callable
+from collections.abc import Callable, Collection, Sequence
+from contextlib import suppress
+from itertools import count
 from typing import Final
 
 import trio
 
+from gong.harness.cluster.leadership import Leadership
+from gong.harness.cluster.shards import ShardsUnknown, shards_of_keys
 from gong.harness.concurrency.waiting import until
 from gong.harness.faults.interface import ActiveFault, Target
+from gong.harness.timeline.bands import node_number
+from gong.harness.workloads.load import Answered
+from gong.history import Ok
 
-BOUND_DEFAULT_S: Final = 10.0
-"""The bound for a system that promises none. Exceeding it is only a warning."""
 PATIENCE_S: Final = 1.0
 """A request that has had no response for this long counts as not served."""
 _LONG_S: Final = 2.5
 """Shorter faults are meant to end during the election, so only a promise prolongs them."""
 _BRIEF_S: Final = 0.5
 """Shorter faults are never prolonged, so that quick restarts are still tested."""
+_PROBE_GAP_S: Final = 0.05
+_PROBES_MAX: Final = 100
+"""The number of writes that a failover adds to a slow load. A user's load may be finite."""
+_SAMPLE_MIN: Final = 40
+"""A shard that none of so many requests has used probably has no keys, like a directory."""
 
 
 class ProgressWait:
@@ -38,29 +48,94 @@ class ProgressWait:
         `spare_nodes` returns how many of a number of nodes the system can do without.
         """
         self._writes, self._spare_nodes = writes, spare_nodes
-        self._length_min_s = _LONG_S if promised_s is None else _BRIEF_S
+        self._has_promise = promised_s is not None
+        self._length_min_s = _BRIEF_S if self._has_promise else _LONG_S
         # After the bound, every client must have the chance to send a new request.
-        self._length_max_s = (promised_s or BOUND_DEFAULT_S) + timeout_s + 2 * PATIENCE_S
-        self._has_stalled = False
+        self._margin_s = timeout_s + 2 * PATIENCE_S
+        self._stalled: set[str] = set()
+        """The shards for which no more faults are prolonged. "" stands for the whole system."""
+
+    def awaits_failover(self, target: Target, fault: ActiveFault) -> bool:
+        """Return whether the fault needs `wait_failover`, which is too costly for most searches."""
+        if fault.leadership is None or not (
+            self._may_hold(target, fault) and target.tolerates(fault)
+        ):
+            return False
+        return not target.is_varied or (self._has_promise and bool(fault.leadership.shards))
 
     async def hold(
-        self, target: Target, fault: ActiveFault, began: float, has_time: Callable[[], bool]
+        self,
+        target: Target,
+        fault: ActiveFault,
+        *,
+        began: float,
+        length_s: float,
+        is_over: Callable[[], bool],
     ) -> None:
-        """Wait for the next successful write if only this fault is in place, and hits a minority.
-
-        The wait ends when `has_time` returns False. After one stall, no more faults are prolonged.
-        """
-        broken, before = {*map(target.host_of, fault.nodes)}, self._writes()
-        if (
-            self._has_stalled
-            or not before
-            or not (fault.causes_failover or fault.set_links)
-            or not 0 < len(broken) <= self._spare_nodes(len(target.hosts))
-            or trio.current_time() < began + self._length_min_s
-        ):
+        """Wait for `is_over` if only this fault is in place, hits a minority, and is not a short one."""
+        if not self._may_hold(target, fault) or length_s < self._length_min_s:
             return
-        with trio.move_on_at(began + self._length_max_s) as waiting:
-            await until(
-                lambda: self._writes() != before or target.active != [fault] or not has_time()
-            )
-        self._has_stalled = waiting.cancelled_caught
+        with trio.move_on_at(began + target.failover_bound_s + self._margin_s) as waiting:
+            await until(lambda: is_over() or target.active != [fault])
+        if waiting.cancelled_caught:
+            self._stalled.update(_shards_of(fault))
+
+    def _may_hold(self, target: Target, fault: ActiveFault) -> bool:
+        broken = {*map(target.host_of, fault.nodes)}
+        return (
+            self._writes() > 0
+            and not self._stalled.issuperset(_shards_of(fault))
+            and bool(fault.causes_failover or fault.set_links)
+            and 0 < len(broken) <= self._spare_nodes(len(target.hosts))
+        )
+
+
+def _shards_of(fault: ActiveFault) -> Sequence[str]:
+    return (fault.leadership.shards if fault.leadership else ()) or ("",)
+
+
+async def wait_failover(target: Target, fault: ActiveFault, leadership: Leadership) -> None:
+    """Wait until each shard has a new leader, and has then served a write. Send writes if need be."""
+    began, steering = trio.current_time(), target.barrier.steering
+    out = target.on_hosts_of(fault.nodes)
+    isolated = {node_number(target.cluster.places[node - 1].name) for node in out}
+    hosts, everyone = target.hosts, range(target.clients)
+    clients = [each for each in everyone if hosts[each % len(hosts)] not in out] or everyone
+    sample = [*steering.recent]
+    await leadership.wait_successors()
+    sample += steering.recent
+    steering.recent.clear()  # the old leader may have served these
+
+    def is_served(each: Answered) -> bool:
+        request, response = each.request, each.response
+        if not isinstance(response, Ok) or (request.at or began) < began:
+            return False
+        if fault.set_links and node_number(str(response.node)) in isolated:
+            return False
+        return not steering.accesses.has_only_read(request.f, request.value, response)
+
+    used = await _shards_used(target, sample) if leadership.shards else set()
+    pending, seen, has_write = {*leadership.shards}, len(sample), False
+    for turn in count():
+        with trio.move_on_after(_PROBE_GAP_S):
+            if 0 < turn <= _PROBES_MAX:
+                await steering.order([clients[turn % len(clients)]], None, is_read=False)
+            await trio.sleep_forever()
+        answers = [*steering.recent]
+        steering.recent.clear()
+        served = [*filter(is_served, answers)]
+        seen, has_write = seen + len(answers), has_write or bool(served)
+        if used:
+            used |= await _shards_used(target, answers)
+            pending -= await _shards_used(target, served)
+        is_sample_enough = seen >= _SAMPLE_MIN or not (pending and used)
+        if (has_write and is_sample_enough and pending.isdisjoint(used)) or not steering.is_playing:
+            return
+
+
+async def _shards_used(target: Target, answers: Collection[Answered]) -> set[str]:
+    system, keys = target.cluster.system, [key for each in answers for key in each.request.keys]
+    if keys and system.implements("shard_of"):
+        with suppress(ShardsUnknown):  # the run asks again at its end, and then warns
+            return {*(await shards_of_keys(system, target.cluster.places[0], keys)).values()}
+    return set()

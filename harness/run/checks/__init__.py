@@ -8,6 +8,7 @@ from typing import Final
 from gong.harness.run.checks.assertions import check_assertions
 from gong.harness.run.checks.coverage import check_coverage
 from gong.harness.run.checks.crashes import check_crashes
+from gong.harness.run.checks.failovers import check_failovers, check_isolated_leaders, check_shards
 from gong.harness.run.checks.final_reads import check_final_reads
 from gong.harness.run.checks.findings import Check
 from gong.harness.run.checks.hangs import check_hangs
@@ -41,6 +42,9 @@ CHECKS: Final[tuple[Check, ...]] = (
     remark_on_first_loss,
     remark_on_stalls,
     remark_on_virtual_time,
+    check_failovers,
     check_coverage,
+    check_isolated_leaders,
+    check_shards,
 )
 """Of two findings with the same level, the one from the earlier check comes first."""

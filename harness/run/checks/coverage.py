@@ -1,7 +1,7 @@
 """Check that the load and the faults proved something. Otherwise a pass says too little."""
 
 from bisect import bisect_left
-from collections.abc import Collection, Iterator, Sequence
+from collections.abc import Iterator, Sequence
 from math import inf
 from typing import Final, NamedTuple
 
@@ -14,16 +14,15 @@ from gong.harness.faults.kinds import KINDS
 from gong.harness.faults.obstacle import Obstacle, advised
 from gong.harness.faults.traits import Need, Placement, Traits, separates_nodes
 from gong.harness.formatting.plurals import count_of, times
-from gong.harness.formatting.text import name_text
 from gong.harness.planning.options import RunOptions
+from gong.harness.run.checks.failovers import check_failovers
 from gong.harness.run.checks.findings import UNLESS_FAILED, EndedRun, Finding, Level, findings
 from gong.harness.run.result import FindingKind
 from gong.harness.run.topology import REPLICAS, Topology
 from gong.harness.run.user_tests.references import PYTEST
-from gong.harness.timeline.bands import NUMBERED_SHARD, node_number
+from gong.harness.timeline.bands import node_number
 from gong.harness.timeline.coverage import Coverage, by_kind
 from gong.harness.timeline.faults import Fault
-from gong.harness.timeline.shards import in_order, shards_of
 from gong.harness.timeline.timeline import Timeline
 from gong.harness.workloads.transactions import too_little_contention
 from gong.harness.workloads.validity import too_few_successes, too_slow_before
@@ -31,7 +30,6 @@ from gong.history import Outcome
 
 SPECIAL_FAULTS: Final = "special faults"
 """The subject of a run that is too quiet, and has only faults for which many systems offer no target."""
-_SHARDS_LISTED: Final = 8
 _BYPASS: Final = (
     "the nodes' traffic bypasses gong's proxies; allow network namespaces "
     "(see docs/running/ci.md), or give each node the addresses from `node.way_to`"
@@ -67,9 +65,10 @@ def check_coverage(run: EndedRun) -> Iterator[Finding]:
         topology=run.topology,
         launches=run.observed.launches,
     )
+    without_failover = {each.subject for each in check_failovers(run)}  # that explains their gaps
+    gaps = [each for each in gaps if each.subject not in without_failover or not each.untested]
     yield from drill_warnings(options, stats)
     yield from (*gaps, *effect_warnings(options, stats, run.more_time))
-    yield from _about_shards(run)
     for at, why in stats.missed.items():
         text = advised(why, run.more_time)
         yield Finding(Level.WARNING, text, UNLESS_FAILED, kind=FindingKind.NOT_REACHED, subject=at)
@@ -128,20 +127,10 @@ def why_faults_proved_nothing(options: RunOptions, stats: FaultStats) -> str | N
     reasons = [_why_no_effect(name, options, stats) for name in stats.faults]
     if reasons and all(reasons):
         return f"too quiet: {reasons[0]}"
-    return _why_no_failover(options, stats)
-
-
-def _why_no_failover(options: RunOptions, stats: FaultStats) -> str | None:
-    """Return why the kills of leaders that the options ask for proved too little, if they did."""
     weak = _weak_kills(options, stats)
-    named = [kill for kill in stats.kills if kill.fault in options.named_faults]
-    if len(weak) == len(stats.kills) and named:
-        return f"too quiet: {weak[0]}"
-    # One shard's failover says nothing about another's.
-    failed_over = {shard for k in stats.kills for shard, s in k.shards.items() if s is not None}
-    if without := {shard for kill in named for shard in kill.shards} - failed_over:
-        return f"too quiet: {_no_new_leader(without, 'any kill of a leader')}"
-    return None
+    kills = [kill for kill in stats.kills if kill.new_leader_s is not None]
+    is_named = any(kill.fault in options.named_faults for kill in kills)
+    return f"too quiet: {weak[0]}" if is_named and len(weak) == len(kills) else None
 
 
 def faults_without_effect(options: RunOptions, stats: FaultStats) -> list[str]:
@@ -196,77 +185,17 @@ def _gap_in(fault: str, text: str, untested: str) -> Finding:
 
 
 def _weak_kills(options: RunOptions, stats: FaultStats) -> list[str]:
-    """Describe each kill of a leader that proved little."""
+    """Describe each kill of a leader that led to a failover, but interrupted too few requests."""
     found = []
     in_flight_min = min(IN_FLIGHT_MIN, options.clients)
     for number, kill in enumerate(stats.kills, start=1):
-        if kill.new_leader_s is None:
-            without = [shard for shard, seconds in kill.shards.items() if seconds is None]
-            found.append(_no_new_leader(without, f"kill {number}"))
-        elif kill.in_flight < in_flight_min:
+        if kill.new_leader_s is not None and kill.in_flight < in_flight_min:
             few = f"only {count_of(kill.in_flight, 'request')}" if kill.in_flight else "no request"
             found.append(
                 f"kill {number} of the leader interrupted {few}, and gong counts a kill as a "
                 f"test of unfinished requests if it interrupts {in_flight_min}; raise --rate"
             )
     return found
-
-
-def _no_new_leader(shards: Collection[str], event: str) -> str:
-    """Say that these shards had no failover. There are none if the system has only one leader."""
-    if not shards:
-        return f"gong saw no new leader after {event}, so it tested no failover"
-    if any(shard.startswith(NUMBERED_SHARD) for shard in shards):
-        return (
-            f"gong saw no new leader after {event}; several nodes claimed to lead at once, and if "
-            "one can take over from another, the adapter's `leads` must return the shards of a node"
-        )
-    return (
-        f"gong saw no new leader of {_listed(shards)} after {event}, so it tested no failover there"
-    )
-
-
-def _listed(shards: Collection[str]) -> str:
-    names = [name_text(shard) for shard in in_order(shards)]
-    more = f" and {len(names) - _SHARDS_LISTED:,} more" if len(names) > _SHARDS_LISTED else ""
-    return f"{'shard' if len(names) == 1 else 'shards'} {', '.join(names[:_SHARDS_LISTED])}{more}"
-
-
-def _about_shards(run: EndedRun) -> Iterator[Finding]:
-    """Say which shards the faults on leaders have missed, and if the figures are not for each shard."""
-    shards = {leader.shard for leader in run.timeline.leaders}
-    if len(shards) < 2:
-        return
-    of_keys = {*filter(None, shards_of(run.history) or ())}
-    is_numbered = any(shard.startswith(NUMBERED_SHARD) for shard in shards)
-    if is_numbered and not of_keys:
-        first = {each.shard: each.name for each in reversed(run.timeline.leaders)}
-        text = (
-            f"{' and '.join(in_order(first.values()))} claimed to lead at the same time, before any "
-            "fault. If they lead different shards, let the adapter's `leads` return a node's shards"
-        )
-        yield Finding(Level.WARNING, text)
-        return
-    for name, turns in run.observed.fault_stats.turns.items():
-        missed = shards - turns.keys()
-        # In a search, other runs hit the other shards.
-        if missed and name in run.options.named_faults and not run.options.vary:
-            text = f"{name} never hit the leader of {_listed(missed)}; {run.more_time}"
-            yield _gap_in(name, text, f"{name} on {_listed(missed)}")
-    if of_keys and of_keys.isdisjoint(shards) and not is_numbered:
-        text = (
-            f"the keys are in {_listed(of_keys)}, but the adapter's `leads` names "
-            f"{_listed(shards)}; use the same names, so that each recovery has its leader"
-        )
-        yield Finding(Level.WARNING, text, UNLESS_FAILED)
-    if not of_keys:
-        yield Finding(
-            Level.NOTE,
-            f"The system has {len(shards):,} shards with their own leaders, but the outages and "
-            "recoveries are those of the whole system. For those of each shard, the adapter needs "
-            "`shard_of`, and the load needs keys in several shards. A transaction has no "
-            "single key.",
-        )
 
 
 def _why_no_effect(name: str, options: RunOptions, stats: FaultStats) -> str:

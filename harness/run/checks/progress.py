@@ -1,9 +1,9 @@
 """Decide from a history whether a majority of the nodes served writes while the rest were broken.
 
 A period without a successful write proves nothing by itself, because the clients may have been idle
-or waiting for a broken node. It is a stall only if every node of the majority left a write unserved
-that was sent after the bound had passed. An operation of unknown kind rules out a stall, because it may
-be a write, but it proves no progress either.
+or waiting for a broken node. It is a stall only if a shard had no leader, or if the clients of each node
+of the majority sent a write after the bound that went unserved. An operation of unknown kind rules out
+a stall, because it may be a write, but it proves no progress either.
 """
 
 from collections.abc import Iterator, Sequence
@@ -11,7 +11,8 @@ from dataclasses import dataclass
 from itertools import pairwise
 from typing import Final
 
-from gong.harness.faults.execution.progress import BOUND_DEFAULT_S, PATIENCE_S
+from gong.harness.faults.execution.progress import PATIENCE_S
+from gong.harness.faults.interface import BOUND_DEFAULT_S
 from gong.harness.formatting.plurals import count_of
 from gong.harness.run.checks.findings import UNLESS_FAILED, EndedRun, Finding, Level
 from gong.harness.run.checks.refusals import predictions_of
@@ -19,8 +20,10 @@ from gong.harness.run.result import FindingKind
 from gong.harness.timeline.access import Access
 from gong.harness.timeline.availability import Service, Stall
 from gong.harness.timeline.bands import node_number
+from gong.harness.timeline.failovers import Failover
 from gong.harness.timeline.faults import CLIENTS, Fault
-from gong.history.analysis import NS_PER_S
+from gong.harness.timeline.successes import operations_at
+from gong.history.analysis import NS_PER_MS, NS_PER_S
 
 _KIND: Final = FindingKind.NO_PROGRESS
 
@@ -42,20 +45,26 @@ def check_progress(run: EndedRun) -> list[Finding]:
     """Look for a stall. It is a failure if the system promises a bound, and otherwise a warning."""
     timeline, promised_s = run.timeline, run.options.progress_within_s
     timings, bound_s = timeline.timings, promised_s or BOUND_DEFAULT_S
-    everyone = frozenset(map(node_number, run.nodes))
-    spare = run.topology.spare_nodes(len(everyone))
-    periods = list(_periods(timeline.faults, everyone, spare, timings.end)) if timings.calls else []
-    found = next(_stalls(Service(timeline), periods, bound_s), None)
+    periods = [*_periods(run)] if timings.calls else []
+    if promised_s and (late := next(_late_failovers(run, periods, promised_s), None)):
+        end = timeline.faults[late.number].start + late.seconds * NS_PER_S
+        text = f"no progress: {late}; the promise is {promised_s:g} s"
+        return [Finding(Level.FAILURE, text, kind=_KIND, time=int(end - NS_PER_MS))]
+    if not promised_s:  # the check of the failovers reports these
+        failovers = run.figures.service.failovers
+        missing = [timeline.faults[f.number] for f in failovers if f.outcome == "missing"]
+        periods = [each for each in periods if each.faults[0] not in missing]
+    found = next(_stalls(run, Service(timeline), periods, bound_s), None)
     if found and (predictions := predictions_of(run.test.own_workload, run.history, run.verdict)):
         service = Service(timeline, is_predicted=predictions.is_predicted)
-        found = next(_stalls(service, periods, bound_s), None)
+        found = next(_stalls(run, service, periods, bound_s), None)
     if found:
         period, (start, end, shard, _) = found
         writes = "write" if shard is None else f"write of shard {shard}"
         stall = (
             f"no progress: no {writes} succeeded for {(end - start) / NS_PER_S:.1f} s, "
             f"starting at {(start - timings.calls[0]) / NS_PER_S:.1f} s, although {period} "
-            f"left {len(period.majority)} of {len(everyone)} nodes up and connected"
+            f"left {len(period.majority)} of {len(run.nodes)} nodes up and connected"
         )
         if promised_s is None:
             advice = "if the system promises to serve then, declare progress_within_s"
@@ -63,6 +72,20 @@ def check_progress(run: EndedRun) -> list[Finding]:
         text = f"{stall}; the promise is {bound_s:g} s"
         return [Finding(Level.FAILURE, text, kind=_KIND, time=int(end) - 1)]
     return [] if promised_s is None else [_evidence(run, periods, bound_s)]
+
+
+def _late_failovers(
+    run: EndedRun, periods: Sequence[_Period], bound_s: float
+) -> Iterator[Failover]:
+    """A search seldom asks for the leader, and gong only guesses that of Maelstrom nodes."""
+    if run.options.vary or not run.requires_stress:
+        return
+    ends = {period.start: period.end for period in periods}
+    for each in run.figures.service.failovers:
+        start = run.timeline.faults[each.number].start
+        is_undisturbed = ends.get(start, start) + NS_PER_MS >= start + each.seconds * NS_PER_S
+        if each.stalled_s > bound_s and is_undisturbed and each.outcome != "not measured":
+            yield each
 
 
 def _evidence(run: EndedRun, periods: Sequence[_Period], bound_s: float) -> Finding:
@@ -97,14 +120,17 @@ def _evidence(run: EndedRun, periods: Sequence[_Period], bound_s: float) -> Find
     return Finding(Level.WARNING, text, UNLESS_FAILED, kind=_KIND)
 
 
-def _periods(
-    faults: Sequence[Fault], everyone: frozenset[str], spare: int, last: float
-) -> Iterator[_Period]:
+def _periods(run: EndedRun) -> Iterator[_Period]:
+    faults, last = run.timeline.faults, run.timeline.timings.end
+    numbers = {node_number(name): number for number, name in enumerate(run.nodes, start=1)}
+    everyone, spare = frozenset(numbers), run.topology.spare_nodes(len(numbers))
     moments = sorted({min(time, last) for fault in faults for time in (fault.start, fault.end)})
     for start, end in pairwise(moments):
         active = [fault for fault in faults if fault.start <= start < fault.end]
         broken = {node for fault in active for node in fault.node_numbers}
-        if 0 < len(broken) <= spare and broken <= everyone and all(map(_is_confined, active)):
+        if not (0 < len(broken) <= spare and broken <= everyone and all(map(_is_confined, active))):
+            continue
+        if run.observed.fault_stats.replica_sets.survives([numbers[node] for node in broken]):
             yield _Period(start, end, active, everyone - broken)
 
 
@@ -117,14 +143,23 @@ def _is_confined(fault: Fault) -> bool:
 
 
 def _stalls(
-    service: Service, periods: Sequence[_Period], bound_s: float
+    run: EndedRun, service: Service, periods: Sequence[_Period], bound_s: float
 ) -> Iterator[tuple[_Period, Stall]]:
     """Yield the stalls in which each node of the majority left a write unserved."""
+    declared, nodes = run.observed.fault_stats.replica_sets, [*map(node_number, run.nodes)]
+    chooses_node = "served_by" in dir(run.observed.client)
     for period in periods:
         for stall in service.stalls(
             period.start, period.end, bound_s=bound_s, patience_s=PATIENCE_S
         ):
-            refusing = {node_number(str(node)) for node in stall.nodes}
+            unserved = operations_at(run.history.operations, stall.unserved)
+            refusing = {node_number(str(each.node)) for each in unserved}
+            if chooses_node:  # such a client may name the broken node, but stands for its own
+                clients = run.history.header["concurrency"]
+                refusing |= {nodes[int(each.process) % clients % len(nodes)] for each in unserved}
+            serving = period.majority
+            if replicas := declared.replicas(stall.shard):
+                serving &= {nodes[node - 1] for node in (*replicas, *declared.routers)}
             # A client that records no node looks for a working one by itself.
-            if None in stall.nodes or period.majority <= refusing:
+            if serving <= refusing or any(each.node is None for each in unserved):
                 yield period, stall

@@ -4,10 +4,19 @@ from collections.abc import Iterator
 from typing import Final
 
 from gong.harness.run.checks.final_reads import predicted_reads
-from gong.harness.run.checks.findings import IF_FAILED, EndedRun, Finding, Level, findings
+from gong.harness.run.checks.findings import (
+    IF_FAILED,
+    UNLESS_FAILED,
+    EndedRun,
+    Finding,
+    Level,
+    findings,
+)
 from gong.harness.run.checks.refusals import IF_LIMITED, has_own_operations, predictions_of
 from gong.harness.run.result import FindingKind
 from gong.harness.timeline.availability import Overlong, Service
+from gong.harness.timeline.failovers import Failover
+from gong.harness.timeline.suspects import describe
 from gong.history.analysis import NS_PER_S
 
 _BUSY_MIN_S: Final = 5.0
@@ -71,19 +80,43 @@ def _stuck(run: EndedRun) -> Finding:
 def check_outages(run: EndedRun) -> Iterator[Finding]:
     """No outage of the system, its reads, its writes or a shard may exceed `--max-unavailable`."""
     limit_s, service = run.options.max_unavailable_s, run.figures.service
-    if limit_s is None or not any(service.overlong(limit_s)):
+    if limit_s is None:
         return
-    if predictions := predictions_of(run.test.own_workload, run.history, run.verdict):
+    late = [_late(each, run, limit_s) for each in service.failovers if each.stalled_s > limit_s]
+    is_suspect = any(service.overlong(limit_s)) or service.suspects(under_faults_s=limit_s)
+    workload = run.test.own_workload
+    if is_suspect and (predictions := predictions_of(workload, run.history, run.verdict)):
         service = Service(
             run.timeline,
             service.load,
             threshold_s=service.threshold_s,
             is_predicted=predictions.is_predicted,
         )
-    found = [each for each in service.overlong(limit_s) if each.is_confirmed]
+    overlong = (each for each in service.overlong(limit_s) if each.is_confirmed)
+    found = [*late, *(_unavailable(each, run, limit_s) for each in overlong)]
     # A known failure may excuse one outage and not another. Otherwise, the worst says enough.
-    for each in found if run.options.known_failures else found[:1]:
-        yield _unavailable(each, run, limit_s)
+    yield from found if run.options.known_failures else found[:1]
+    if found:
+        return
+    yield from findings(Level.WARNING, [service.without_success(limit_s)], ["passed"])
+    if is_suspect:  # without their shards, it is unknown whether these keys exceed the limit
+        others = service.suspects()
+        stopped = [s for s in service.suspects(under_faults_s=limit_s) if s not in others]
+        level = Level.WARNING if _may_be_refused(run) else Level.INCONCLUSIVE
+        texts = (f"{text}; --max-unavailable allows {limit_s:g} s" for _, text in describe(stopped))
+        yield from findings(level, texts, UNLESS_FAILED, kind=FindingKind.UNAVAILABLE)
+
+
+def _may_be_refused(run: EndedRun) -> bool:
+    """A user's operation may be refused for a good reason, and a lock's holder may have crashed."""
+    return has_own_operations(run.test.own_workload) or "acquire" in run.timeline.names
+
+
+def _late(failover: Failover, run: EndedRun, limit_s: float) -> Finding:
+    text = f"unavailable: {failover}; --max-unavailable allows {limit_s:g} s"
+    since = int(run.timeline.faults[failover.number].start)
+    exceeded = since + int(limit_s * NS_PER_S)
+    return Finding(Level.FAILURE, text, kind=FindingKind.UNAVAILABLE, time=exceeded, since=since)
 
 
 def _unavailable(found: Overlong, run: EndedRun, limit_s: float) -> Finding:
@@ -93,9 +126,7 @@ def _unavailable(found: Overlong, run: EndedRun, limit_s: float) -> Finding:
         f"unavailable: {what} for {outage.seconds:.2f} s, starting at {outage.begin_s:.1f} s; "
         f"--max-unavailable allows {limit_s:g} s"
     )
-    # A user's operation may be refused for a good reason, and a lock's holder may have crashed.
-    may_be_refused = has_own_operations(run.test.own_workload) or "acquire" in run.timeline.names
-    level = Level.WARNING if found.kind and may_be_refused else Level.FAILURE
+    level = Level.WARNING if found.kind and _may_be_refused(run) else Level.FAILURE
     since = int(run.figures.load.start + outage.begin_s * NS_PER_S)
     exceeded = since + int(limit_s * NS_PER_S)
     return Finding(level, text, kind=FindingKind.UNAVAILABLE, time=exceeded, since=since)

@@ -31,6 +31,8 @@ def complete_options(
     # A stored run has the values that its adapter or its hosts chose, which need not be in range.
     exempt = [name for name, value in given.items() if (name, value) in recommended.items()]
     options = with_defaults(given, recommended, without_range=exempt)
+    if options.nemesis and not options.vary and "time_limit_s" not in given:
+        options = replace(options, extends_load=True)
     if not test.own_workload and options.workload in MAELSTROM_WORKLOADS.keys() - WORKLOADS.keys():
         raise InputError(
             f"--workload: {options.workload} is a workload of Maelstrom; run it with "

@@ -27,7 +27,12 @@ from gong.harness.run.checks.final_reads import (
 )
 from gong.harness.run.observations import DRAINING, FinalReads, Quiet
 from gong.harness.run.phases import half_open
-from gong.harness.run.phases.leaders import record_shards, recording_leaders
+from gong.harness.run.phases.leaders import (
+    keys_by_node,
+    note_replicas,
+    record_shards,
+    recording_leaders,
+)
 from gong.harness.run.phases.loading import Loading
 from gong.harness.run.phases.maintenance import maintaining
 from gong.harness.run.phases.quiet import patience_for, results_of, wait_quiet
@@ -129,6 +134,7 @@ class AdapterRun(Loading):
     @asynccontextmanager
     async def watched(self) -> AsyncIterator[None]:
         """Record the changes of leader during the block, and then the shards of its keys."""
+        await note_replicas(self.cluster, self._context)
         async with recording_leaders(self.cluster, self._context):
             yield
         await record_shards(self.cluster, self._context)
@@ -327,6 +333,7 @@ class AdapterRun(Loading):
         async def read_all(client: Client, *, counts_retries: bool = True) -> Played:
             if self._node_down():
                 reading.cancel()
+            busy, once = self._busy_and_write_once(held.get(client.node.number, keys))
             play_final = partial(self._play_final, counts_retries=counts_retries)
             async with closing_all([client]):
                 played = await play_final(self.workload.final(busy), self._worker(client))
@@ -350,8 +357,9 @@ class AdapterRun(Loading):
             await self._repeat_outages()
             if self.workload.settles:
                 await trio.sleep(self._system.settle_s + self._backoff_s)
-        keys, write_once = self._keys, {*self._write_once_keys(self.workload)}
-        once, busy = [k for k in keys if k in write_once], [k for k in keys if k not in write_once]
+        keys = self._keys
+        held = await keys_by_node(self.cluster, self._context, keys)
+        clients = [each for each in clients if held.get(each.node.number, keys) or not keys]
         if has_faults:
             await self._read_healthy_nodes(clients, read_all, limit_s)
             observed.final_reads = None
@@ -368,6 +376,10 @@ class AdapterRun(Loading):
                 observed.add_problems([f"even before any fault, {self._early_error}"])
             return problem
         return self._node_down()
+
+    def _busy_and_write_once(self, keys: Sequence[object]) -> tuple[list[object], list[object]]:
+        write_once = {*self._write_once_keys(self.workload)}
+        return [k for k in keys if k not in write_once], [k for k in keys if k in write_once]
 
     def _readers_beside(self, client: Client) -> list[Client]:
         """Return the clients that share a client's reads. Together they would exceed a rate limit."""

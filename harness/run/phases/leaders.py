@@ -1,18 +1,15 @@
 """Record in the history which nodes of an adapter's cluster lead, and which shard has each key."""
 
-from collections.abc import AsyncIterator
-from contextlib import asynccontextmanager
-from inspect import iscoroutinefunction
+from collections.abc import AsyncIterator, Sequence
+from contextlib import asynccontextmanager, suppress
 from typing import Final
 
 import trio
 
-from gong.harness.cluster.calling import ask
-from gong.harness.cluster.interface import System
-from gong.harness.cluster.leaders import Claim, is_shard_name
+from gong.harness.cluster.leaders import Claim
 from gong.harness.cluster.nodes import SystemCluster
 from gong.harness.cluster.polling import polling
-from gong.harness.cluster.run_keys import keys_of
+from gong.harness.cluster.shards import ShardsUnknown, replica_sets_of, shards_of_keys
 from gong.harness.concurrency.waiting import move_on_when, until
 from gong.harness.run.system_under_test import RunContext
 from gong.harness.timeline.access import TXN
@@ -20,7 +17,6 @@ from gong.harness.timeline.bands import KEY_SHARDS, NO_LEADERS
 from gong.harness.timeline.shards import in_order
 from gong.harness.timeline.steps import keys_in
 from gong.harness.timeline.successes import column_of
-from gong.harness.user_code import raised_by
 
 _NAMES_MAX: Final = 4
 """The number of leaders for which the progress line has room."""
@@ -50,6 +46,44 @@ async def recording_leaders(cluster: SystemCluster, context: RunContext) -> Asyn
         context.recorder.annotate("nemesis", NO_LEADERS)
 
 
+async def note_replicas(cluster: SystemCluster, context: RunContext) -> None:
+    """Ask the adapter for its replicas and routers. An older one may use the method's name otherwise."""
+    system = cluster.system
+    if not (system.implements("replicated_shards") and callable(system.replicated_shards)):
+        return
+    try:
+        declared = await replica_sets_of(system, cluster.places)
+    except ShardsUnknown as error:
+        problem = str(error)
+    else:
+        await cluster.leaders()
+        claims = cluster.known_leaders.current.values()
+        strays = [c for c in claims if c.shard and c.node not in declared.replicas(c.shard)]
+        if not strays and not any(claim.node in declared.routers for claim in claims):
+            context.observed.fault_stats.replica_sets = declared
+            return
+        problem = "leaves out a shard that the node leads"
+    context.observed.warnings.append(
+        f"gong treats all nodes as replicas, because the adapter's replicated_shards() {problem}"
+    )
+
+
+async def keys_by_node(
+    cluster: SystemCluster, context: RunContext, keys: Sequence[object]
+) -> dict[int, list[object]]:
+    """Return the keys that each node can be asked for. A router serves all."""
+    declared, shards = context.observed.fault_stats.replica_sets, {}
+    if declared.shards and cluster.system.implements("shard_of"):
+        with suppress(ShardsUnknown):  # `record_shards` warns
+            shards = await shards_of_keys(cluster.system, cluster.places[0], keys)
+    found = {node: list[object]() for node in cluster.nodes}
+    for key in keys:
+        replicas = declared.replicas(shards.get(key))
+        for node in (*replicas, *declared.routers) if replicas else found:
+            found[node].append(key)
+    return found
+
+
 async def record_shards(cluster: SystemCluster, context: RunContext) -> None:
     """Record the shard of each key, if the adapter implements `shard_of`.
 
@@ -59,39 +93,19 @@ async def record_shards(cluster: SystemCluster, context: RunContext) -> None:
     if not system.implements("shard_of"):
         return
     history = await trio.to_thread.run_sync(context.history)
-    keys = [key for key in column_of(history, "key") if isinstance(key, str | int)]
+    keys = column_of(history, "key")
     keys += (key for each in history.operations if each.f == TXN for key in keys_in(each.value))
-    known = [*dict.fromkeys(keys)]
-    unique = keys_of(system, cluster.places[0])
-    shards: list[object] = []
     try:
-        with trio.fail_after(system.start_timeout_s):
-            shards = await _shards_of(system, [unique.key(k) if unique else k for k in known])
-    except trio.TooSlowError:
-        problem = f"took more than {system.start_timeout_s:.0f} s for {len(known):,} keys"
-    except Exception as error:
-        problem = f"raised {raised_by(system.shard_of, error)}"
-    else:
-        wrong = [shard for shard in shards if not is_shard_name(shard)]
-        problem = f"returned {wrong[0]!r:.100} instead of a string or an integer" if wrong else ""
-    if problem:
-        warning = (
+        shards = await shards_of_keys(system, cluster.places[0], keys)
+    except ShardsUnknown as problem:
+        context.observed.warnings.append(
             f"the figures are for the whole system, because the adapter's shard_of() {problem}"
         )
-        context.observed.warnings.append(warning)
         return
-    keys_by_shard: dict[str, list[object]] = {name: [] for name in in_order({*map(str, shards)})}
-    for key, shard in zip(known, shards, strict=True):
-        keys_by_shard[str(shard)].append(key)
+    keys_by_shard: dict[str, list[object]] = {name: [] for name in in_order({*shards.values()})}
+    for key, shard in shards.items():
+        keys_by_shard[shard].append(key)
     context.recorder.annotate("nemesis", KEY_SHARDS, keys_by_shard)
-
-
-async def _shards_of(system: System, keys: list[object]) -> list[object]:
-    if iscoroutinefunction(system.shard_of):
-        return [await ask(system.shard_of, key) for key in keys]
-    # There may be thousands of keys, so they share one call in a thread.
-    shards: list[object] = await ask(lambda: [system.shard_of(key) for key in keys])
-    return shards
 
 
 async def _note_first_fault(cluster: SystemCluster, context: RunContext) -> None:

@@ -44,6 +44,8 @@ def restated(options: RunOptions, given: PartialOptions) -> PartialOptions:
     if stored["network"] == "direct":  # this is a result of the other options, and not a choice
         del stored["network"]
     stored["write_once_keys"] = stored["write_once_keys"] or 0  # earlier versions had none
+    if "time_limit_s" in given:
+        stored["extends_load"] = False
     if "keys" in given:
         del stored["write_once_keys"]
     if given.keys() & {"nemesis", "replicas"}:

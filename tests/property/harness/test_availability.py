@@ -18,6 +18,7 @@ from gong.harness.stats import limits
 from gong.harness.timeline import suspects
 from gong.harness.timeline.availability import Service
 from gong.harness.timeline.lone_failures import LoneFailures
+from gong.harness.timeline.parts import Parts
 from gong.harness.timeline.responses import Responses
 from gong.harness.timeline.timeline import Timeline
 from tests.support.harness.simulated_cluster import Cluster, Truth
@@ -128,6 +129,7 @@ def a_key_that_is_down_during_a_fault_leaves_a_limit_undecided(seed, directory):
     truth = drawn(seed, part=("shard", "key"), period=("fault",), **choices)
     cluster = Cluster(truth, directory)
     assert cluster.stats(unavailable_s=5) == "undecided", truth
+    assert worst(cluster.findings(max_unavailable_s=5)) is Level.INCONCLUSIVE, truth
     assert cluster.stats(unavailable_s=12) == "passed", truth
 
 
@@ -220,14 +222,14 @@ RULES = {
         (suspects._Search, "periods", "unserved, under_faults_s", "unserved, inf"),
     ],
     conflicts_are_no_successful_writes: [
-        (Service, "_writes", "is_write[place] = True", "pass"),
+        (Parts, "writes", "is_write[place] = True", "pass"),
     ],
     conflicts_are_no_successful_reads: [
         (Responses, "accesses", "Access.NONE", "Access.READ"),
     ],
     each_shard_must_recover_and_make_progress: [
         (limits, "_aftermaths", "history.by_shard.items()", "()"),
-        (Service, "_writes", "self._parts.shard_places.items()", "()"),
+        (Parts, "writes", "self.shard_places.items()", "()"),
     ],
     a_predicted_refusal_fails_no_run: [
         (recovery, "_is_refused", "predictions is None", "True"),

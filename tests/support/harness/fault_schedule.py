@@ -100,6 +100,7 @@ class Run:
             random=Random(),
             fault_stats=self.stats,
             left_out=more.pop("left_out", ()),
+            failover_bound_s=more.pop("bound_s", 10),
         )
         self.schedule = Schedule(
             target,

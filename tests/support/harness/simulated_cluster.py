@@ -155,6 +155,7 @@ class Cluster:
             verdict=gong.check(self.history, self._workload.model) if self.truth.shop else None,
             timeline=timeline,
             figures=Figures(timeline),
+            requires_stress=True,
             more_time="",
         )
         checks = [check_outages, check_recovery, check_suspects]

@@ -106,16 +106,17 @@ def test_the_summary_the_json_and_the_page_have_a_row_for_each_shard(run):
     result = run(system, time_limit_s=14)
     assert RunResult.of(result.as_json()).shards.keys() == {"0", "1"}
     text = " ".join(summary(result, is_verbose=False).split())
-    assert "shard 0 led by n1, then n3; recovered from 1 fault within 2." in text
-    assert "shard 1 led by n2, then n4; recovered from 1 fault within 2." in text
+    assert "shard 0 led by n1, then n3; served again after 2." in text
+    assert "shard 1 led by n2, then n4; served again after 2." in text
 
     directory = RunDirectory(Path(result.run))
     history = load(directory.history)
     assert shards_of(history) == [str(system.place(each.key)) for each in history.operations]
     directory.write_result(result)
     page = write_run_report(directory.path).read_text()
-    assert "<td>1<td>n2, then n4<td>recovered from 1 fault within 2." in page
+    assert "<td>1<td>n2, then n4<td>served again after 2." in page
     assert "for one shard 2." in page
+    assert "Failovers" in page
     assert "key-shards" not in page
 
 
@@ -185,7 +186,7 @@ def test_a_recovery_is_no_shorter_than_the_election_although_requests_are_rare(r
     system = WithShardOf(Truth(replicas=PAIRS, names_shards=True, election_s=1.5))
     result = run(system, time_limit_s=28, rate=1.5 + seed / 2)
     recoveries = [each for shard in result.shards.values() for each in shard.recoveries]
-    times = [s for each in recoveries for s in each.recovery_s.values() if s is not None]
+    times = [each.recovery_s["writes"] for each in recoveries]
     assert min(times) >= 1.5
 
 

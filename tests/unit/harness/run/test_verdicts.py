@@ -81,7 +81,7 @@ def test_an_aborted_run_is_undecided_regardless_of_its_history(run: RunDirectory
         (FaultStats(), "kill-leader was never injected"),
         (
             FaultStats({"kill-leader": 1}, [Kill(1, "1.1", 15, None, "kill-leader")]),
-            "gong saw no new leader after kill 1, so it tested no failover",
+            "no failover: gong saw no new leader after kill-leader",
         ),
         (
             FaultStats({"kill-leader": 1}, [Kill(1, "2.1", 3, 0.4, "kill-leader")]),
@@ -100,7 +100,7 @@ def test_kills_that_prove_nothing_leave_the_run_undecided(
     verdict, why, code = conclude(run, observed(fault_stats=fault_stats))
     assert (verdict, code) == ("undecided", ExitCode.UNDECIDED)
     assert why is not None
-    assert why.startswith("too quiet: ")
+    assert why.startswith("too quiet: ") != reason.startswith("no failover")
     assert reason in why
 
 

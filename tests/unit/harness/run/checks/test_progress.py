@@ -11,7 +11,9 @@ from gong.harness.faults.execution.progress import ProgressWait
 from gong.harness.planning.options import RunOptions
 from gong.harness.run.checks.findings import Level
 from gong.harness.run.checks.progress import check_progress
+from gong.harness.run.observations import Observed
 from gong.harness.run.topology import Topology
+from gong.harness.timeline.figures import Figures
 from gong.harness.timeline.timeline import Timeline
 from gong.history import Recorder
 from tests.support.harness.fault_schedule import Cluster, Run, fault
@@ -50,6 +52,9 @@ def findings(tmp_path):
             history=history,
             verdict=None,
             timeline=Timeline(history),
+            figures=Figures(Timeline(history)),
+            observed=Observed(),
+            requires_stress=True,
             options=options,
             nodes=NODES,
             topology=Topology(),
@@ -135,7 +140,7 @@ def restarts(*plan, serves_from_s, promised_s=5, end=100):
         wait = ProgressWait(
             writes, promised_s=promised_s, timeout_s=1, spare_nodes=Topology().spare_nodes
         )
-        run = Run(Cluster(), *plan, writes=writes, progress=wait)
+        run = Run(Cluster(), *plan, writes=writes, progress=wait, bound_s=promised_s or 10)
         await run.schedule.run(end)
         return [round(time) for time, f, _ in run.events if f == "restart"]
 
@@ -143,17 +148,17 @@ def restarts(*plan, serves_from_s, promised_s=5, end=100):
 
 
 def test_a_fault_lasts_until_a_write_succeeds():
-    assert restarts(fault("kill", 1, 1, 2), serves_from_s=4) == [4]
+    assert restarts(fault("kill", 1, 1, 3), serves_from_s=4) == [4]
 
 
 def test_only_the_first_stall_is_waited_for():
-    assert restarts(fault("kill", 1, 1, 2), fault("kill", 30, 1, 2), serves_from_s=99) == [9, 31]
+    assert restarts(fault("kill", 1, 1, 3), fault("kill", 30, 1, 3), serves_from_s=99) == [9, 31]
 
 
 def test_the_wait_ends_at_the_time_limit():
-    assert restarts(fault("kill", 1, 1, 2), serves_from_s=99, end=6) == [6]
+    assert restarts(fault("kill", 1, 1, 3), serves_from_s=99, end=6) == [6]
 
 
 def test_only_long_faults_are_prolonged_without_a_promise():
-    plan = fault("kill", 1, 1, 2), fault("kill", 5, 3, 2)
+    plan = fault("kill", 1, 1, 3), fault("kill", 5, 3, 3)
     assert restarts(*plan, serves_from_s=11, promised_s=None) == [2, 11]

@@ -1,0 +1,132 @@
+"""Check that the faults on leaders have hit each shard, and that other nodes have taken over."""
+
+from collections.abc import Collection, Iterator, Sequence
+from dataclasses import replace
+from typing import Final
+
+from gong.harness.faults.interface import Kill
+from gong.harness.faults.traits import Role, Traits
+from gong.harness.formatting.text import name_text
+from gong.harness.run.checks.findings import UNLESS_FAILED, EndedRun, Finding, Level
+from gong.harness.run.result import FindingKind
+from gong.harness.timeline.bands import NUMBERED_SHARD
+from gong.harness.timeline.failovers import never_failed_over
+from gong.harness.timeline.figures import Figures
+from gong.harness.timeline.shards import in_order
+
+_SHARDS_LISTED: Final = 8
+
+
+def with_elections(kills: Sequence[Kill], figures: Figures) -> Iterator[Kill]:
+    """Add the elections that had not ended when their faults stopped waiting."""
+    for kill in kills:
+        faults = enumerate(figures.timeline.faults)
+        number = next((n for n, each in faults if each.start >= (kill.time or 0)), None)
+        seen = {f.shard: f.election_s for f in figures.service.failovers if f.number == number}
+        times = [seconds for seconds in seen.values() if seconds is not None]
+        latest_s = max(times) if times and len(times) == len(seen) else None
+        yield replace(
+            kill,
+            new_leader_s=latest_s if kill.new_leader_s is None else kill.new_leader_s,
+            shards={shard: seen.get(shard) or kill.new_leader_s for shard in kill.shards},
+        )
+
+
+def check_failovers(run: EndedRun) -> Iterator[Finding]:
+    """Report each kind of fault once if a failover is missing. A shard without any is undecided."""
+    stats, failovers = run.observed.fault_stats, run.figures.service.failovers
+    never = [] if run.options.vary else never_failed_over(failovers)
+    for name in stats.faults:
+        missing = [f for f in (*never, *failovers) if f.fault == name and f.outcome == "missing"]
+        kills = [kill for kill in stats.kills if kill.fault == name]
+        elections = [e for k in kills for e in (k.shards or {"": k.new_leader_s}).items()]
+        failed = {shard for shard, seconds in elections if seconds is None}
+        always_failed = failed - {shard for shard, seconds in elections if seconds is not None}
+        if missing and stats.effects.get(name) != 0:
+            others = {each.shard_name for each in missing} - {missing[0].shard_name}
+            text = f"{missing[0]}" + (f"; likewise {_listed(others)}" if others else "")
+            text += ". Pass --progress-within to wait longer, or to fail a run that stalls"
+        elif failed:
+            text = _no_new_leader(always_failed or failed, name)
+        else:
+            continue
+        is_untested = any(each.fault == name for each in never) or (
+            always_failed and name in run.options.named_faults
+        )
+        level = Level.INCONCLUSIVE if is_untested and run.requires_stress else Level.WARNING
+        if run.observed.problem is None:  # a run that was cut short had no chance
+            yield Finding(level, text, UNLESS_FAILED, kind=FindingKind.NO_FAILOVER, subject=name)
+
+
+def _no_new_leader(shards: Collection[str], fault: str) -> str:
+    if any(shard.startswith(NUMBERED_SHARD) for shard in shards):
+        return (
+            f"no failover: gong saw no new leader after {fault}; if one of the leaders can take "
+            "over from another, the adapter's `leads` must return the shards of a node"
+        )
+    place = f" of {_listed(shards)}" if any(shards) else ""
+    return f"no failover: gong saw no new leader{place} after {fault}"
+
+
+def check_isolated_leaders(run: EndedRun) -> Iterator[Finding]:
+    """Warn if the clients use other nodes only, from which a partition cuts the leader off."""
+    faults = [each for each in run.timeline.faults if each.cut and each.value.get("leader")]
+    losses = [each.leader_loss for each in faults if each.leader_loss]
+    if not losses or run.options.vary or run.observed.fault_stats.replica_sets.shards:
+        return
+    nodes = [node for node, each in run.figures.by_node.items() if node or each.counts.ok]
+    if nodes and all(nodes) and not any(loss.includes(n) for loss in losses for n in nodes):
+        text = (
+            f"no request reached the leader that {faults[0].name} had isolated, so a split brain "
+            "could not show; if the clients use routers, declare those with `replicated_shards`"
+        )
+        yield Finding(Level.WARNING, text, UNLESS_FAILED)
+
+
+def check_shards(run: EndedRun) -> Iterator[Finding]:
+    """Say which shards the faults on leaders have missed, and if the figures are not for each shard."""
+    first_leaders = {each.shard: each.name for each in reversed(run.timeline.leaders)}
+    if len(shards := first_leaders.keys()) < 2:
+        return
+    of_keys = run.figures.by_shard.keys()
+    is_numbered = any(shard.startswith(NUMBERED_SHARD) for shard in shards)
+    for name, turns in run.observed.fault_stats.turns.items():
+        missed = shards - turns.keys()
+        # In a search, other runs hit the other shards.
+        if missed and name in run.options.named_faults and not run.options.vary:
+            place = "some of the leaders" if is_numbered else _listed(missed)
+            is_owed = run.options.extends_load and not is_numbered
+            is_owed &= run.observed.fault_stats.traits.get(name, Traits).role is Role.LEADER
+            yield Finding(
+                Level.INCONCLUSIVE if is_owed else Level.WARNING,
+                f"{name} never hit {place}; {run.more_time}",
+                UNLESS_FAILED,
+                kind=FindingKind.FAULT_GAP,
+                subject=name,
+                untested=f"{name} on {place}",
+            )
+    if is_numbered and not of_keys:
+        text = (
+            f"{' and '.join(in_order(first_leaders.values()))} claimed to lead at the same time, "
+            "before any fault. If they lead different shards, let the adapter's `leads` return those"
+        )
+        yield Finding(Level.WARNING, text)
+    elif not of_keys:
+        yield Finding(
+            Level.NOTE,
+            f"The system has {len(shards):,} shards with their own leaders, but the outages are "
+            "those of the whole system, and each failover is only that of the leader. For each "
+            "shard's writes, the adapter needs `shard_of`, and the load needs keys in several shards.",
+        )
+    elif of_keys.isdisjoint(shards) and not is_numbered:
+        text = (
+            f"the keys are in {_listed(of_keys)}, but the adapter's `leads` names "
+            f"{_listed(shards)}; use the same names, so that each recovery has its leader"
+        )
+        yield Finding(Level.WARNING, text, UNLESS_FAILED)
+
+
+def _listed(shards: Collection[str]) -> str:
+    names = [name_text(shard) for shard in in_order(shards)]
+    more = f" and {len(names) - _SHARDS_LISTED:,} more" if len(names) > _SHARDS_LISTED else ""
+    return f"{'shard' if len(names) == 1 else 'shards'} {', '.join(names[:_SHARDS_LISTED])}{more}"

@@ -1,0 +1,219 @@
+"""Measure the failover of each shard whose leader a fault of a run has taken out.
+
+The run keeps such a fault in place until the result is clear, and records what the fault has hit. The
+limits, the terminal, the report and `gong stats` all use the `Failover` from here.
+
+A write counts if it was sent after the fault's start, and succeeded before its healing. An isolated
+leader may go on serving, and behind a router a client cannot tell which node has responded. Under a
+partition, the failover therefore also needs a new leader.
+"""
+
+from bisect import bisect_left
+from collections import Counter
+from collections.abc import Hashable, Iterator, Sequence
+from dataclasses import dataclass
+from itertools import pairwise
+from math import inf
+from typing import Final, Literal, NamedTuple
+
+from gong.harness.formatting.text import name_text
+from gong.harness.timeline.access import Access
+from gong.harness.timeline.bands import NUMBERED_SHARD, nodes_text
+from gong.harness.timeline.faults import Fault, LeaderLoss
+from gong.harness.timeline.load import Load
+from gong.harness.timeline.parts import Parts
+from gong.harness.timeline.timeline import Timeline
+from gong.history.analysis import NS_PER_S, UNAVAILABLE_S
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Failover:
+    """What became of one shard while a fault kept its leader out."""
+
+    fault: str
+    number: int
+    nodes: tuple[str, ...]
+    start_s: float
+    """The kind of fault, its position among the history's faults from 0, its nodes and its start."""
+    shard: str | None
+    """It is None if the system has one leader."""
+    outcome: Literal["served", "missing", "not measured"]
+    seconds: float
+    """Whether other nodes served a write, and after how long. Otherwise, how long gong waited."""
+    reason: str
+    """Why the failover is missing or not measured, or why `seconds` is only the time of the election."""
+    election_s: float | None
+    """When gong saw the new leader."""
+    stalled_s: float
+    """For how long writes are known to have gone unserved while there was no new leader."""
+    is_required: bool
+    """Whether the test has named the fault, and that fault aims at the leader."""
+
+    @property
+    def result(self) -> str:
+        """The outcome in a few words."""
+        if self.outcome == "not measured":
+            return f"not measured, because {self.reason}"
+        if self.outcome == "missing":
+            return f"no failover within {self.seconds:.1f} s"
+        return f"{'new leader' if self.reason else 'served again'} after {self.seconds:.2f} s"
+
+    @property
+    def shard_name(self) -> str:
+        """The adapter's name for the shard, or ""."""
+        shard = self.shard or ""
+        return "" if shard.startswith(NUMBERED_SHARD) else shard and name_text(shard)
+
+    def __str__(self) -> str:
+        subject = f"shard {self.shard_name}" if self.shard_name else "the system"
+        fault = f"{self.fault} on {nodes_text(self.nodes)} at {self.start_s:.1f} s"
+        if self.outcome == "served":
+            return f"{subject} took {self.seconds:.2f} s to fail over from {fault}"
+        return f"{subject} had no failover within {self.seconds:.1f} s of {fault}: {self.reason}"
+
+
+def never_failed_over(failovers: Sequence[Failover]) -> list[Failover]:
+    """Return the required failovers that are missing, if no fault of their kind led to one there."""
+    served = {(each.fault, each.shard) for each in failovers if each.outcome == "served"}
+    missing = (each for each in failovers if each.is_required and each.outcome == "missing")
+    return [each for each in missing if (each.fault, each.shard) not in served]
+
+
+def failovers_of(timeline: Timeline, load: Load, parts: Parts) -> Iterator[Failover]:
+    """Yield a result for each fault on a leader, and for each shard that it has hit."""
+    for number, fault in enumerate(timeline.faults):
+        if (loss := fault.leader_loss) is not None:
+            trial = _Trial(fault, loss, timeline, load, parts)
+            for shard in loss.shards or (None,):
+                yield trial.failover(number, shard)
+
+
+class _Write(NamedTuple):
+    call: float
+    end: float
+    key: Hashable
+    is_ok: bool
+    is_at_victim: bool
+
+
+class _Trial:
+    """The period from the start of one fault until its healing or the end of the load."""
+
+    def __init__(
+        self, fault: Fault, loss: LeaderLoss, timeline: Timeline, load: Load, parts: Parts
+    ) -> None:
+        self._fault, self._loss, self._timeline = fault, loss, timeline
+        self._load, self._parts = load, parts
+        self._end: Final = max(fault.start, min(loss.until, load.end))
+        is_stop = (fault.is_crash or fault.is_pause) and not fault.declared.stops_gradually
+        self._is_stop: Final = is_stop
+        may_be_reads = Access.UNKNOWN in map(timeline.accesses.of, timeline.names)
+        self._is_write_proof: Final = is_stop and not may_be_reads
+        """Whether any successful write of the shard shows that another node has taken over."""
+
+    def failover(self, number: int, shard: str | None) -> Failover:
+        fault, has_keys = self._fault, shard in self._parts.writes
+        writes = [*self._writes(shard)] if has_keys else []
+        successor = self._successor(shard)
+        elected = successor if successor <= self._loss.until else inf
+        stopped, served = self._interruption(writes, elected)
+        if served < inf:
+            elected = successor  # gong may have asked for the leader only after the healing
+        outcome: Literal["served", "missing", "not measured"] = "served"
+        reason = ""
+        if elected < inf and not writes:
+            served, reason = elected, "gong knows of no write to it during the fault"
+        elif served == inf and (reason := self._doubt(shard, elected)):
+            outcome = "not measured"
+        elif served == inf:
+            outcome = "missing"
+            reason = (
+                "gong saw no new leader" if elected == inf else "its new leader served no write"
+            )
+        if not has_keys:
+            writes = self._writes_of_stopped_keys(shard, elected)
+        waited = max((each.end for each in writes if _is_unserved(each)), default=stopped)
+        stalled = min(waited, elected, served, self._end) - stopped
+        named = self._timeline.history.header.get("nemesis") or ()
+        return Failover(
+            fault=fault.name,
+            number=number,
+            nodes=fault.nodes,
+            start_s=_seconds(fault.start - self._load.start),
+            shard=shard,
+            outcome=outcome,
+            seconds=_seconds((served if served < inf else self._end) - fault.start),
+            reason=reason,
+            election_s=_seconds(elected - fault.start) if elected < inf else None,
+            stalled_s=_seconds(max(stalled, 0)),
+            is_required=fault.name in named and fault.value.get("leader") is True,
+        )
+
+    def _writes(self, shard: str | None) -> Iterator[_Write]:
+        """Yield the writes that were sent in the period."""
+        writes, nodes = self._parts.writes[shard], self._parts.responses.nodes
+        first = bisect_left(writes.calls, self._fault.start)
+        for place in range(first, bisect_left(writes.calls, self._end)):
+            position, end = writes.positions[place], writes.returns[place]
+            is_ok = not writes.outcomes[place] and end <= self._loss.until  # OK has the index 0
+            # A node that is down serves nothing, so its clients must have found another one.
+            is_at_victim = not self._is_stop and self._loss.includes(nodes[position])
+            yield _Write(writes.calls[place], end, self._parts.keys[position], is_ok, is_at_victim)
+
+    def _successor(self, shard: str | None) -> float:
+        """Return when gong saw another node take the lead, unless the old leader came back first."""
+        for leader in self._timeline.leaders:
+            if leader.time > self._fault.start and shard in (None, leader.shard):
+                if not self._loss.includes(leader.name):
+                    return leader.time
+                if leader.time > self._loss.until:
+                    break
+        return inf
+
+    def _interruption(self, writes: Sequence[_Write], elected: float) -> tuple[float, float]:
+        """Return when the shard stopped serving, and when other nodes began to, or infinity."""
+        start = self._fault.start
+        successes = sorted(each.end for each in writes if each.is_ok and not each.is_at_victim)
+        times = [start, *successes, inf]
+        if self._is_write_proof:
+            return start, times[1]
+        gaps = [*pairwise(times[: bisect_left(times, elected) + 1])]
+        # gong sees an election late. If the writes stopped for it, their return is more exact.
+        left, right = max(gaps, key=lambda gap: gap[1] - gap[0])
+        unserved = (each for each in writes if _is_unserved(each))
+        has_stopped = any(each.call < right and each.end > left for each in unserved)
+        is_outage = has_stopped and right - left > UNAVAILABLE_S * NS_PER_S
+        return (left, right) if is_outage else gaps[-1]
+
+    def _writes_of_stopped_keys(self, shard: str | None, elected: float) -> list[_Write]:
+        """Without `shard_of`, take the keys whose repeated writes all went unserved."""
+        if self._parts.shard_places or str(shard).startswith(NUMBERED_SHARD):
+            return []
+        writes = [each for each in self._writes(None) if each.call < elected]
+        served = {each.key for each in writes if not (_is_unserved(each) or each.is_at_victim)}
+        tries = Counter(each.key for each in writes if _is_unserved(each))
+        return [each for each in writes if tries[each.key] > 1 and each.key not in served]
+
+    def _doubt(self, shard: str | None, elected: float) -> str:
+        """Say why the fault does not show that the failover is missing, if it does not."""
+        fault, loss, timeline = self._fault, self._loss, self._timeline
+        others = (each for each in timeline.faults if each is not fault)
+        if any(each.start < self._end and each.end > fault.start for each in others):
+            return "another fault was in place"
+        if not loss.is_tolerable:
+            return "too many nodes were out"
+        if self._end - fault.start < loss.bound_s * NS_PER_S:
+            return f"the {'load' if self._end < loss.until else 'fault'} ended first"
+        if str(shard).startswith(NUMBERED_SHARD):
+            return "the adapter's `leads` names no shards"
+        if elected < inf and ("acquire" in timeline.names or not timeline.accesses.is_built_in):
+            return "the new leader may have been right to refuse the writes"
+        return ""
+
+
+def _is_unserved(write: _Write) -> bool:
+    return not write.is_ok or write.end - write.call > UNAVAILABLE_S * NS_PER_S
+
+
+def _seconds(nanoseconds: float) -> float:
+    return round(nanoseconds / NS_PER_S, 3)
