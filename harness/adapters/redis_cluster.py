@@ -8,7 +8,7 @@ redis-py's retries are switched off, because a write that is sent twice may take
 
 from collections.abc import Callable, Collection, Mapping, Sequence
 from contextlib import closing, suppress
-from functools import partial
+from functools import cache, partial
 from typing import Any, ClassVar, Final
 
 from gong.harness.adapters import Node, NotExecuted, StartError, redis_sentinel
@@ -23,17 +23,34 @@ _SLOTS: Final = 16384
 _BUS: Final = "bus"
 
 
+@cache
+def _driver() -> type[Any]:
+    """Return redis-py's client, changed so that only the first one reads the table of commands.
+
+    gong creates a client after each unknown outcome, and the time to parse it would show as an outage.
+    """
+    from redis.cluster import RedisCluster  # noqa: PLC0415 - an optional dependency
+
+    def command(self: RedisCluster) -> object:
+        if not table:
+            table.update(RedisCluster.command(self))
+        return dict(table)
+
+    table: dict[str, object] = {}
+    return type("Driver", (RedisCluster,), {"command": command})
+
+
 class Client(redis_sentinel.Operations):
     """A client that sends each command to the master of its key."""
 
     def __init__(self, node: Node) -> None:
         from redis.backoff import NoBackoff  # noqa: PLC0415 - an optional dependency
-        from redis.cluster import ClusterNode, RedisCluster  # noqa: PLC0415
+        from redis.cluster import ClusterNode  # noqa: PLC0415
         from redis.retry import Retry  # noqa: PLC0415
 
         self._node = node
         self.served_by: Node | None = None
-        self._cluster: Any = RedisCluster(
+        self._cluster: Any = _driver()(
             startup_nodes=[
                 ClusterNode(each.host, each.port())  # type: ignore[no-untyped-call]
                 for each in (node, *node.others)

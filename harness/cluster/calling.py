@@ -1,13 +1,16 @@
 """Call a user's methods from Trio, whether they block or are written for Trio or asyncio."""
 
 import asyncio  # noqa: TID251 - users may have client libraries for asyncio
+import logging
 import threading  # noqa: TID251 - the asyncio loop needs a thread of its own
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Iterator
 from concurrent.futures import Future, ThreadPoolExecutor
-from contextlib import closing, suppress
+from contextlib import closing, contextmanager, suppress
 from functools import cache, partial
 from inspect import isawaitable, iscoroutinefunction
-from typing import Any, TypeVar
+from itertools import count
+from pathlib import Path
+from typing import Any, Final, TypeVar
 
 import outcome
 import trio
@@ -17,6 +20,9 @@ from gong.harness.cluster.interface import System
 from gong.harness.cluster.terms import terms_of
 
 T = TypeVar("T")
+
+_LOOP_THREAD: Final = "gong's asyncio loop"
+_RECORDS_MAX: Final = 1_000
 
 
 class WrongLibrary(TypeError):
@@ -96,8 +102,32 @@ def _asyncio_loop() -> asyncio.AbstractEventLoop:
     There is only one, so that an adapter, its clients and faults can share objects such as a pool.
     """
     loop = asyncio.new_event_loop()
-    threading.Thread(target=loop.run_forever, name="gong's asyncio loop", daemon=True).start()
+    threading.Thread(target=loop.run_forever, name=_LOOP_THREAD, daemon=True).start()
     return loop
+
+
+@contextmanager
+def logging_asyncio_to(path: Path) -> Iterator[None]:
+    """Append the first log records of asyncio code to a file, unless the user has set up logging.
+
+    Python would print a traceback for each connection or task that a fault or a timeout has ended.
+    """
+    numbers, handler = count(), logging.lastResort or logging.NullHandler()
+
+    def is_printed(record: logging.LogRecord) -> bool:
+        # Any thread may collect a task that has failed.
+        if record.threadName != _LOOP_THREAD and record.name != "asyncio":
+            return True
+        if next(numbers) < _RECORDS_MAX:
+            with path.open("a", errors="backslashreplace") as file:
+                logging.StreamHandler(file).emit(record)
+        return False
+
+    handler.addFilter(is_printed)
+    try:
+        yield
+    finally:
+        handler.removeFilter(is_printed)
 
 
 class _CallsOnTrio:

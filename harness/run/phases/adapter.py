@@ -41,6 +41,7 @@ from gong.harness.run.phases.replica_recovery import rotating
 from gong.harness.run.phases.value_probe import longest_value
 from gong.harness.run.system_under_test import NodePlace, RunContext
 from gong.harness.run.topology import Topology
+from gong.harness.run.user_tests.references import PYTEST
 from gong.harness.streams import stream
 from gong.harness.timeline.access import Access
 from gong.harness.user_code import with_place
@@ -278,7 +279,24 @@ class AdapterRun(Loading):
                 accesses=workload.accesses,
             )
         async with closing_all(clients), maintaining(self.cluster, self._context, self._log):
+            if not (options.virtual_time or options.test == PYTEST):
+                await self._connect(self._regulars)
             await self._play_load(workload, load, [self._worker(client) for client in clients])
+
+    async def _connect(self, clients: Sequence[Client]) -> None:
+        """Create the clients before the load, which would show the time for that as an outage."""
+
+        async def connect(client: Client) -> None:
+            try:
+                await client.session()
+            except Exception as error:  # its first operation tries again, and records the error
+                client.note(error)
+
+        limit_s = min(self._system.operation_timeout_s, self._context.options.time_limit_s / 4)
+        with trio.move_on_after(limit_s):
+            async with trio.open_nursery() as connecting:
+                for client in clients:
+                    connecting.start_soon(connect, client)
 
     async def wait_serving(self) -> str | None:
         """Wait until every node is healthy."""
@@ -528,7 +546,7 @@ class AdapterRun(Loading):
         members = (
             each for group in groups[:1] for each in group if each.node.number in self.cluster.nodes
         )
-        by_node = {client.node.name: self._rate_limits.following(client) for client in members}
+        by_node = {client.node.name: self._followed(client) for client in members}
         self._rate_limits.begin_phase()
         async with closing_all([client for group in groups for client in group]):
             workers = [*map(self._probing_worker, groups)]
@@ -545,7 +563,18 @@ class AdapterRun(Loading):
         return (*places[first:], *places[:first])
 
     def _probing_worker(self, clients: Sequence[Client]) -> Worker:
-        return rotating([*map(self._rate_limits.following, clients)])
+        return rotating([*map(self._followed, clients)])
+
+    def _followed(self, client: Client) -> Worker:
+        """Return a worker whose exceptions the checks of rate limits and of the recovery see."""
+        send = self._rate_limits.following(client)
+
+        async def perform(request: Request) -> Response:
+            response = await send(request)
+            self._recovery.errors[request.client] = client.last_error
+            return response
+
+        return perform
 
     def _patience_s(self) -> float:
         """Return for how long after the final reads an operation may still fail."""
@@ -690,7 +719,7 @@ class AdapterRun(Loading):
             sole_writer.note_write(client.node.name, writer=writer, called=called, now=now)
 
     def _worker(self, client: Client) -> Worker:
-        send = self._rate_limits.following(client)
+        send = self._followed(client)
 
         async def perform(request: Request) -> Response:
             called = trio.current_time()

@@ -5,15 +5,15 @@ because it never reconnects. A few errors prove nothing either. Each stale conne
 once, and a circuit breaker stays open for a while.
 """
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
-from typing import Final, Literal
+from typing import Final
 
 from gong.harness.run.observations import Probed, Unserved
-from gong.harness.stack.handles import HttpError
+from gong.harness.run.phases.answers import Answer
 from gong.harness.workloads import Worker
 from gong.harness.workloads.load import Answered, Around, Context, Load, NotYet, Request, Step
-from gong.history import MISMATCH, Fail, Ok, Response
+from gong.history import Ok
 
 _RECENT: Final = 5
 OVERTIME: Final = 4
@@ -23,21 +23,6 @@ _PROBE_S: Final = 10.0
 _GAP_S: Final = 0.1
 _SLOWING: Final = 40
 """The gap between two requests grows to this fraction of the time since the first."""
-
-Answer = Literal["served", "refused", "error", "unclear"]
-
-
-def answer_of(response: Response, error: BaseException | None) -> Answer:
-    """Classify a response. A refusal, such as 429 or "sold out", comes from a working application."""
-    if isinstance(response, Ok):
-        return "refused" if response.value is False else "served"
-    if response.error == MISMATCH:
-        return "served"
-    if isinstance(error, HttpError):
-        return "error" if error.response is None or error.response.status >= 500 else "refused"
-    if error is None or isinstance(error, ConnectionError | TimeoutError):
-        return "error"
-    return "refused" if isinstance(response, Fail) else "unclear"
 
 
 def pause_after(waited_s: float, gap_s: float = _GAP_S) -> float:
@@ -79,6 +64,10 @@ class Recovery:
     def __init__(self) -> None:
         self.rest: Load | None = None
         self.probed: Final = Probed()
+        self.errors: Final[dict[int | None, BaseException | None]] = {}
+        """What the latest request of each client has raised, if its worker says so."""
+        self.route_of: Callable[[Request], object] = lambda _: None
+        """Says which nodes a request calls, if each of them has to recover."""
         self._streaks: dict[tuple[str, object], _Streak] = {}
         """Only what has succeeded once can recover."""
         self._is_probing = False

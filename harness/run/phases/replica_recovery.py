@@ -5,22 +5,19 @@ requests. It sends them after the final reads, so that they cannot repair lost d
 record them in the history.
 """
 
-from collections.abc import Callable, Iterator, Mapping, Sequence
-from dataclasses import replace
+from collections.abc import Callable, Mapping, Sequence
 from functools import cache
 from itertools import cycle
 from typing import Final
 
-from gong.checker.models.built_in import is_built_in
-from gong.harness.cluster.clients import NO_ANSWER
 from gong.harness.run.checks.refusals import Predictions
 from gong.harness.run.observations import Probed, Unserved
-from gong.harness.run.phases.recovery import Answer, Recovery
+from gong.harness.run.phases.answers import Answer, Answers
+from gong.harness.run.phases.recovery import Recovery
 from gong.harness.run.phases.retries import OVERWRITES, Retries, Write
 from gong.harness.run.stored.changes import REMOVED
 from gong.harness.timeline.access import Accesses
 from gong.harness.workloads import Request, Worker, Workload
-from gong.harness.workloads.custom import model_of
 from gong.harness.workloads.load import TXN, Answered
 from gong.harness.workloads.steering import is_served
 from gong.history import MISMATCH, Fail, Ok, Response
@@ -52,9 +49,8 @@ class ReplicaRecovery(Recovery):
         super().__init__()
         self.errors_min = max(self.errors_min, 2 * nodes)  # each node must have had its turn
         self.draws = 20 if is_pure else 1
-        model = model_of(workload)
-        self._is_built_in = is_pure or (model is not None and is_built_in(model))
-        self._has_model = is_pure or model is not None
+        self._answers = Answers(workload, is_gongs=is_pure)
+        self._is_built_in, self._has_model = self._answers.is_built_in, self._answers.has_model
         self._accesses: Accesses = workload.accesses
         self._has_faults = has_faults
         self._predictions = cache(predictions)
@@ -69,7 +65,7 @@ class ReplicaRecovery(Recovery):
         if isinstance(response, Fail) and response.error == REMOVED:
             return  # `gong shrink` has kept this request from the system
         answer, has_faults = self._answer_of(request, response), self._has_faults()
-        self.note(answered, answer, route=None, has_faults=has_faults)
+        self.note(answered, answer, route=self.route_of(request), has_faults=has_faults)
         if self._accesses.is_read(request.f, request.value):
             return
         self._has_other_writes |= answer == "served" and request.f != "cas"
@@ -79,12 +75,6 @@ class ReplicaRecovery(Recovery):
     def has_failures(self) -> bool:
         """Whether some kind is failing, or some key. The other keys would hide that."""
         return super().has_failures or self._retries.has_failing_key
-
-    def unserved(self) -> Iterator[Unserved]:
-        """Without a model, an error may be the right response, as in a shop that has sold out."""
-        for each in super().unserved():
-            is_doubtful = each.state == "broken" and not self._has_model
-            yield replace(each, state="unclear") if is_doubtful else each
 
     def kind_of(self, request: Request) -> str:
         """Keep transactions that write apart from those that a read-only store would serve."""
@@ -138,17 +128,10 @@ class ReplicaRecovery(Recovery):
         return Write(self.kind_of(request), request, answer, is_due, error=error)
 
     def _answer_of(self, request: Request, response: Response) -> Answer:
-        if is_served(response):
-            is_mismatch = not isinstance(response, Ok) and response.error == MISMATCH
-            return "refused" if is_mismatch and not self._has_other_writes else "served"
-        assert not isinstance(response, Ok)
-        # A lock may have a holder that has crashed, and only its owner can release it.
-        if request.f in {"acquire", "release"}:
-            return "refused"
-        if self._is_built_in or self._accesses.is_read(request.f, request.value):
-            return "error"
-        # A user's operation may be turned down for a good reason, or may wait for another one.
-        return "refused" if isinstance(response, Fail) or response.error == NO_ANSWER else "error"
+        is_mismatch = isinstance(response, Fail) and response.error == MISMATCH
+        if is_mismatch and not self._has_other_writes:
+            return "refused"  # a store that has become read-only still compares
+        return self._answers.of(request, response, self.errors.get(request.client))
 
 
 def rotating(workers: Sequence[Worker]) -> Worker:

@@ -12,7 +12,8 @@ from typing import Final, TypeAlias
 import trio
 
 from gong.harness.run.observations import Probed, Unserved
-from gong.harness.run.phases.recovery import OVERTIME, Answer, pause_after
+from gong.harness.run.phases.answers import Answer
+from gong.harness.run.phases.recovery import OVERTIME, pause_after
 from gong.harness.workloads import Request
 from gong.harness.workloads.load import TXN
 

@@ -5,6 +5,7 @@ from contextlib import asynccontextmanager
 from dataclasses import dataclass
 
 from gong.harness.cluster.assertions import collecting_assertions
+from gong.harness.cluster.calling import logging_asyncio_to
 from gong.harness.cluster.calls.journal import CLIENT, Journal
 from gong.harness.cluster.calls.tracking import Calls
 from gong.harness.cluster.clocks.offsets import Clock, open_clocks, why_clock_faults_are_unavailable
@@ -60,7 +61,7 @@ async def open_testbed(system: SystemFactory, context: RunContext) -> AsyncItera
     with_disk = system.node_names(options) if Need.DISK in context.needs else ()
     places = {node: run / "data" / name for node, name in enumerate(with_disk, start=1)}
     places = {node: places[node] for node in context.confined.get(Need.DISK, places)}
-    with open_clocks(run / "clocks", [*with_clock]) as clocks:
+    with logging_asyncio_to(run / "load.log"), open_clocks(run / "clocks", [*with_clock]) as clocks:
         model, observed = options.disk_model, context.observed
         async with (
             collecting_assertions(run),

@@ -15,8 +15,9 @@ from gong.harness.concurrency.waiting import notify
 from gong.harness.errors import StartError
 from gong.harness.run.observations import MissedIds
 from gong.harness.run.phases.adapter import HEAL_TIMEOUT_S
+from gong.harness.run.phases.answers import Answers
 from gong.harness.run.phases.quiet import patience_for
-from gong.harness.run.phases.recovery import ApplicationRecovery, Recovery, answer_of
+from gong.harness.run.phases.recovery import ApplicationRecovery, Recovery
 from gong.harness.run.stacks.application import ApplicationRun
 from gong.harness.run.stacks.early_end import FailureWatch
 from gong.harness.run.stacks.masked_outages import masked_outages
@@ -147,8 +148,16 @@ class StackRun(ApplicationRun):
                     observed.missed_ids[role] = MissedIds(text, is_all=len(missed) == len(records))
 
     def _new_recovery(self, workload: Workload) -> Recovery:
-        del workload
-        return ApplicationRecovery()
+        """Only a model says that a request may be repeated, and invariants would count it twice."""
+        if workload.model is None or self._topology.waits_for_quiet(workload):
+            return ApplicationRecovery()
+        recovery = super()._new_recovery(workload)
+        routes = [*map(self._route_of, self._regulars)]
+        recovery.route_of = lambda request: routes[(request.client or 0) % len(routes)]
+        return recovery
+
+    def _route_of(self, client: Client) -> object:
+        return tuple(self._layout.partner(client.node.number, role) for role in self._entries)
 
     def _worker(self, client: Client) -> Worker:
         worker = super()._worker(client)
@@ -156,13 +165,14 @@ class StackRun(ApplicationRun):
 
     def _noting(self, client: Client, worker: Worker) -> Worker:
         stats = self._context.observed.fault_stats
-        route = tuple(self._layout.partner(client.node.number, role) for role in self._entries)
+        route, answers = self._route_of(client), Answers(self.workload)
 
         async def perform(request: Request) -> Response:
             response = await worker(request)
-            answer = answer_of(response, client.last_error)
-            answered = Answered(request, response)
-            self._recovery.note(answered, answer, route=route, has_faults=bool(stats.faults))
+            if isinstance(self._recovery, ApplicationRecovery):  # the other follows the load itself
+                answer = answers.of(request, response, client.last_error)
+                answered = Answered(request, response)
+                self._recovery.note(answered, answer, route=route, has_faults=bool(stats.faults))
             return response
 
         return perform
@@ -212,7 +222,7 @@ class StackRun(ApplicationRun):
         return [self._regulars[client].node]
 
     def _probing_worker(self, clients: Sequence[Client]) -> Worker:
-        return self._noting(clients[0], clients[0].perform)
+        return self._noting(clients[0], self._followed(clients[0]))
 
     def _patience_s(self) -> float:
         is_virtual = self._context.options.virtual_time

@@ -17,6 +17,8 @@ async def test_each_shard_recovers_from_the_kill_of_its_leader(tmp_path: Path) -
     result = json.loads(done.out)
     # Replication is asynchronous, so a kill may lose a write.
     assert done.code == 0 or result["verdict"] == "not-linearizable", done.out
+    served = {each["shard"] for each in result["failovers"] if each["outcome"] == "served"}
+    assert served == {"0", "1", "2"}
     assert [*result["shards"]] == ["0", "1", "2"]
     for number, shard in enumerate(result["shards"].values(), start=1):
         assert shard["leaders"][:2] == [f"n{number}", f"n{number + 3}"]
@@ -28,4 +30,4 @@ async def test_a_cluster_without_failover_does_not_pass(tmp_path: Path) -> None:
     done = await judge("redis-cluster", *LIGHT, *setting, "--time-limit", 15, out=tmp_path)
     result = json.loads(done.out)
     assert (done.code, result["leader_changes"]) == (2, 0), done.out
-    assert "no new leader of shard" in result["reason"]
+    assert "no failover" in result["reason"]

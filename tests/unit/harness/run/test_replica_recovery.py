@@ -39,7 +39,8 @@ def node(refused=(), kind=Fail, error="read-only", seconds=0.001):
 
 async def unserved(requests, *nodes, model="kv"):
     turns = cycle(requests)
-    workload = gong.Workload(lambda _: next(turns), model=model, invariants=[lambda _: ()])
+    invariants = [] if model else [lambda _: ()]
+    workload = gong.Workload(lambda _: next(turns), model=model, invariants=invariants)
     recovery = ReplicaRecovery(
         workload, nodes=len(nodes), is_pure=False, has_faults=lambda: True, predictions=lambda: None
     )

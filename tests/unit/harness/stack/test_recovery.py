@@ -9,7 +9,8 @@ import trio
 
 import gong
 from gong.harness.run.checks.recovery import check_recovery
-from gong.harness.run.phases.recovery import ApplicationRecovery, Recovery, answer_of
+from gong.harness.run.phases.answers import Answers
+from gong.harness.run.phases.recovery import ApplicationRecovery, Recovery
 from gong.harness.run.stacks.checks import untried_calls
 from gong.harness.stack.handles import HttpResponse
 from gong.harness.workloads import play
@@ -19,14 +20,15 @@ from gong.history import Info, Ok
 
 async def states(*routes, before_faults=(), load=lambda _: gong.Request("order")):
     """Each route yields the statuses or the exceptions with which one client is answered."""
-    recovery = Recovery()
+    recovery, answers = Recovery(), Answers(gong.Workload(load, invariants=[lambda _: ()]))
 
     def respond(route, status, *, has_faults=True):
         is_http = isinstance(status, int)
         error = gong.HttpError("", HttpResponse(status, {}, b"")) if is_http else status
         response = (Ok if status == 200 else Info)(process=0, f="order")
         answered = Answered(gong.Request("order"), response)
-        recovery.note(answered, answer_of(response, error), route=route, has_faults=has_faults)
+        answer = answers.of(answered.request, response, error)
+        recovery.note(answered, answer, route=route, has_faults=has_faults)
         return response
 
     async def worker(request):
