@@ -24,7 +24,7 @@ from gong.harness.formatting.terminal import echo, first_that_fits, without_esca
 from gong.harness.formatting.text import visible, visible_lines
 from gong.harness.report.coverage_table import COVERAGE_COLUMNS, columns_for, coverage_row
 from gong.harness.report.remarks import remarks_of
-from gong.harness.report.shard_table import shard_rows
+from gong.harness.report.shard_table import failover_text, shard_rows
 from gong.harness.run.observations import Progress
 from gong.harness.run.result import VIOLATED, FindingKind, Latency, RunResult, Searched
 from gong.harness.run.round_lines import about_rounds
@@ -436,11 +436,15 @@ def _figures(result: RunResult, *, is_verbose: bool) -> Iterator[tuple[str, str]
 
 
 def _shards(result: RunResult, *, is_verbose: bool) -> Iterator[tuple[str, str]]:
-    rows = shard_rows(result.shards)
+    unnamed = [each for each in result.failovers if not each.shard_name]
+    if unnamed and (is_verbose or not result.counterexample):
+        yield "failover", failover_text(unnamed)
+    rows = shard_rows(result.shards, result.failovers)
     shown = rows if is_verbose else rows[:_SHARDS_SHOWN]
     for row in shown:
-        parts = (row["leaders"] and f"led by {row['leaders']}", row["recovery"])
-        yield f"shard {row['shard']}", "; ".join(filter(None, parts)) or "no fault began an outage"
+        outage = row["longest outage"] and f"longest outage of {row['longest outage']}"
+        parts = (row["leaders"] and f"led by {row['leaders']}", row["failover"] or outage)
+        yield f"shard {row['shard']}", "; ".join(filter(None, parts))
     if len(rows) > len(shown):
         yield "", f"the report has {count_of(len(rows) - len(shown), 'more shard')}"
 

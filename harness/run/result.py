@@ -15,6 +15,7 @@ from gong.harness.faults.plan import FaultTimes
 from gong.harness.formatting.plurals import count_of
 from gong.harness.timeline.client_errors import ErrorGroup
 from gong.harness.timeline.coverage import Coverage
+from gong.harness.timeline.failovers import Failover
 from gong.harness.timeline.shard_summaries import ShardSummary
 
 Outcome: TypeAlias = Literal["failed", "undecided", "passed"]
@@ -43,6 +44,7 @@ class FindingKind(StrEnum):
     STUCK = "stuck"
     UNAVAILABLE = "unavailable"
     NO_PROGRESS = "no progress"
+    NO_FAILOVER = "no failover"
     NO_RECOVERY = "no recovery"
     NEVER_HEALTHY = "never healthy"
     CUT_SHORT = "cut short"
@@ -407,6 +409,9 @@ class RunResult(Struct, frozen=True, kw_only=True):
     kills: list[Kill] = []
     slowest_election_s: float | None = None
     """The kills of leaders, and the longest time until a successor was seen."""
+    failovers: list[Failover] = []
+    """For each `fault` on a leader and each `shard` that it hit, the `outcome`: "served" after so many
+    `seconds`, or else "missing" or "not measured", with the `reason` and the `seconds` that gong waited."""
     shards: dict[str, ShardSummary] = {}
     """If there are several shards, the `leaders` of each, its `longest_unavailable_s`, and its `recoveries`
     from the faults that hit it, each with the `fault`, its `start_s` and the `recovery_s`."""

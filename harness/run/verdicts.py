@@ -26,8 +26,8 @@ from gong.harness.report import linearization
 from gong.harness.run.checks import CHECKS
 from gong.harness.run.checks.assertions import satisfaction
 from gong.harness.run.checks.coverage import do_nodes_talk, faults_without_effect
-from gong.harness.run.checks.elections import with_elections
 from gong.harness.run.checks.evidence import evidence_of, skipped_checks, states_of
+from gong.harness.run.checks.failovers import with_elections
 from gong.harness.run.checks.findings import EndedRun, Finding, Level
 from gong.harness.run.checks.history import check_run, model_used
 from gong.harness.run.checks.invariants import Routine, SurplusExample
@@ -130,7 +130,10 @@ def _ended_run(
     workload = run.test.own_workload
     timeline = Timeline(history, model=workload and workload.model)
     stats = observed.fault_stats
-    stats.kills = with_elections(stats.kills, timeline)
+    figures = Figures(
+        timeline, time_limit_s=options.time_limit_s, max_unavailable_s=options.max_unavailable_s
+    )
+    stats.kills = [*with_elections(stats.kills, figures)]
     return EndedRun(
         test=run.test,
         options=options,
@@ -142,9 +145,7 @@ def _ended_run(
         history=history,
         verdict=verdict,
         timeline=timeline,
-        figures=Figures(
-            timeline, time_limit_s=options.time_limit_s, max_unavailable_s=options.max_unavailable_s
-        ),
+        figures=figures,
         assertions=read_assertions(directory.path),
         more_time=run.allowance.more_time,
         is_in_search=run.allowance.is_in_search,
@@ -266,6 +267,7 @@ def _with_figures(result: RunResult, run: EndedRun) -> RunResult:
         ),
         kills=stats.kills,
         slowest_election_s=round(max(elections), 3) if elections else None,
+        failovers=figures.service.failovers,
         shards=shard_summaries(figures),
         served_share=round(figures.served_share, 3),
         unavailable_s=round(outages.total_s, 3),
