@@ -7,6 +7,7 @@ from typing import Final, NamedTuple
 
 from gong.harness.adapters.catalogue import MAELSTROM, MAELSTROM_TEST
 from gong.harness.cluster.clocks.offsets import UNHANDLED_CALLS
+from gong.harness.cluster.network.namespaces import why_not as why_no_namespaces
 from gong.harness.cluster.roles import CLIENTS_ROLE
 from gong.harness.faults.control import IN_FLIGHT_MIN
 from gong.harness.faults.interface import FaultStats
@@ -45,9 +46,7 @@ class _Gap(NamedTuple):
 def check_coverage(run: EndedRun) -> Iterator[Finding]:
     """The load and the faults must have tested what the options ask for."""
     options, stats, operations = run.options, run.observed.fault_stats, run.history.operations
-    for f in run.observed.asked:
-        if why := too_few_successes(operations, [f]):
-            yield Finding(Level.INCONCLUSIVE, why, kind=FindingKind.NO_SUCCESS, subject=f)
+    yield from _without_success(run)
     first = min((fault.start for fault in run.timeline.faults), default=None)
     # A varied run may draw a rate at which only a few requests precede the first fault.
     rate_min = 0.0 if options.vary else min(1.0, (options.rate or inf) / 2)
@@ -93,6 +92,21 @@ def check_coverage(run: EndedRun) -> Iterator[Finding]:
     moved_clocks = any(Need.CLOCK in traits.needs for traits in stats.traits.values())
     if run.is_violated and moved_clocks and not options.virtual_time:
         yield Finding(Level.NOTE, UNHANDLED_CALLS)
+
+
+def _without_success(run: EndedRun) -> Iterator[Finding]:
+    """Each kind of operation must succeed. In a search, one kind of read and one of write suffice.
+
+    Some runs of a search send few requests on purpose, so it requires the others of all its runs together.
+    """
+    reasons = {f: too_few_successes(run.history.operations, [f]) for f in run.observed.asked}
+    is_read = run.timeline.accesses.is_read
+    served = {is_read(f) for f, why in reasons.items() if not why}
+    for f, why in reasons.items():
+        if why and run.is_in_search and is_read(f) in served:
+            yield Finding(Level.WARNING, why, UNLESS_FAILED, kind=FindingKind.NO_SUCCESS, subject=f)
+        elif why:
+            yield Finding(Level.INCONCLUSIVE, why, kind=FindingKind.NO_SUCCESS, subject=f)
 
 
 def _has_only_special_faults(options: RunOptions) -> bool:
@@ -226,7 +240,11 @@ def _must_cut_traffic(options: RunOptions, stats: FaultStats) -> bool:
         return False
     # In namespaces and in virtual time, no connection can bypass gong.
     has_idle_nodes = options.virtual_time and not _is_maelstrom(options)
-    return bool(options.hosts) or (options.network == "proxies" and not has_idle_nodes)
+    if options.hosts or options.network != "proxies" or has_idle_nodes:
+        return bool(options.hosts)
+    # If gong has chosen the partitions, and had only proxies for them, the test is not to blame.
+    is_own_choice = options.vary and not (stats.calls.calls or _is_maelstrom(options))
+    return not (is_own_choice and why_no_namespaces())
 
 
 def do_nodes_talk(options: RunOptions, stats: FaultStats) -> bool | None:
