@@ -180,7 +180,9 @@ def test_shards_with_a_boolean_leads_still_pass(run, fault):
 
 
 @pytest.mark.parametrize(
-    "other", [3, ["a"], lambda _: ["a"], lambda *_: None, lambda *_: 2, lambda *_: ["a"]]
+    "other",
+    [3, ["a"], lambda _: ["a"], lambda *_: None, lambda *_: 2, lambda *_: ["a"]],
+    ids=["number", "list", "no node", "nothing", "count", "other shards"],
 )
 def test_an_older_adapter_may_use_the_name_of_the_hook(run, other):
     older = type("Older", (Routed,), {"replicated_shards": other})
