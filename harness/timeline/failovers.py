@@ -79,6 +79,20 @@ def never_failed_over(failovers: Sequence[Failover]) -> list[Failover]:
     return [each for each in missing if (each.fault, each.shard) not in served]
 
 
+def unconfirmed_delays(failovers: Sequence[Failover], limit_s: float) -> Iterator[str]:
+    """Explain why a required failover that seems to exceed a limit does not break it."""
+    for each in failovers:
+        if (
+            each.is_required
+            and each.outcome == "served"
+            and each.stalled_s <= limit_s < each.seconds
+        ):
+            yield (
+                f"{each}, but too few writes went unserved to confirm that it broke the limit of "
+                f"{limit_s:g} s; raise --rate or --clients"
+            )
+
+
 def failovers_of(timeline: Timeline, load: Load, parts: Parts) -> Iterator[Failover]:
     """Yield a result for each fault on a leader, and for each shard that it has hit."""
     for number, fault in enumerate(timeline.faults):
@@ -203,7 +217,8 @@ class _Trial:
         if not loss.is_tolerable:
             return "too many nodes were out"
         if self._end - fault.start < loss.bound_s * NS_PER_S:
-            return f"the {'load' if self._end < loss.until else 'fault'} ended first"
+            is_last = self._load.end < loss.until + UNAVAILABLE_S * NS_PER_S
+            return f"the {'load' if is_last else 'fault'} ended first"
         if str(shard).startswith(NUMBERED_SHARD):
             return "the adapter's `leads` names no shards"
         if elected < inf and ("acquire" in timeline.names or not timeline.accesses.is_built_in):

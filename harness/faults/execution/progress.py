@@ -73,7 +73,7 @@ class ProgressWait:
         is_over: Callable[[], bool],
     ) -> None:
         """Wait for `is_over` if only this fault is in place, hits a minority, and is not a short one."""
-        if not self._may_hold(target, fault) or length_s < self._length_min_s:
+        if not (self._writes() and self._may_hold(target, fault)) or length_s < self._length_min_s:
             return
         with trio.move_on_at(began + target.failover_bound_s + self._margin_s) as waiting:
             await until(lambda: is_over() or target.active != [fault])
@@ -83,8 +83,7 @@ class ProgressWait:
     def _may_hold(self, target: Target, fault: ActiveFault) -> bool:
         broken = {*map(target.host_of, fault.nodes)}
         return (
-            self._writes() > 0
-            and not self._stalled.issuperset(_shards_of(fault))
+            not self._stalled.issuperset(_shards_of(fault))
             and bool(fault.causes_failover or fault.set_links)
             and 0 < len(broken) <= self._spare_nodes(len(target.hosts))
         )

@@ -172,7 +172,8 @@ class Schedule:
                         stats.note_missed(missed.kind, missed.points, is_late=True)
                         self._late.add(missed.kind)
                 measuring.cancel_scope.cancel()
-            await self._give_turns(began, end + _OVERTIME_MAX_S)
+            if self._extends_load:
+                await self._give_turns(began, end + _OVERTIME_MAX_S)
 
     async def wait_overtime(self, has_run: trio.Event) -> None:
         """At the usual end of the load, wait for the remaining turns or for a failover in progress.
@@ -189,7 +190,7 @@ class Schedule:
         """Return a planned fault for each turn that a run with required faults on leaders lacks."""
         first = {f.kind: f for f in reversed(self._plan) if f.kind in self._required}
         on_leaders = [kind for kind in first if self._kinds[kind].role is Role.LEADER]
-        if not (self._extends_load and on_leaders and self._target.fault_stats.faults):
+        if not (on_leaders and self._target.fault_stats.faults):
             return []
         owed = [first[kind] for kind in on_leaders for _ in shards_not_hit(self._target, kind)]
         # A long failover may have taken the time of another kind.
@@ -198,9 +199,9 @@ class Schedule:
 
     async def _give_turns(self, began: float, end: float) -> None:
         """Repeat planned faults one by one. A shard may lack a leader, so the attempts are limited."""
+        await until(lambda: not self._running)
         for attempt in range(2 * len(self._owed())):
             self._is_in_overtime = True
-            await until(lambda: not self._running)
             await self._wait_served()
             await trio.sleep(2 * _GAP_MIN_S)
             if not (owed := self._owed()) or self._has_ended or trio.current_time() >= end:

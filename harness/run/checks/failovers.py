@@ -45,7 +45,7 @@ def check_failovers(run: EndedRun) -> Iterator[Finding]:
         if missing and stats.effects.get(name) != 0:
             others = {each.shard_name for each in missing} - {missing[0].shard_name}
             text = f"{missing[0]}" + (f"; likewise {_listed(others)}" if others else "")
-            text += ". Pass --progress-within to wait longer, or to fail a run that stalls"
+            text += ". If it needs more time, raise --progress-within"
         elif failed:
             text = _no_new_leader(always_failed or failed, name)
         else:

@@ -14,13 +14,13 @@ from typing import Final
 from gong.harness.faults.execution.progress import PATIENCE_S
 from gong.harness.faults.interface import BOUND_DEFAULT_S
 from gong.harness.formatting.plurals import count_of
-from gong.harness.run.checks.findings import UNLESS_FAILED, EndedRun, Finding, Level
+from gong.harness.run.checks.findings import UNLESS_FAILED, EndedRun, Finding, Level, findings
 from gong.harness.run.checks.refusals import predictions_of
 from gong.harness.run.result import FindingKind
 from gong.harness.timeline.access import Access
 from gong.harness.timeline.availability import Service, Stall
 from gong.harness.timeline.bands import node_number
-from gong.harness.timeline.failovers import Failover
+from gong.harness.timeline.failovers import Failover, unconfirmed_delays
 from gong.harness.timeline.faults import CLIENTS, Fault
 from gong.harness.timeline.successes import operations_at
 from gong.history.analysis import NS_PER_MS, NS_PER_S
@@ -71,7 +71,12 @@ def check_progress(run: EndedRun) -> list[Finding]:
             return [Finding(Level.WARNING, f"{stall}; {advice}", UNLESS_FAILED, kind=_KIND)]
         text = f"{stall}; the promise is {bound_s:g} s"
         return [Finding(Level.FAILURE, text, kind=_KIND, time=int(end) - 1)]
-    return [] if promised_s is None else [_evidence(run, periods, bound_s)]
+    if promised_s is None:
+        return []
+    doubts = (
+        () if run.options.vary else unconfirmed_delays(run.figures.service.failovers, promised_s)
+    )
+    return [_evidence(run, periods, bound_s), *findings(Level.WARNING, doubts, ["passed"])]
 
 
 def _late_failovers(
@@ -105,7 +110,7 @@ def _evidence(run: EndedRun, periods: Sequence[_Period], bound_s: float) -> Find
             f"Progress: the majority served writes during {len(served)} of the {total} that broke "
             f"a minority. No stall of more than {bound_s:g} s was confirmed."
         )
-        return Finding(Level.NOTE, note)
+        return Finding(Level.NOTE, note, ["passed"])
     elif periods:
         why = (
             "no write succeeded while a minority was broken, but too few were sent after the bound "

@@ -15,7 +15,7 @@ from gong.harness.run.checks.findings import (
 from gong.harness.run.checks.refusals import IF_LIMITED, has_own_operations, predictions_of
 from gong.harness.run.result import FindingKind
 from gong.harness.timeline.availability import Overlong, Service
-from gong.harness.timeline.failovers import Failover
+from gong.harness.timeline.failovers import Failover, unconfirmed_delays
 from gong.harness.timeline.suspects import describe
 from gong.history.analysis import NS_PER_S
 
@@ -98,7 +98,8 @@ def check_outages(run: EndedRun) -> Iterator[Finding]:
     yield from found if run.options.known_failures else found[:1]
     if found:
         return
-    yield from findings(Level.WARNING, [service.without_success(limit_s)], ["passed"])
+    doubts = [service.without_success(limit_s), *unconfirmed_delays(service.failovers, limit_s)]
+    yield from findings(Level.WARNING, doubts, ["passed"])
     if is_suspect:  # without their shards, it is unknown whether these keys exceed the limit
         others = service.suspects()
         stopped = [s for s in service.suspects(under_faults_s=limit_s) if s not in others]
