@@ -24,6 +24,21 @@ from gong.harness.faults import KINDS, Need, Role
 
 DOCS: Final = Path(__file__).parents[1]
 _TABLE: Final = re.compile(r"(?m)^(<!-- table: (.+) -->)\n(?:\n(?:\|.*\n)+)?")
+_THRESHOLDS: Final = {
+    "faults.interface:BOUND_DEFAULT_S": "The default bound for a failover",
+    "faults.execution.progress:_LONG_S": "The shortest fault that waits for a write",
+    "faults.execution.progress:_BRIEF_S": "The same with `--progress-within`",
+    "faults.execution.schedule:_OVERTIME_MAX_S": "The extra time for each shard to get its turn",
+    "run.phases.adapter:HEAL_TIMEOUT_S": "The least time to recover, and for data to reappear",
+    "timeline.suspects:AFTERMATH_S": "How long some requests may keep failing between faults",
+    "run.phases.rate_limits:REST_S": "The pause after which gong expects a rate limit to be over",
+    "search.tally:_RUNS_MIN": "The runs that a search needs to pass without a warning",
+    "search.tally:_SKIPS_MIN": "The runs after which a search gives up on a skipped check",
+    "search.tally:_EMPTY_RUNS_MAX": "The runs without a success after which a search gives up",
+    "search.record.contents:SEARCHES_MAX": "The searches in a record",
+    "search.record.contents:RUNS_MAX": "The runs in a record",
+    "search.record.contents:ROWS_MAX": "The points of each kind in a record, while they still occur",
+}
 
 
 class Member(NamedTuple):
@@ -177,6 +192,15 @@ def built_in_workloads() -> str:
     return _table(["Workload", "Client methods", "Model"], rows)
 
 
+def thresholds() -> str:
+    """List the `_THRESHOLDS` with their values."""
+    rows = []
+    for reference, meaning in _THRESHOLDS.items():
+        unit = " s" if reference.endswith("_S") else ""
+        rows.append([meaning, _default(resolve_name(f"gong.harness.{reference}")) + unit])
+    return _table(["Threshold", "Value"], rows)
+
+
 def functions(package: str, *names: str) -> str:
     """List these functions of a package."""
     listed = [getattr(resolve_name(package), name) for name in names]
@@ -214,6 +238,7 @@ TABLES: Final[dict[str, Callable[..., str]]] = {
     "members": members,
     "fields": fields,
     "arguments": arguments,
+    "thresholds": thresholds,
     "functions": functions,
     "summaries": summaries,
     "faults": faults,

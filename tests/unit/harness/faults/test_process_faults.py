@@ -4,6 +4,7 @@ from collections.abc import Callable
 from pathlib import Path
 from random import Random
 from typing import cast
+from unittest.mock import ANY
 
 import pytest
 import trio
@@ -157,7 +158,7 @@ async def test_the_leader_is_killed_under_load_and_restarted_after_its_successor
             "kill",
             {"replica": 1, "ballot": "1.1", "leader": True, "nemesis": "kill-leader", "starts": 1},
         ),
-        ("restart", {"replica": 1, "ends": 1}),
+        ("restart", {"replica": 1, "leader_loss": ANY, "ends": 1}),
     ]
 
 
@@ -290,5 +291,5 @@ async def test_heal_resumes_a_node_after_a_cancelled_pause(autojump_clock: MockC
     assert [what for _, what in stage.cluster.diary] == ["pause 1", "resume 1"]
     assert stage.annotations() == [
         ("pause", {"replica": 1, "leader": True, "nemesis": "pause-leader", "starts": 1}),
-        ("resume", {"replica": 1, "ends": 1}),
+        ("resume", {"replica": 1, "leader_loss": ANY, "ends": 1}),
     ]
