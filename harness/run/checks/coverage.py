@@ -164,11 +164,11 @@ def effect_warnings(options: RunOptions, stats: FaultStats, more_time: str) -> l
                 gaps.append(_gap_in(name, text, untested))
         elif errors := stats.errors.get(name):
             warnings.append(f"{name} failed in {len(errors)} of {count} attempts: {errors[-1]}")
-    warnings += (
-        *(advised(each, more_time) for each in stats.caveats.values()),
-        *_weak_kills(options, stats),
-    )
-    return [*gaps, *findings(Level.WARNING, warnings, UNLESS_FAILED)]
+    warnings += (advised(each, more_time) for each in stats.caveats.values())
+    weak = _weak_kills(options, stats)
+    has_good_kill = len(weak) < sum(kill.new_leader_s is not None for kill in stats.kills)
+    about_kills = findings(Level.NOTE if has_good_kill else Level.WARNING, weak, UNLESS_FAILED)
+    return [*gaps, *findings(Level.WARNING, warnings, UNLESS_FAILED), *about_kills]
 
 
 def drill_warnings(options: RunOptions, stats: FaultStats) -> Iterator[Finding]:
