@@ -104,7 +104,7 @@ class Shown:
     faults: Faults
     outages: Unavailability
     by_kind: Mapping[str, Sequence[Outage]]
-    """The outages of the reads and of the writes, if they have any."""
+    """The outages of the reads and of the writes, also for each shard, if they have any."""
     suspects: Sequence[int]
     """Indices of the operations of the counterexample, starting with the most important."""
     culprit: int | None = None
@@ -161,11 +161,7 @@ def render(history: History, judged: Mapping[str, Any], subject: Subject) -> str
         timings=timings,
         faults=faults,
         outages=figures.outages,
-        by_kind={
-            kind: each.outages.windows
-            for kind, each in figures.by_kind.items()
-            if each.outages.windows
-        },
+        by_kind=_drawn_outages(figures),
         series=latency_series(operations, timings) if history.has_times else (),
         suspects=_counterexample(judged, len(operations)),
         culprit=_culprit(judged),
@@ -209,6 +205,13 @@ def render(history: History, judged: Mapping[str, Any], subject: Subject) -> str
         style_hash=content_hash(style),
         script_hash=content_hash(script),
     )
+
+
+def _drawn_outages(figures: Figures) -> dict[str, Sequence[Outage]]:
+    rows = dict(figures.by_kind)
+    for shard, kinds in figures.by_shard.items():
+        rows |= {f"shard {shard} {kind}": each for kind, each in kinds.items()}
+    return {name: each.outages.windows for name, each in rows.items() if each.outages.windows}
 
 
 def _stats_tables(figures: Figures, judged: Mapping[str, Any]) -> list[Table]:
@@ -294,7 +297,9 @@ def _fault_tables(shown: Shown, figures: Figures) -> dict[str, Any]:
         "coverage": coverage_rows(
             covered[:EVENTS_LISTED_MAX], shown.first_call, shown.outages.windows
         ),
-        "shards": shard_rows(shard_summaries(figures)) if covered else [],
+        "shards": shard_rows(shard_summaries(figures), figures.service.failovers)
+        if covered
+        else [],
         "fault_count": len(covered),
         "outages": shown.outages,
         "outage_in_faults_s": outage_during(covered, shown.outages.windows),

@@ -12,6 +12,7 @@ from gong.harness.stats.sources import Source, StoredRun, stored_run_of
 from gong.harness.timeline.access import Access
 from gong.harness.timeline.availability import KINDS, Availability, Overlong
 from gong.harness.timeline.client_errors import error_groups
+from gong.harness.timeline.failovers import Failover
 from gong.harness.timeline.figures import Figures, Performance
 from gong.harness.timeline.recoveries import Aftermath
 from gong.harness.timeline.results import Miss
@@ -122,8 +123,8 @@ class FaultSummary(Struct, kw_only=True):
     seconds: float | None
     """Its start, and its length, which is None if nothing ended it."""
     recovery_s: dict[str, float | None]
-    """The recovery of `reads` and of `writes`, from the fault's start. It is 0 without an outage, and
-    None without an end or without a request."""
+    """For `reads` and `writes`, the longest outage that overlaps the fault, or the measured failover.
+    It is 0 without an outage, and None without an end or without a request."""
     met_requests: dict[str, bool]
     """Whether any `reads` and `writes` were in flight while the fault lasted."""
     after_end: dict[str, AfterEnd | None]
@@ -192,6 +193,8 @@ class Summary(Struct, kw_only=True):
     """The last three fields for each shard."""
     faults: list[FaultSummary]
     """The faults, in the order of time."""
+    failovers: list[Failover]
+    """The `failovers` of a run, as in its result."""
     unpaired: list[Unpaired]
     """Each other `event` with its `count` and the time of the first, `first_s`. `is_healing` says that
     it is meant to end a fault. `miss` says why it did not happen: it "threw", "did not complete",
@@ -259,6 +262,8 @@ def measure(
     summary = summarize(figures, name=source.name, outcome=run.outcome, is_virtual=is_virtual)
     suspects = [text for _, text in describe(service.suspects(under_faults_s=allowed_s))]
     summary.warnings, summary.minor_warnings = split_warnings([*summary.warnings, *suspects])
+    if limit_s and history.has_times and (text := service.without_success(limit_s)):
+        summary.warnings.append(text)
     return Measured(
         source=source,
         run=run,
@@ -327,6 +332,7 @@ def summarize(figures: Figures, *, name: str, outcome: str | None, is_virtual: b
         outages=outages.outages,
         shards={shard: _outages(kinds) for shard, kinds in figures.by_shard.items()},
         faults=fault_summaries(figures),
+        failovers=figures.service.failovers,
         unpaired=_unpaired(figures),
         errors=_errors(figures),
         leader_changes=figures.leader_changes if figures.timeline.leaders else None,

@@ -24,6 +24,7 @@ from gong.harness.workloads.steering import is_served
 from gong.history import Fail, Ok, Response
 
 Answer: TypeAlias = Literal["served", "refused", "error", "unclear"]
+_HTTP_ERRORS: Final = range(300, 600)
 
 
 class Answers:
@@ -39,7 +40,7 @@ class Answers:
         """Classify a response, for which the client may have raised an `error`."""
         if isinstance(response, Ok) or is_served(response):
             return "refused" if response.value is False and not self.has_model else "served"
-        status = error.response.status if isinstance(error, HttpError) and error.response else 0
+        status = _http_status(error)
         is_server_error = status >= HTTPStatus.INTERNAL_SERVER_ERROR
         # A lock may have a holder that has crashed, and only its owner can release it.
         is_of_lock = request.f in {"acquire", "release"} and not is_server_error
@@ -56,3 +57,10 @@ class Answers:
         if status or isinstance(response, Fail):
             return "refused"
         return "error" if self.has_model else "unclear"
+
+
+def _http_status(error: BaseException | None) -> int:
+    """Return the status in an exception of gong, urllib, aiohttp, requests or httpx, or else 0."""
+    response = getattr(error, "response", error)
+    status = getattr(response, "status", None) or getattr(response, "status_code", None)
+    return status if isinstance(status, int) and status in _HTTP_ERRORS else 0
