@@ -9,7 +9,6 @@ partition, the failover therefore also needs a new leader.
 """
 
 from bisect import bisect_left
-from collections import Counter
 from collections.abc import Hashable, Iterator, Sequence
 from dataclasses import dataclass
 from itertools import pairwise
@@ -145,7 +144,7 @@ class _Trial:
                 "gong saw no new leader" if elected == inf else "its new leader served no write"
             )
         if not has_keys:
-            writes = self._writes_of_stopped_keys(shard, elected)
+            writes = [*self._writes_of_stopped_keys(shard)]
         waited = max((each.end for each in writes if _is_unserved(each)), default=stopped)
         stalled = min(waited, elected, served, self._end) - stopped
         named = self._timeline.history.header.get("nemesis") or ()
@@ -199,14 +198,17 @@ class _Trial:
         is_outage = has_stopped and right - left > UNAVAILABLE_S * NS_PER_S
         return (left, right) if is_outage else gaps[-1]
 
-    def _writes_of_stopped_keys(self, shard: str | None, elected: float) -> list[_Write]:
-        """Without `shard_of`, take the keys whose repeated writes all went unserved."""
+    def _writes_of_stopped_keys(self, shard: str | None) -> Iterator[_Write]:
+        """Without `shard_of`, yield each key's repeated writes until one was served."""
         if self._parts.shard_places or str(shard).startswith(NUMBERED_SHARD):
-            return []
-        writes = [each for each in self._writes(None) if each.call < elected]
-        served = {each.key for each in writes if not (_is_unserved(each) or each.is_at_victim)}
-        tries = Counter(each.key for each in writes if _is_unserved(each))
-        return [each for each in writes if tries[each.key] > 1 and each.key not in served]
+            return
+        tried, served = set[Hashable](), set[Hashable]()
+        for write in self._writes(None):
+            if not (_is_unserved(write) or write.is_at_victim):
+                served.add(write.key)
+            elif write.key in tried and write.key not in served:
+                yield write
+            tried.add(write.key)
 
     def _doubt(self, shard: str | None, elected: float) -> str:
         """Say why the fault does not show that the failover is missing, if it does not."""

@@ -83,7 +83,7 @@ def test_the_workload_decides_what_a_lasting_error_means(tmp_path, monkeypatch, 
     if problem := why_not():
         is_missing(problem)
     monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "cache"))
-    server = gong.Server([*SERVER, "{host}", "{port}", "{data}", status])
+    server = gong.Service([*SERVER, "{host}", "{port}", "{data}", status])
     stack = gong.Stack(db=server, client=StackClient, settle_s=1)
     options = {"seed": 1, "time_limit_s": 4, "rate": 10, "clients": 2, "virtual_time": True}
     level = "failure" if model == "built-in" or status == "500" else "warning"

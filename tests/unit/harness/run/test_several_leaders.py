@@ -46,7 +46,8 @@ def test_the_verdict_and_the_figures_of_each_shard_are_true(run, seed):
 
     for shard in shards if truth.has_shard_of else ():
         recoveries = result.shards[str(shard)].recoveries
-        assert len(recoveries) <= sum(shard in lost for lost in system.lost)
+        failovers = [each for each in result.failovers if each.shard == str(shard)]
+        assert len(failovers) == sum(shard in lost for lost in system.lost)
         seconds = recoveries[0].recovery_s["writes"]
         if shard in truth.without_failover:
             assert seconds is None or seconds > 9
