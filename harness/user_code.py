@@ -1,7 +1,6 @@
 """Report an exception in a user's test as a mistake at a line, and never as a finding."""
 
 import ast
-import sys
 from collections.abc import Iterator
 from contextlib import contextmanager
 from inspect import isfunction
@@ -11,10 +10,10 @@ from typing import Any, Final
 
 from gong.checker.support.user_code import described, place_in_user_code, place_of_definition
 from gong.harness.errors import UserCodeError
+from gong.introspection.ownership import is_installed, is_users_module, package_of
 
-_CALLERS: Final = {"gong", "outcome", "trio", *sys.stdlib_module_names}
-"""The packages through which gong calls a user's code."""
-_INSTALLED: Final = frozenset({"site-packages", "dist-packages"})
+_CALLERS: Final = ("outcome", "trio")
+"""The installed packages through which gong calls a user's code."""
 
 
 @contextmanager
@@ -45,13 +44,18 @@ def raised_by(hook: object, error: BaseException) -> str:
     if is_users(hook):
         return with_place(error, hook)
     place = place_of(error)
-    is_named = place and _INSTALLED.isdisjoint(Path(place).parts)
+    is_named = place and not is_installed(place)
     return described(error) + (f" ({place})" if is_named else "")
 
 
 def is_users(code: object) -> bool:
     """Return whether a function or a class is defined outside gong."""
-    return str(getattr(code, "__module__", "gong")).partition(".")[0] not in _CALLERS
+    return _is_callee(getattr(code, "__module__", "gong"))
+
+
+def _is_callee(module: object) -> bool:
+    """Whether a module is the user's, and does not merely pass on gong's calls."""
+    return is_users_module(module) and package_of(module) not in _CALLERS
 
 
 @contextmanager
@@ -85,8 +89,8 @@ def _leaves(error: BaseException) -> Iterator[BaseException]:
 
 def _method_that_raised(error: BaseException, of: type) -> str | None:
     for frame, _ in walk_tb(error.__traceback__):
-        package = str(frame.f_globals.get("__name__")).partition(".")[0]
-        if package not in _CALLERS and isinstance(frame.f_locals.get("self"), of):
+        module = frame.f_globals.get("__name__")
+        if _is_callee(module) and isinstance(frame.f_locals.get("self"), of):
             return frame.f_code.co_name
     return None
 
@@ -141,5 +145,5 @@ def _nodes_of(file: str) -> list[ast.AST]:
 def place_of(error: BaseException) -> str | None:
     """Return the last line of the user's code that led to an exception, if there is one."""
     modules = (str(frame.f_globals.get("__name__")) for frame, _ in walk_tb(error.__traceback__))
-    users = [name for name in modules if name.partition(".")[0] not in _CALLERS]
+    users = [name for name in modules if _is_callee(name)]
     return place_in_user_code(error, users[:1])

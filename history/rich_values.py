@@ -16,6 +16,7 @@ import msgspec
 
 from gong.history.nesting import DEPTH_MAX
 from gong.history.values import ODD_NUMBER, Double, is_special_float, shown
+from gong.introspection.parts import attributes_of
 
 BITS_MAX: Final = 4096
 """The largest integer, in bits: enough for a large key. Python formats integers in quadratic time."""
@@ -189,6 +190,6 @@ def fields_in(value: Any) -> dict[str, Any] | None:  # noqa: ANN401 - any value
         return None
     if dataclasses.is_dataclass(value):
         return {field.name: getattr(value, field.name) for field in dataclasses.fields(value)}
-    state = object.__getstate__(value) if type(value).__module__ != "builtins" else None
-    parts = state if isinstance(state, tuple) else (state,)
-    return {name: item for part in parts if part for name, item in part.items()} or None
+    if type(value).__module__ == "builtins":
+        return None
+    return attributes_of(value) or None

@@ -2,18 +2,16 @@
 
 import ast
 import linecache
-import os
-import sys
 import warnings
 from collections.abc import Callable, Iterator
 from functools import lru_cache
 from types import CodeType, FunctionType, MethodType
 from typing import Any, Final
 
+from gong.introspection.ownership import is_users_namespace
+
 _HOOKS: Final = "<the hooks of gong>"
 """A constant that stands for the hooks until the code is compiled, so that no global is needed."""
-
-_STANDARD_PLACES: Final = (os.path.dirname(os.__file__), "<frozen")  # noqa: PTH120 - a prefix
 
 ADDED: Final = "_gong_argument"
 """The parameter of a lambda that a transformer adds."""
@@ -35,11 +33,9 @@ def is_users(function: object) -> bool:
         function = function.__func__
     if type(function) is not FunctionType:
         return False
-    file = function.__code__.co_filename
-    package = str(function.__globals__.get("__name__")).partition(".")[0]
-    is_standard = package in sys.stdlib_module_names and file.startswith(_STANDARD_PLACES)
-    is_generated = file == "<string>"  # such as the methods of a dataclass
-    return not (package == "gong" or is_standard or is_generated)
+    if function.__code__.co_filename == "<string>":  # such as the methods of a dataclass
+        return False
+    return is_users_namespace(function.__globals__)
 
 
 class Rewriter:

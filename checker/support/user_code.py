@@ -6,7 +6,7 @@ from importlib.util import module_from_spec, spec_from_file_location
 from pathlib import Path
 from types import ModuleType
 
-_GONG = "gong."
+from gong.introspection.ownership import is_users_namespace
 
 
 def module_from_file(path: Path) -> ModuleType:
@@ -33,11 +33,8 @@ def place_in_user_code(error: BaseException, modules: Container[str] | None = No
     place, entry = None, error.__traceback__
     while entry is not None:
         module = str(entry.tb_frame.f_globals.get("__name__"))
-        is_library = (
-            module.startswith(_GONG) or module.split(".", maxsplit=1)[0] in sys.stdlib_module_names
-        )
         is_file = not entry.tb_frame.f_code.co_filename.startswith("<")
-        if modules is None and not is_library:
+        if modules is None and is_users_namespace(entry.tb_frame.f_globals):
             modules = (module,)
         if modules is not None and module in modules and is_file:
             place = place_at(entry.tb_frame.f_code.co_filename, entry.tb_lineno)

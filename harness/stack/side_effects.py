@@ -2,14 +2,14 @@
 
 import gc
 import os
-import sys
 from collections.abc import Iterable
 from itertools import count
 from logging import Logger
 from random import Random
 from types import CodeType, FunctionType, ModuleType
 
-from gong.history.referents import dictionary_of
+from gong.introspection.ownership import is_project_module
+from gong.introspection.parts import dictionary_of
 
 
 class Variables:
@@ -43,8 +43,8 @@ def _parts_of(value: object) -> Iterable[object]:
         named = (each for each in value.items() if not str(each[0]).startswith("__"))
         return [part for each in named for part in each]
     if isinstance(value, ModuleType):
-        return () if _is_library(value.__name__) else [vars(value)]
-    if isinstance(value, FunctionType | type) and _is_library(value.__module__):
+        return [vars(value)] if is_project_module(value.__name__) else ()
+    if isinstance(value, FunctionType | type) and not is_project_module(value.__module__):
         return ()
     if isinstance(value, FunctionType):
         return value.__globals__, value.__closure__, value.__defaults__
@@ -54,9 +54,3 @@ def _parts_of(value: object) -> Iterable[object]:
         return ()
     # Create the dictionary first, or a mere copy of the object would change its referents.
     return dictionary_of(value), *gc.get_referents(value)
-
-
-def _is_library(module: str | None) -> bool:
-    package = str(module).partition(".")[0]
-    file = getattr(sys.modules.get(str(module)), "__file__", None) or ""
-    return package == "gong" or package in sys.stdlib_module_names or "-packages/" in file

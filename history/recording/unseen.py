@@ -5,7 +5,6 @@ takes no lock either. It compares the attributes only across moments at which no
 parts, so it can miss a change that bypasses the proxy. It cannot tell which thread has made one.
 """
 
-import sys
 from argparse import Namespace
 from collections import ChainMap, Counter, UserDict, UserList, deque
 from collections.abc import Iterable, Sequence
@@ -26,8 +25,15 @@ from types import (
 from typing import Any, Final, NamedTuple
 
 from gong.history.recording.calls import is_same
-from gong.history.referents import dictionary_of, get_referents, hidden_dictionaries, parts_of
 from gong.history.rich_values import fields_in
+from gong.introspection.ownership import is_users_module
+from gong.introspection.parts import (
+    attributes_of,
+    dictionary_of,
+    get_referents,
+    hidden_dictionaries,
+    parts_of,
+)
 
 _ATOMS: Final = frozenset({type(None), bool, int, float, str, bytes})
 _MUTABLE: Final = (list, dict, set, deque)
@@ -108,7 +114,7 @@ class UnseenChanges:
 
     def before_assignment(self, name: str, value: object, time: int) -> None:
         """Note an assignment through the proxy, which is certain even while calls run."""
-        attributes = _attributes(self.target)
+        attributes = attributes_of(self.target)
         if name not in attributes or not is_same(attributes[name], value):
             self.found.setdefault(name, Change(f"self.{name} was assigned", time, name))
 
@@ -174,16 +180,9 @@ class UnseenChanges:
                 self.found.setdefault(name, Change(what, rest.time, name or None))
 
 
-def _attributes(target: object) -> dict[str, object]:
-    """Copy the attributes in one step, because another thread may be adding one."""
-    state: Any = object.__getstate__(target)
-    in_dict, in_slots = state if isinstance(state, tuple) else (state, {})
-    return {**(in_dict or {}), **in_slots}
-
-
 def _contents(target: object) -> dict[str, Sequence[object]]:
     """Return the parts of each attribute. The object's own length has the name ""."""
-    parts = {name: _flattened(value) for name, value in _attributes(target).items()}
+    parts = {name: _flattened(value) for name, value in attributes_of(target).items()}
     if issubclass(type(target), _MUTABLE):
         parts[""] = (_length(target),)
     return parts
@@ -246,9 +245,7 @@ def _has_data(value: object) -> bool:
 def _is_users(value: object) -> bool:
     """Whether this is an object with data, and not one of Python's or gong's, such as a lock or a logger."""
     kind = type(value)
-    package = str(kind.__module__).partition(".")[0]
-    is_library = package == "gong" or package in sys.stdlib_module_names
-    return not is_library and not issubclass(kind, (*_CODE, Enum))
+    return is_users_module(kind.__module__) and not issubclass(kind, (*_CODE, Enum))
 
 
 def _refers_to(target: object, part: object) -> bool:

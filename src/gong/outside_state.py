@@ -10,15 +10,16 @@ clocks and names that are computed at run time are not observed.
 
 import dis
 import itertools
-import sys
 from collections import Counter, OrderedDict, UserDict, UserList, deque
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import suppress
 from enum import Enum
-from functools import cache, cached_property, lru_cache, partial
-from gc import get_referents
+from functools import cache, lru_cache, partial
 from types import CellType, CodeType, FunctionType, MethodWrapperType, ModuleType, SimpleNamespace
 from typing import Any, Final
+
+from gong.introspection.ownership import is_project_module, is_standard_module, package_of
+from gong.introspection.parts import DESCRIPTORS, get_referents, wrapped_by
 
 _ATOMS: Final = frozenset({type(None), bool, int, float, complex, str, bytes})
 
@@ -33,8 +34,6 @@ _PARTS: Final[dict[type, Callable[[Any], list[object]]]] = {
     partial: lambda call: [id(call), call.args, call.keywords],
 }
 
-_LIBRARY_FOLDERS: Final = ("site-packages", "dist-packages")
-
 _ABSENT: Final = object()
 
 _Undo = Callable[[], object]
@@ -44,7 +43,7 @@ class OutsideState:
     """The state outside the instances of `kind`, as it is now. Create this before the first call."""
 
     def __init__(self, kind: type) -> None:
-        self._package = str(kind.__module__).partition(".")[0]
+        self._package = package_of(kind.__module__)
         self._is_own_module: dict[str, bool] = {}
         self._classes: list[type] = []
         self._variables: dict[str, Callable[[], object]] = {}
@@ -112,16 +111,11 @@ class OutsideState:
         return None
 
     def _is_own(self, module: object) -> bool:
-        """Whether a module is the user's: neither in the standard library, nor another installed package."""
+        """Whether a module is in the project, or in the installed package that defines the class."""
         name = str(module)
         if name not in self._is_own_module:
-            package = name.partition(".")[0]
-            file = str(getattr(sys.modules.get(name), "__file__", ""))
-            is_library = package == "gong" or any(folder in file for folder in _LIBRARY_FOLDERS)
-            is_standard = package in sys.stdlib_module_names
-            self._is_own_module[name] = not is_standard and (
-                package == self._package or not is_library
-            )
+            is_near = package_of(name) == self._package and not is_standard_module(name)
+            self._is_own_module[name] = is_near or is_project_module(name)
         return self._is_own_module[name]
 
     def _search(self, start: object) -> None:
@@ -139,17 +133,11 @@ class OutsideState:
                 self._classes.append(value)
                 yield from list(vars(value).values())
             yield from value.__bases__
-        elif isinstance(value, staticmethod | classmethod):
-            yield value.__func__
-        elif isinstance(value, property):
-            yield from (value.fget, value.fset, value.fdel)
-        elif isinstance(value, cached_property):
-            yield value.func
+        elif isinstance(value, DESCRIPTORS):
+            yield from wrapped_by(value)
         elif isinstance(value, FunctionType):
             yield getattr(value, "__wrapped__", None)
-            module = value.__globals__.get(
-                "__name__"
-            )  # code that a library generates may have none
+            module = value.__globals__.get("__name__")  # generated code may have none
             if module is not None and self._is_own(module):
                 for name, read, undo in self._variables_of(value):
                     self._variables[name] = read

@@ -27,7 +27,7 @@ from msgspec import Struct
 
 from gong.checker.models.classes.locks import LOCKS, parts_of_lock
 from gong.checker.models.classes.orders import UNORDERED_TYPES, parts_of_unordered
-from gong.history.referents import get_referents
+from gong.introspection.parts import captured_by, get_referents
 
 Node = Any
 """An atom, or a tuple that begins with one of the tags below."""
@@ -287,7 +287,7 @@ def _rank(item: object) -> tuple[bytes, list[str]]:
 def _taken_apart(value: Any) -> tuple[Any, ...] | None:  # noqa: ANN401 - any object
     """Return the six results of `__reduce_ex__`, or None for a constant that copies can share."""
     kind = type(value)
-    if kind is FunctionType and not all(map(is_constant, _captured(value))):
+    if kind is FunctionType and not all(map(is_constant, captured_by(value))):
         raise UncopyableError(f"the function {value.__qualname__}, which refers to mutable data")
     if isinstance(value, Enum):  # members of two enumerations may be equal
         return kind, (value.value,), None, None, None, None
@@ -311,11 +311,6 @@ def _taken_apart(value: Any) -> tuple[Any, ...] | None:  # noqa: ANN401 - any ob
     except Exception as why:
         raise UncopyableError(f"an object of the type {kind.__qualname__}") from why
     return None if isinstance(parts, str) else (*parts, None, None, None, None)[:6]
-
-
-def _captured(function: FunctionType) -> list[object]:
-    """Return the contents of the cells, of which some may be empty."""
-    return get_referents(*function.__closure__ or ())
 
 
 def is_constant(value: Any) -> bool:  # noqa: ANN401 - any object

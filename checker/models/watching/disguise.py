@@ -11,6 +11,8 @@ from functools import lru_cache
 from types import CodeType, FrameType
 from typing import Any, Self
 
+from gong.introspection.ownership import is_users_namespace
+
 
 class Disguise:
     """Traces the user's functions that the current thread runs in a `with` block."""
@@ -27,8 +29,7 @@ class Disguise:
         sys.settrace(self._outer)
 
     def _entered(self, frame: FrameType, _event: str, _argument: object) -> Any:  # noqa: ANN401 - a trace function
-        package = str(frame.f_globals.get("__name__")).partition(".")[0]
-        if package == "gong" or package in sys.stdlib_module_names:
+        if not is_users_namespace(frame.f_globals):
             return None
         self.may_have_failed |= _uses_type(frame.f_code)
         frame.f_trace_lines = False

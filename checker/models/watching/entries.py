@@ -26,6 +26,7 @@ from gong.checker.models.classes.snapshots import (
     snapshot_and_parts,
 )
 from gong.checker.support.shrink_steps import Layout, Pattern
+from gong.introspection.parts import attributes_of
 
 Place = tuple[Hashable, ...]
 
@@ -109,7 +110,7 @@ def container_of(value: Any) -> Container | None:  # noqa: ANN401 - any object
     kind: type = type(value)
     base = _base_of(kind)
     if base is object:
-        names = tuple(_attributes(value))
+        names = tuple(attributes_of(value))
         is_plain = not any(_is_intercepted(kind, name) for name in names)
         return Container(kind, object, names) if is_plain else None
     if base is None or getattr(value, "__dict__", None):
@@ -147,12 +148,6 @@ def _base_of(kind: type) -> type | None:
 def _is_intercepted(kind: type, name: str) -> bool:
     member = next((vars(one)[name] for one in kind.__mro__ if name in vars(one)), None)
     return hasattr(member, "__set__") and not isinstance(member, MemberDescriptorType)
-
-
-def _attributes(value: object) -> dict[str, Any]:
-    state: Any = object.__getstate__(value)
-    in_dictionary, in_slots = state if isinstance(state, tuple) else (state, {})
-    return {**(in_dictionary or {}), **in_slots}
 
 
 class Splitter:
@@ -226,7 +221,7 @@ def _children(
     base: type,
 ) -> list[tuple[Place, Pattern, object]]:
     if base is object:
-        return [((*place, n), (*pattern, n), part) for n, part in _attributes(value).items()]
+        return [((*place, n), (*pattern, n), part) for n, part in attributes_of(value).items()]
     each = (*pattern, EACH)
     if base is set:
         return [((*place, key), each, PRESENT) for key in sorted(value, key=repr)]

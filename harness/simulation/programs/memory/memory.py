@@ -15,7 +15,8 @@ from gong.harness.simulation.programs.memory import leftovers, renewal
 from gong.harness.simulation.programs.memory.hints import Hints
 from gong.harness.simulation.programs.memory.holders import Holder, Image, Watch, is_same, merge
 from gong.harness.simulation.programs.memory.loops import Loops
-from gong.harness.simulation.programs.memory.reach import Reach, is_program
+from gong.harness.simulation.programs.memory.reach import Reach
+from gong.introspection.ownership import is_program
 
 _OUTSIDE: Final = "outside"
 _NEW: Final = "new"

@@ -12,8 +12,8 @@ from itertools import takewhile
 from types import CodeType, FunctionType, ModuleType
 from typing import Any, Final
 
-from gong.harness.simulation.programs.memory.holders import Cell
-from gong.harness.simulation.programs.memory.reach import is_program, parts
+from gong.introspection.ownership import is_program
+from gong.introspection.parts import captured_by, wrapped_by
 
 SELF: Final = "self"
 """Stands for the first parameter of a method, whatever its real name is."""
@@ -44,7 +44,7 @@ def mentions(program: object, called: dict[int, str]) -> dict[str, bool]:
             case FunctionType():
                 if not is_program(value.__module__):
                     continue
-                to_do += [v for cell in value.__closure__ or () for v in Cell(cell, "").read()]
+                to_do += captured_by(value)
                 for path, is_read in _uses(value.__code__):
                     if path[0] == SELF:
                         name = ".".join(path[:2])
@@ -58,7 +58,7 @@ def mentions(program: object, called: dict[int, str]) -> dict[str, bool]:
                 if is_program(value.__module__):
                     to_do += [*vars(value).values(), *value.__bases__]
             case _:
-                to_do += parts(value)
+                to_do += wrapped_by(value)
                 if is_program(type(value).__module__):
                     to_do.append(type(value))
     return found

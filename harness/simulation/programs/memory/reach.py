@@ -8,7 +8,6 @@ is shared. An installed package counts as the user's own if it was installed fro
 `pip install .`.
 """
 
-import gc
 import sys
 import threading  # noqa: TID251 - programs may hold threading objects
 from argparse import Namespace
@@ -22,9 +21,7 @@ from collections.abc import (
     MutableSequence,
     MutableSet,
 )
-from contextvars import ContextVar
-from functools import cache, cached_property, partial, partialmethod
-from importlib.metadata import distributions
+from functools import partial
 from io import BytesIO, StringIO
 from mmap import mmap
 from queue import Queue, SimpleQueue
@@ -34,7 +31,6 @@ from types import (
     BuiltinFunctionType,
     FunctionType,
     GeneratorType,
-    MappingProxyType,
     MemberDescriptorType,
     MethodType,
     ModuleType,
@@ -55,14 +51,12 @@ from gong.harness.simulation.programs.memory.holders import (
     Sequence,
     Slots,
 )
+from gong.introspection.ownership import is_program
+from gong.introspection.parts import captured_by, wrapped_by
 
 _ATOMS: Final = frozenset(
     {type(None), bool, int, float, complex, str, bytes, type(...), BuiltinFunctionType, range}
 )
-
-
-Cached: Final = type(cache(lambda: None))
-"""The type of a function that is wrapped by `functools.cache` or `lru_cache`."""
 
 
 class Reach:
@@ -111,11 +105,9 @@ class Reach:
             name = getattr(value, "__module__", None)
             modules[name if isinstance(name, str) else type(value).__module__] = None
             if isinstance(value, FunctionType):
-                to_do += [
-                    part for cell in value.__closure__ or () for part in Cell(cell, "").read()
-                ]
+                to_do += captured_by(value)
             elif isinstance(value, MethodType | partial):
-                to_do += parts(value)
+                to_do += wrapped_by(value)
         for name in modules:
             self.value(sys.modules.get(name), name)
 
@@ -150,7 +142,7 @@ class Reach:
             case _ if isinstance(value, _COMMON):
                 self.common.append((value, name))
             case _:
-                yield from ((part, name) for part in parts(value))
+                yield from ((part, name) for part in wrapped_by(value))
                 yield from self._instance(value, name)
 
     def _function(self, function: FunctionType, name: str) -> Iterator[tuple[Any, str]]:
@@ -200,32 +192,6 @@ class Reach:
         return _named(self._found(Dictionary(names, name, is_namespace=True)), name)
 
 
-def parts(value: Any) -> Iterable[Any]:  # noqa: ANN401 - anything
-    """Return the values inside an immutable object."""
-    match value:
-        case MethodType():
-            found: Iterable[Any] = (value.__func__, value.__self__)
-        case staticmethod() | classmethod():
-            found = (value.__func__,)
-        case property():
-            found = value.fget, value.fset, value.fdel
-        case partial() | partialmethod():
-            found = value.func, *value.args, *value.keywords.values()
-        case cached_property():
-            found = (value.func,)
-        case Cached():
-            found = (value.__wrapped__,)
-        case ContextVar():
-            found = gc.get_referents(value)  # includes the default, which has no attribute
-        case MappingProxyType():
-            found = tuple(value.values())
-        case tuple() | frozenset():
-            found = value
-        case _:
-            found = ()
-    return found
-
-
 def _is_what_it_says(value: object) -> bool:
     """Whether `value` is not a mock or a proxy that poses as another class."""
     try:
@@ -271,31 +237,3 @@ def _of_libraries() -> dict[int, object]:
                     if issubclass(type(value), _CONTAINERS):
                         _libraries[id(value)] = value
     return _libraries
-
-
-def is_program(module: str | None) -> bool:
-    """Whether a module is the user's own. A function that `exec` has defined may have no module."""
-    if module is None:
-        return False
-    return _is_program(module, getattr(sys.modules.get(module), "__file__", None) or "")
-
-
-@cache
-def _is_program(module: str, file: str) -> bool:
-    top = module.partition(".")[0]
-    if top == "__main__":
-        return True
-    if not top or top in sys.stdlib_module_names or top == "gong":
-        return False
-    return not ("site-packages" in file or "dist-packages" in file) or top in _installed_from_here()
-
-
-@cache
-def _installed_from_here() -> frozenset[str]:
-    """The packages that were installed from a directory."""
-    return frozenset(
-        file.parts[0].removesuffix(".py")
-        for distribution in distributions()
-        if '"file:' in (distribution.read_text("direct_url.json") or "")
-        for file in distribution.files or ()
-    )

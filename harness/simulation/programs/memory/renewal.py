@@ -11,7 +11,7 @@ from itertools import count
 from typing import Any, Final
 
 from gong.harness.simulation.programs.memory.holders import Image
-from gong.harness.simulation.programs.memory.reach import Cached
+from gong.introspection.parts import Cached
 
 KINDS: Final = (count, Cached)
 

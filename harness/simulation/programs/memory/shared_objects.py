@@ -14,7 +14,8 @@ from typing import Final
 from gong.harness.simulation.programs.hosts import Life
 from gong.harness.simulation.programs.memory.holders import Holder, Image, Watch, is_same
 from gong.harness.simulation.programs.memory.mentions import SELF, mentions, reads
-from gong.harness.simulation.programs.memory.reach import Reach, is_program
+from gong.harness.simulation.programs.memory.reach import Reach
+from gong.introspection.ownership import is_program
 
 
 class Handed:

@@ -28,8 +28,8 @@ from gong.harness.timeline.units import doubt_about_unit
 from gong.history.analysis import Timings
 from gong.history.formats.saving import save
 from gong.history.recording.unseen import _refers_to
-from gong.history.referents import parts_of
 from gong.history.typed_values import Decoder, encoded
+from gong.introspection.parts import parts_of
 
 Point = collections.namedtuple("Point", "x y")  # noqa: PYI024 - as users write it
 

@@ -8,12 +8,26 @@ import gc
 import sys
 from collections.abc import Iterable
 from contextlib import suppress
-from types import GetSetDescriptorType, MemberDescriptorType
+from contextvars import ContextVar
+from functools import cache, cached_property, partial, partialmethod
+from types import (
+    FunctionType,
+    GetSetDescriptorType,
+    MappingProxyType,
+    MemberDescriptorType,
+    MethodType,
+)
 from typing import Any, Final
 
 from xxhash import xxh3_64_digest
 
 _MAY_HIDE: Final = sys.version_info[:2] == (3, 13)
+
+DESCRIPTORS: Final = (staticmethod, classmethod, property, cached_property)
+"""The types in which a class wraps its functions."""
+
+Cached: Final = type(cache(lambda: None))
+"""The type of a function that is wrapped by `functools.cache` or `lru_cache`."""
 
 
 def dictionary_of(value: object) -> dict[str, Any] | None:
@@ -28,6 +42,47 @@ def dictionary_of(value: object) -> dict[str, Any] | None:
                 found = descriptor.__get__(value)
                 return found if type(found) is dict else None
     return None
+
+
+def attributes_of(value: object) -> dict[str, Any]:
+    """Copy the attributes and slots in one step, because another thread may be adding one."""
+    state: Any = object.__getstate__(value)
+    in_dictionary, in_slots = state if isinstance(state, tuple) else (state, {})
+    return {**(in_dictionary or {}), **in_slots}
+
+
+def captured_by(function: FunctionType) -> list[Any]:
+    """Return the values in a function's closure. An unbound variable has none."""
+    return gc.get_referents(*function.__closure__ or ())
+
+
+def wrapped_by(value: object) -> Iterable[Any]:
+    """Return the values inside an immutable object, such as a tuple or a bound method.
+
+    Unlike `parts_of`, this may run the code of a proxy or a subclass.
+    """
+    match value:
+        case MethodType():
+            found: Iterable[Any] = (value.__func__, value.__self__)
+        case staticmethod() | classmethod():
+            found = (value.__func__,)
+        case property():
+            found = value.fget, value.fset, value.fdel
+        case partial() | partialmethod():
+            found = value.func, *value.args, *value.keywords.values()
+        case cached_property():
+            found = (value.func,)
+        case Cached():
+            found = (value.__wrapped__,)
+        case ContextVar():
+            found = gc.get_referents(value)  # includes the default, which has no attribute
+        case MappingProxyType():
+            found = tuple(value.values())
+        case tuple() | frozenset():
+            found = value
+        case _:
+            found = ()
+    return found
 
 
 def parts_of(value: Any) -> list[Any]:  # noqa: ANN401 - any object

@@ -1,0 +1,70 @@
+"""Decide which code is the user's.
+
+The *user's code* is everything apart from gong and the standard library, so a model may come from an installed
+package. The *project* is narrower. It leaves out installed packages, whose caches may change with every call.
+
+A module's name may be any object, because a function that `exec` has defined may have None.
+"""
+
+import os
+import sys
+from functools import cache
+from typing import Any, Final
+
+_STANDARD_FOLDER: Final = os.path.dirname(os.__file__)  # noqa: PTH120 - a prefix
+
+
+def package_of(module: object) -> str:
+    """Return the top-level package in a module's name."""
+    return str(module).partition(".")[0]
+
+
+def is_standard_module(module: object) -> bool:
+    """Whether this is the name of a module of the standard library."""
+    return package_of(module) in sys.stdlib_module_names
+
+
+def is_users_module(module: object) -> bool:
+    """Whether this name belongs neither to gong nor to the standard library."""
+    return package_of(module) != "gong" and not is_standard_module(module)
+
+
+def is_users_namespace(namespace: dict[str, Any]) -> bool:
+    """Whether these are the globals of the user's code, even if its file has a name such as `queue.py`."""
+    module, file = namespace.get("__name__"), namespace.get("__file__")
+    if file and is_standard_module(module):
+        return not file.startswith(_STANDARD_FOLDER)
+    return is_users_module(module)
+
+
+def is_installed(file: str) -> bool:
+    """Whether a file belongs to an installed package."""
+    return "site-packages" in file or "dist-packages" in file
+
+
+def is_project_module(module: object) -> bool:
+    """Whether the module with this name is the user's, and is not installed."""
+    if not is_users_module(module):
+        return False
+    return not is_installed(str(getattr(sys.modules.get(str(module)), "__file__", "")))
+
+
+def is_program(module: str | None) -> bool:
+    """Whether a module is the main one, is in the project, or was installed as by `pip install .`."""
+    if not module or not is_users_module(module):
+        return False
+    if module == "__main__" or is_project_module(module):
+        return True
+    return package_of(module) in _installed_from_directories()
+
+
+@cache
+def _installed_from_directories() -> frozenset[str]:
+    from importlib.metadata import distributions  # noqa: PLC0415 - it would slow every check
+
+    return frozenset(
+        file.parts[0].removesuffix(".py")
+        for distribution in distributions()
+        if '"file:' in (distribution.read_text("direct_url.json") or "")
+        for file in distribution.files or ()
+    )
