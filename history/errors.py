@@ -2,7 +2,7 @@
 
 import sys
 import warnings
-from collections.abc import Iterable
+from collections.abc import Container, Iterable
 from typing import Final
 
 from gong.history.positions import Position
@@ -26,15 +26,14 @@ class MinorWarning(str):
     __slots__ = ()
 
 
-def split_warnings(found: Iterable[str]) -> tuple[list[str], list[str]]:
-    """Return the warnings that put a result in doubt, and the minor ones, as plain strings."""
-    serious, minor = [], []
-    for warning in found:
-        if isinstance(warning, MinorWarning):
-            minor.append(str(warning))
-        else:
-            serious.append(warning)
-    return serious, minor
+def minor_warnings(found: Iterable[str]) -> list[str]:
+    """Return the warnings that do not put a result in doubt, as plain strings."""
+    return [str(warning) for warning in found if isinstance(warning, MinorWarning)]
+
+
+def serious_warnings(warnings: Iterable[str], minor: Container[str]) -> list[str]:
+    """Return those of a result's `warnings` that are not also among its `minor_warnings`."""
+    return [warning for warning in warnings if warning not in minor]
 
 
 class HistoryError(Exception):

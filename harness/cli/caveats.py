@@ -16,7 +16,7 @@ from gong.checker.input.guarantee_lists import holds
 from gong.checker.input.interpretation import interpreted
 from gong.harness.cli.models import Specification
 from gong.history import History
-from gong.history.errors import split_warnings
+from gong.history.errors import minor_warnings
 
 
 def requiring_successes(verdict: Verdict, history: History, model: Model) -> Verdict:
@@ -51,14 +51,14 @@ def caveats_of(
         # This is the first thing to fix, and warnings come only after the explanation.
         found.remove(unsuccessful)
         notes = [f"In this run, {unsuccessful}.", *notes]
-    warnings, minor = split_warnings(found)
+    minor = minor_warnings(found)
     if is_violated and not history.is_of_jepsen_run:
         # Any oddity of an unknown recorder, such as a wall clock, may have caused the violation.
-        warnings, minor = [*warnings, *minor], []
+        minor = []
     if stored := _stored_verdict(verdict, history, specified):
         notes = [*notes, f"The run's {stored_verdict_text(stored)}."]
     return {
-        "warnings": warnings,
+        "warnings": [str(warning) for warning in found],
         "minor_warnings": minor,
         "notes": list(notes),
         "never_succeeded": unsuccessful,

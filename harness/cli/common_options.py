@@ -71,7 +71,7 @@ def is_verbose() -> bool:
 
 def print_warnings(name: str, warnings: Sequence[str], minor: Sequence[str]) -> None:
     """Print the warnings about a history, and with `--verbose` also the minor ones."""
-    lines = [f"{name}: warning: {warning}" for warning in warnings]
+    lines = [f"{name}: warning: {warning}" for warning in warnings if warning not in minor]
     if is_verbose():
         lines += [f"{name}: note: {warning}" for warning in minor]
     for line in lines:

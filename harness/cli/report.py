@@ -23,7 +23,7 @@ from gong.harness.report.assembly import is_foreign_page, own_page, write_page
 from gong.harness.report.excerpt import Excerpt
 from gong.harness.report.history_page import write_report
 from gong.history import History
-from gong.history.errors import split_warnings
+from gong.history.errors import minor_warnings
 from gong.history.files.directories import history_in
 
 _EPILOG = """\b
@@ -143,7 +143,7 @@ def _write_file(file: str, options: CheckOptions, excerpt: Excerpt, declared: De
     declared.require_events({event.f for event in history.annotations})
     report, obstacle = _write_history(file, history, options, excerpt)
     result = report.result
-    warnings, minor = split_warnings(history.warnings)
+    warnings, minor = history.warnings, minor_warnings(history.warnings)
     print_warnings(file, result.get("warnings", warnings), result.get("minor_warnings", minor))
     if obstacle is not None:
         echo(f"gong: the page has no verdict: {obstacle}", err=True)

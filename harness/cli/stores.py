@@ -16,6 +16,7 @@ from gong.harness.overview.store_page import StoredVerdict, render_store
 from gong.harness.report import ReportError
 from gong.harness.report.assembly import write_page
 from gong.harness.stats.sources import Skipped, Source
+from gong.history.errors import serious_warnings
 
 _OUTCOMES: Final = {
     ExitCode.NOT_VALID: "not valid",
@@ -58,7 +59,7 @@ def _findings(result: Mapping[str, Any]) -> Iterator[str]:
         yield f"inferred initial value {value_text(result['probable_initial'])}"
     if stored := result.get("stored_verdict"):
         yield stored_verdict_text(stored)
-    if warnings := result.get("warnings"):
+    if warnings := serious_warnings(result.get("warnings", ()), result.get("minor_warnings", ())):
         yield count_of(len(warnings), "warning")
 
 

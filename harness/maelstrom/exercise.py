@@ -234,7 +234,7 @@ class Exercise(Adapted):
         is_slow = rate * observed.load_s >= _REQUESTS_MIN and sent < rate * observed.load_s / 2
         if is_slow and not run.options.vary:
             yield Finding(
-                Level.NOTE,
+                Level.WARNING,
                 f"the clients sent only {sent / observed.load_s:,.0f} of {rate:g} requests per "
                 "second, because they waited for responses or for the CPU",
             )

@@ -49,7 +49,7 @@ from gong.harness.timeline.timeline import Timeline
 from gong.harness.timeline.warnings import doubts_about
 from gong.history import Operation, Outcome
 from gong.history.analysis import NS_PER_S, Outage, Timings, Unavailability
-from gong.history.errors import split_warnings
+from gong.history.errors import minor_warnings, serious_warnings
 from gong.history.history import History
 
 _STYLES: Final = ("page.css", "anomalies.css", "sequence.css")
@@ -463,10 +463,11 @@ def _flat(values: Mapping[str, Any], prefix: str = "") -> Iterator[tuple[str, st
 
 def _remarks(judged: Mapping[str, Any], timeline: Timeline) -> list[Remark]:
     """Return the remarks of the result and of the history. Minor warnings count as notes."""
-    warnings, minor = split_warnings(
-        (*judged.get("warnings", ()), *timeline.history.warnings, *doubts_about(timeline))
-    )
-    notes = (*judged.get("notes", ()), *judged.get("minor_warnings", ()), *minor)
+    found = (*timeline.history.warnings, *doubts_about(timeline))
+    minor, judged_minor = minor_warnings(found), judged.get("minor_warnings", ())
+    warnings = serious_warnings(judged.get("warnings", ()), judged_minor)
+    warnings += serious_warnings(found, minor)
+    notes = (*judged.get("notes", ()), *judged_minor, *minor)
     return remarks_of(
         {**judged, "warnings": warnings, "notes": [note for note in notes if note not in warnings]}
     )

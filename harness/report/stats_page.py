@@ -65,6 +65,7 @@ def write_stats_page(path: Path, groups: Sequence[Group], caveats: Sequence[str]
             visible(f"{each.summary.name}: {warning}")
             for each in histories
             for warning in each.summary.warnings
+            if warning not in each.summary.minor_warnings
         ],
         plots=[*filter(None, [*([] if is_single else _dot_plots(groups)), latency_plot(groups)])],
         tables=[] if is_single else tables_of_groups(groups),

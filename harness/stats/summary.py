@@ -23,7 +23,7 @@ from gong.harness.timeline.units import doubt_about_unit
 from gong.harness.timeline.warnings import doubts_about, listed
 from gong.history import History, Outcome
 from gong.history.analysis import NS_PER_MS, NS_PER_S, Unavailability, nearest_rank
-from gong.history.errors import split_warnings
+from gong.history.errors import MinorWarning, minor_warnings
 
 ANY: Final = "any"
 """Stands beside `KINDS` for the outages in which no operation of any kind succeeded."""
@@ -207,7 +207,7 @@ class Summary(Struct, kw_only=True):
     warnings: list[str]
     """What to keep in mind when you read the figures."""
     minor_warnings: list[str] = []
-    """The warnings that do not put the figures in doubt, which only `--verbose` prints."""
+    """Those of `warnings` that do not put the figures in doubt, which only `--verbose` prints."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -261,7 +261,8 @@ def measure(
     service = figures.service
     summary = summarize(figures, name=source.name, outcome=run.outcome, is_virtual=is_virtual)
     suspects = [text for _, text in describe(service.suspects(under_faults_s=allowed_s))]
-    summary.warnings, summary.minor_warnings = split_warnings([*summary.warnings, *suspects])
+    summary.minor_warnings = minor_warnings(summary.warnings)
+    summary.warnings = [*map(str, summary.warnings), *suspects]
     if limit_s and history.has_times and (text := service.without_success(limit_s)):
         summary.warnings.append(text)
     return Measured(
@@ -455,7 +456,9 @@ def _warnings(figures: Figures) -> Iterator[str]:
     if not figures.counts.total:
         yield "the history has no operations"
     elif not timeline.history.has_times:
-        yield "the history has no times, so it shows no rates, latencies, outages or recoveries"
+        yield MinorWarning(
+            "the history has no times, so it shows no rates, latencies, outages or recoveries"
+        )
     elif unknown := [f for f in timeline.names if timeline.accesses.of(f) is Access.UNKNOWN]:
         yield (
             f"gong cannot tell whether these operations only read, and counts them as writes: "

@@ -96,7 +96,7 @@ class Loading:
             )
         self._give_up(self._first_successes.after_load(workload.accesses.is_read))
         if dropped := self.played.given_up:
-            observed.notes.append(f"no client was free in time for {dropped:,} of the requests")
+            observed.warnings.append(f"no client was free in time for {dropped:,} of the requests")
         observed.asked = workload.operations or tuple(self.played.sent)
         if not observed.asked:
             observed.problem = observed.problem or "the load sent no request"

@@ -129,7 +129,7 @@ def _remark_on_inputs(
     if hidden := listings.hidden_entries(folder):
         observed.notes.append(what_was_hidden(hidden))
     if runner.why_no_snapshot:
-        observed.notes.append(
+        observed.warnings.append(
             "each run starts slowly, because gong cannot take a snapshot of its Python process: "
             + runner.why_no_snapshot
         )

@@ -127,7 +127,10 @@ def test_a_routine_run_is_quiet_unless_verbose(gong, tmp_path, command):
     (run / "history.edn").write_text(text + 2 * heal)
     code, out, err = gong(command, run, "--json")
     assert (code, err) == (0, "")
-    assert "healings ended nothing" in out
+    result = json.loads(out)["histories"][0] if command == "stats" else json.loads(out)
+    assert "healings ended nothing" in str(result["warnings"])
+    assert result["minor_warnings"] == result["warnings"]
+    assert " warning" not in gong("check", tmp_path)[1].splitlines()[0]
     assert "note: these healings ended nothing" in gong(command, run, "--verbose")[2]
 
 

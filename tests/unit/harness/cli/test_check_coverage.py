@@ -42,7 +42,7 @@ def warnings_of(gong: Gong, file: Path, model: str = "register") -> str:
     result = gong("check", file, "--model", model, "--json")
     assert result.code == 0
     found = json.loads(result.out)
-    return "\n".join(found["warnings"] + found["minor_warnings"])
+    return "\n".join(found["warnings"])
 
 
 @pytest.mark.parametrize("engine", ["auto", "reference"])

@@ -104,7 +104,7 @@ def test_the_advised_command_gives_the_verdict(
     result = json.loads(out)
     assert (result["ok"], result["info"]) == (4, 1)
     if status == 0:
-        assert result["warnings"] == []
+        assert result["warnings"] == result["minor_warnings"]
 
 
 def test_a_word_that_may_mean_success_is_left_to_the_user(capsys, tmp_path):
