@@ -79,12 +79,16 @@ def search_in_turns(exhaustive: ExhaustiveSearch, ordered: int = 0) -> Result | 
         if found := exhaustive.advance(_LOOKING_AHEAD_WORK if has_growth else _FIRST_WORK):
             return found
         by_entries = ByEntries(exhaustive)
-        found = by_entries.while_quick(until=ordered + _MARGIN) or _catch_up(exhaustive, ordered)
+        if found := by_entries.while_quick(until=ordered + _MARGIN):
+            return found
+        # The guesses sample the states so far, and must not depend on how far the live search got.
+        guesser = Guesser(exhaustive.problem.table, exhaustive.lowered)
+        found = _catch_up(exhaustive, ordered)
         if found is None and by_entries.is_promising:
             found = by_entries.while_quick()
         if found is not None:
             return found
-        searches = _Searches(exhaustive)
+        searches = _Searches(exhaustive, guesser)
         share = _LOOKING_AHEAD_SHARE if has_growth else 1
         entry = Entry(exhaustive, share, is_complete=True, abreast_share=_ABREAST_SHARE)
         of_classes = [Entry(one, 2, debt=TURN) for one in unwrapped_searches(exhaustive)]
@@ -124,10 +128,10 @@ class _Steps:
 class _Searches:
     """The searches of one object, and what they tell each other."""
 
-    def __init__(self, exhaustive: ExhaustiveSearch) -> None:
+    def __init__(self, exhaustive: ExhaustiveSearch, guesser: Guesser) -> None:
         native, problem = exhaustive.native, exhaustive.problem
         self._native, self._problem, self._exhaustive = native, problem, exhaustive
-        self._guesser = Guesser(problem.table, exhaustive.lowered)
+        self._guesser = guesser
         self._guessed = GuessedSearch(native, problem, self._guesser)
         self._additive = AdditiveSearch(problem, exhaustive.lowered)
         self._collection = AsCollection(problem, self._guesser.observers())

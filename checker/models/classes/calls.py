@@ -93,7 +93,7 @@ class Parameters:
         self._by_name = [one.name for one in all_of if one.kind is Parameter.KEYWORD_ONLY]
         self._has_named_rest = len(self._listed) < len(all_of)
         self._is_positional = not self._by_name
-        self._fitting: set[tuple[int | str, ...]] = set()
+        self._fitting: set[tuple[object, ...]] = set()
         """The numbers and names of arguments that are known to fit."""
         self.are_none: Final = not all_of
         self.signature: Final = None if signature is _ANY_ARGUMENTS else signature

@@ -27,7 +27,8 @@ _PASSIVE: Final = (
 
 def hides_order(value: object, f: str, attribute: str) -> bool:
     """Whether the read `f` of this object has the same result for every order of one of its dictionaries."""
-    if (result := _result_of(type(value), f)) is None:
+    kind: type = type(value)
+    if (result := _result_of(kind, f)) is None:
         return False
     entries = vars(value).get(attribute)
     if not isinstance(entries, dict) or {*map(type, dict.keys(entries))} not in (

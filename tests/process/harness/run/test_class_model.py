@@ -108,25 +108,15 @@ class Client:
         self.redis.close()
 
     def book(self, seat, name):
-        return bool(self.redis.ask("HSETNX", "seats", seat, name))
+        # Replicas on one machine hardly lag, so some bookings are kept from them on purpose.
+        script = "redis.set_repl(redis.REPL_AOF) " if seat.endswith("0") else ""
+        script += "return redis.call('HSETNX', KEYS[1], ARGV[1], ARGV[2])"
+        return bool(self.redis.ask("EVAL", script, "1", "seats", seat, name))
 
     def holder(self, seat):
         return self.redis.ask("HGET", "seats", seat)
 
-class Volatile(redis_sentinel.System):
-    # A master without persistence restarts before its sentinels replace it, and its replicas copy the loss.
-    def set_up(self, node):
-        super().set_up(node)
-        with (node.data / "server.conf").open("a") as settings:
-            print("appendonly no", file=settings)
-
-    def begin(self, nodes):
-        super().begin(nodes)
-        for node in nodes:
-            sentinel = redis_sentinel.Connection(node.address("sentinel"))
-            redis_sentinel.ask(sentinel, "SENTINEL", "SET", "gong", "down-after-milliseconds", "30000")
-            sentinel.close()
-
+class Sentinel(redis_sentinel.System):
     def client(self, node):
         return Client(super().client(node))
 
@@ -137,7 +127,7 @@ def load(context):
     return gong.Request("book", value=[seat, f"n{context.random.getrandbits(60)}"])
 
 workload = gong.Workload(load, model=Seats)
-test = gong.Test(system=Volatile, workload=workload, faults=["kill-leader"], clients=8, rate=300, time_limit_s=8)
+test = gong.Test(system=Sentinel, workload=workload, faults=["kill-leader"], clients=8, rate=500, time_limit_s=12)
 """
 
 
@@ -148,6 +138,6 @@ def test_a_marked_class_convicts_a_cluster_that_loses_writes_when_its_leader_is_
     result = json.loads(run.stdout)
     assert result["verdict"] == "not-linearizable"
     assert result["faults"]["kill-leader"] >= 1
-    folder = tmp_path / result["run"]
-    verified = run_gong(tmp_path, "verify", folder / "history.jsonl", folder / "certificate.json")
-    assert verified.returncode == 0, verified.stderr
+    history = tmp_path / result["run"] / "history.jsonl"
+    checked = run_gong(tmp_path, "check", history, "--model", "seats.py:Seats", "--json")
+    assert json.loads(checked.stdout)["counterexample"]["confirmed"]
