@@ -10,12 +10,14 @@ from functools import partial, wraps
 from typing import Any, Concatenate, Generic, ParamSpec, TypeVar
 
 from gong.node.bridge import Blocking, Opening, Proxy, blocking_form
+from gong.node.bridge.callers import BlockingCaller
 from gong.node.bridge.proxies import for_caller
 from gong.node.bridge.thread import CallbackJob, TrioThread
 from gong.node.outcomes import Indeterminate, Rejected
 from gong.node.replicated.caller import Call
 from gong.node.replicated.calls import Calls
-from gong.node.replicated.member import Callee, Lead, Member, Methods
+from gong.node.replicated.member import Callee, Lead, Member
+from gong.node.replicated.methods import BlockingMethods, Methods
 
 P = ParamSpec("P")
 T = TypeVar("T")
@@ -25,7 +27,8 @@ def bridged_methods(
     calls: Calls, perform: Callable[..., Awaitable[bytes]], thread: TrioThread
 ) -> dict[str, Any]:
     """Return the attributes of a `Callee` for a proxy. `perform` may await only `thread`."""
-    methods = Methods(calls, perform)
+    kind = BlockingMethods if isinstance(thread.caller, BlockingCaller) else Methods
+    methods = kind(calls, perform)
     vars(methods).update({name: for_caller(f, thread) for name, f in vars(methods).items()})
     return {"object": methods, "call": for_caller(Callee(calls, perform).call, thread)}
 

@@ -8,6 +8,7 @@ stays changed, and an iterator that it returns becomes a list.
 """
 
 import inspect
+import signal
 from collections.abc import Iterable, Iterator, MappingView
 from functools import lru_cache
 from pathlib import PurePath
@@ -15,13 +16,14 @@ from traceback import walk_tb
 from types import ClassMethodDescriptorType
 from typing import Any, Final, NamedTuple
 
-from gong.methods import is_read_only, public_methods, signature_of
+from gong.methods import is_read_only, operations_of, public_methods, signature_of
 from gong.node.errors import ClassMismatch, ConfigError, NotEncodable
 from gong.node.outcomes import Rejected
 from gong.node.replicated.classes import Classes
 from gong.node.replicated.exceptions import Exceptions
 from gong.node.replicated.models import ATOMS
 from gong.node.replicated.reading import Use, comparable
+from gong.node.replicated.stand_ins import decode_result
 from gong.node.replicated.values import Encoder, decode, encode
 from gong.node.wire.messages import COMMAND_BYTES_MAX
 
@@ -64,14 +66,15 @@ class Calls:
         self.types: Final = types
         self.name: Final = kind.__name__
         self.classes: Final = Classes(kind, types)
-        self.methods: Final = public_methods(kind)
+        self.methods: Final = tuple(
+            name for name in operations_of(kind) if not _is_async(kind, name)
+        )
         self.read_only: Final = frozenset(m for m in self.methods if is_read_only(kind, m))
+        for name in public_methods(kind):
+            if _is_async(kind, name):
+                raise ConfigError(f"{self.name}.{name} is async; expected an ordinary method")
         if not self.methods:
             raise ConfigError(f"the class {self.name} has no public method")
-        for name in self.methods:
-            method = getattr(kind, name)
-            if inspect.iscoroutinefunction(method) or inspect.isasyncgenfunction(method):
-                raise ConfigError(f"{self.name}.{name} is async; expected an ordinary method")
         self.last_failure = ""
         """The class and the place of the last exception that a method has raised."""
         self._misfit = lru_cache(maxsize=1024)(self._find_misfit)
@@ -138,9 +141,9 @@ class Calls:
             result = getattr(target, call.method)(*call.arguments, **call.named)
             if type(result) not in ATOMS and isinstance(result, Iterator | MappingView):
                 result = list(result)  # type: ignore[arg-type]
-        except KeyboardInterrupt:
-            raise  # it comes from this process, and not from the call
         except BaseException as error:
+            if _is_from_signal(error):
+                raise  # it comes from this process, and not from the call
             frame, line = list(walk_tb(error.__traceback__))[-1]
             place = f"{self.name}.{call.method} ({PurePath(frame.f_code.co_filename).name}:{line})"
             self.last_failure = f"{type(error).__name__} in {place}"
@@ -175,8 +178,22 @@ class Calls:
     def result(self, outcome: bytes) -> Any:  # noqa: ANN401 - whatever the method returns
         """Return a copy of the method's result, or raise a copy of its exception."""
         if outcome.startswith(_RETURNED):
-            return decode(self.classes, outcome[1:])[0]
+            return decode_result(self.classes, outcome[1:])[0]
         raise self._exceptions.decode(outcome[1:])
+
+
+def _is_async(kind: type, name: str) -> bool:
+    method = getattr(kind, name)
+    return inspect.iscoroutinefunction(method) or inspect.isasyncgenfunction(method)
+
+
+def _is_from_signal(error: BaseException) -> bool:
+    """Under Trio, methods run in the main thread, where a signal handler can interrupt them."""
+    if not isinstance(error, SystemExit):
+        return isinstance(error, KeyboardInterrupt)
+    handlers = map(signal.getsignal, signal.valid_signals())
+    codes = {getattr(handler, "__code__", None) for handler in handlers}
+    return any(frame.f_code in codes for frame, _ in walk_tb(error.__traceback__))
 
 
 def misfit(signature: inspect.Signature | None, count: int, keywords: Iterable[str]) -> str:

@@ -228,6 +228,10 @@ class UnsupportedError(Exception):
         self.value = value
 
 
+class UnknownTypeError(UnsupportedError):
+    """The value is of a class from the application or a library that has no shape."""
+
+
 class Classes:
     """The classes that one replicated class can use."""
 
@@ -262,6 +266,13 @@ class Classes:
             self._styles[style] = other
         return self._styles[style]
 
+    def offering(self, kind: type) -> "Classes | None":
+        """Return these classes and `kind`, or None if its name is taken."""
+        if _name_of(kind) in self._by_name:
+            return None
+        own = [it for name, it in self.items() if not name.startswith(ROOT)]
+        return Classes(self._by_name[ROOT], [*own, kind])
+
     def items(self) -> Iterable[tuple[str, type]]:
         """Return each class with its name."""
         return self._by_name.items()
@@ -280,12 +291,11 @@ class Classes:
             return shape
         module = "" if _is_own(kind) or kind.__module__ == "builtins" else f"{kind.__module__}."
         what = f"a value of the type {module}{kind.__qualname__}"
-        if kind not in self._names and _is_own(kind):
-            is_taken = _name_of(kind) in self._by_name
-            what += (
-                " (another class has that name)" if is_taken else " (list that class in `types`)"
-            )
-        raise UnsupportedError(value, what)
+        if not _is_own(kind):
+            raise UnsupportedError(value, what)
+        if self._by_name.get(_name_of(kind), kind) is not kind:
+            raise UnsupportedError(value, f"{what} (another class has that name)")
+        raise UnknownTypeError(value, what)
 
     def named(self, name: str) -> Shape:
         """Return the shape of the class with this name. Raises ClassMismatch."""

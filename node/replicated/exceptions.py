@@ -15,7 +15,8 @@ from typing import Any, Final
 
 from gong.node.errors import NotEncodable
 from gong.node.replicated.classes import Classes, slots_of
-from gong.node.replicated.values import decode, encode
+from gong.node.replicated.stand_ins import decode_result
+from gong.node.replicated.values import encode
 
 _FACTORY: Final = "<factory>"
 """The class method that takes the arguments, if the class is from an extension such as pydantic."""
@@ -53,7 +54,9 @@ class Exceptions:
         else:
             arguments, factory = self._recipe(error)
             attributes[_FACTORY] = factory
-        return encode(self._classes, [*name, place, arguments, attributes], ("error",))
+        return encode(
+            self._classes, [*name, place, arguments, attributes], ("error",), is_result=True
+        )
 
     def _recipe(self, error: BaseException) -> tuple[list[Any], str]:
         """Return the arguments from which a copy can be made, and the factory that takes them."""
@@ -87,7 +90,7 @@ class Exceptions:
 
     def decode(self, data: bytes) -> BaseException:
         """Return a copy of an encoded exception."""
-        module, name, place, arguments, attributes = decode(self._classes, data)
+        module, name, place, arguments, attributes = decode_result(self._classes, data)
         base = getattr(builtins, attributes.pop(_BASE, "RuntimeError"))
         factory = attributes.pop(_FACTORY, "")
         kind = self._find(module, name)

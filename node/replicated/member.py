@@ -1,10 +1,10 @@
 """`Member`: what an application holds of a replicated object."""
 
-from collections.abc import AsyncIterator, Awaitable, Callable, Coroutine
+from collections.abc import AsyncIterator, Awaitable, Callable
 from contextlib import asynccontextmanager, suppress
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Any, NoReturn
+from typing import Any
 
 import trio
 
@@ -12,6 +12,7 @@ from gong.node.outcomes import Rejected
 from gong.node.replicated.backup import save
 from gong.node.replicated.calls import Calls
 from gong.node.replicated.host import Host
+from gong.node.replicated.methods import Methods
 from gong.node.types import ReplicaId
 
 
@@ -23,38 +24,6 @@ class Lead:
     """A fencing token, which is greater than that of every earlier leader."""
     is_lost: bool = False
     """Whether the block was cancelled because the member has lost the lead."""
-
-
-class Methods:
-    """Has an async function for each public method of the replicated class, and nothing else."""
-
-    def __init__(self, calls: Calls, perform: Callable[..., Awaitable[bytes]]) -> None:
-        vars(self).update({name: _method(calls, perform, name) for name in calls.methods})
-
-    def __getattr__(self, name: str) -> Callable[..., Coroutine[Any, Any, Any]]:
-        raise AttributeError(
-            f"the replicated object has no public method {name!r}; it has {', '.join(vars(self))}"
-        )
-
-    def __setattr__(self, name: str, value: object) -> NoReturn:
-        raise AttributeError(
-            f"cannot set {name!r}: only its methods can change a replicated object"
-        )
-
-
-def _method(
-    calls: Calls, perform: Callable[..., Awaitable[bytes]], name: str
-) -> Callable[..., Awaitable[Any]]:
-    is_read = name in calls.read_only
-
-    async def method(*arguments: object, **named: object) -> object:
-        body = calls.encode(name, arguments, named)
-        return calls.result(await perform(body, is_read=is_read))
-
-    method.__name__ = name
-    method.__qualname__ = f"{calls.name}.{name}"
-    method.__doc__ = getattr(calls.kind, name).__doc__
-    return method
 
 
 class Callee:

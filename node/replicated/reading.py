@@ -3,7 +3,7 @@
 There are two readers. `_ColumnReader` fills all instances of a column at once, which is fast. But a
 shared or deferred object may then still be empty when another object receives it. Only the
 application's `__hash__` and `__setstate__` can notice that. Data that has both such objects and such
-code goes to `_DepthFirstReader`, which builds one object at a time, parts first, as `deepcopy` does.
+code goes to `DepthFirstReader`, which builds one object at a time, parts first, as `deepcopy` does.
 
 Invariants of both:
 
@@ -70,6 +70,11 @@ def notes_of(data: bytes) -> dict[str, bytes]:
     return notes
 
 
+def base_note(name: str) -> str:
+    """Return the note of a result that names the built-in base of a class, which a client may lack."""
+    return f"base of {name}"
+
+
 def comparable(data: bytes) -> bytes:
     """Return an encoding without its notes, which stays the same when a model gains a field."""
     return data[_end_of_notes(data) :]
@@ -93,7 +98,7 @@ def read(classes: Classes, data: bytes, uses: list[Use] | None = None) -> list[A
     try:
         return _ColumnReader(classes, items, defaults, uses).read()
     except _OrderMattersError:
-        return _DepthFirstReader(classes, items, defaults, uses).read()
+        return DepthFirstReader(classes, items, defaults, uses).read()
 
 
 class _OrderMattersError(Exception):
@@ -133,12 +138,15 @@ class _ColumnReader:
         if head == SHARED:
             values = self._shared()
         else:
-            shape = self._classes.named(head)
+            shape = self._shape(head)
             number = self._next()
             values = self._instances(shape, number)
         # The caller is about to put these values into their owners, and may hash them.
         self._check_order()
         return values
+
+    def _shape(self, name: str) -> Shape:
+        return self._classes.named(name)
 
     def _mixed(self) -> list[Any]:
         """Merge a column for each type. `groups` says from which of them each value comes."""
@@ -265,7 +273,7 @@ class _ColumnReader:
     def _default(self, shape: Shape, name: str) -> Iterator[Any]:
         """Repeat the writer's default of a field, or else this member's, if the field is new."""
         if omitted := self._defaults.get(f"{shape.name}.{name}"):
-            [default] = read(self._classes, omitted, self._uses)
+            [default] = self._omitted_default(omitted)
         elif name in shape.defaults:
             default = shape.defaults[name]
         else:
@@ -273,6 +281,9 @@ class _ColumnReader:
         if type(default) in CONTAINERS:
             return starmap(type(default), repeat(()))  # each instance gets its own
         return repeat(default)
+
+    def _omitted_default(self, data: bytes) -> list[Any]:
+        return read(self._classes, data, self._uses)
 
 
 @dataclass(slots=True, eq=False)
@@ -289,10 +300,11 @@ class _Plan:
     """A plan that is reached again through a cycle is used as it is by then."""
 
 
-class _DepthFirstReader(_ColumnReader):
+class DepthFirstReader(_ColumnReader):
     """Reads the columns as plans, which run no code of the application, and then builds those."""
 
     def read(self) -> list[Any]:
+        """Return the values."""
         self._hashes: list[tuple[object, int]] = []
         """Each key, with the hash under which it was inserted."""
         plans = super().read()

@@ -32,11 +32,13 @@ from gong.node.errors import ClassMismatch, NotEncodable
 from gong.node.replicated.classes import (
     COLLECTIONS,
     MAPPINGS,
+    ROOT,
     Classes,
     NotANumber,
     Shape,
     Style,
     Surrogates,
+    UnknownTypeError,
     UnsupportedError,
 )
 from gong.node.replicated.models import ATOMS, CONTAINERS
@@ -52,10 +54,12 @@ from gong.node.replicated.reading import (
     STATES,
     VALUES,
     Use,
+    base_note,
     comparable,
     read,
     with_notes,
 )
+from gong.node.replicated.serializing import check_room, dumps
 
 _DEFERRED_DEPTH: Final = 32
 """The parts of deeper objects follow at the end, so that a linked list does not exhaust the stack."""
@@ -81,12 +85,18 @@ _NAN: Final = cbor2.dumps(math.nan)
 _flat: Final = chain.from_iterable
 
 
-def encode(classes: Classes, values: list[Any], names: Collection[str]) -> bytes:
+def encode(
+    classes: Classes, values: list[Any], names: Collection[str], *, is_result: bool = False
+) -> bytes:
     """Encode values, and check that they can be decoded.
 
     Raises NotEncodable, whose message calls the last values by `names`.
     """
-    return _of_atoms(values) or _Writer(classes).encode(values, names, always_decodes=True)
+    if data := _of_atoms(values):
+        return data
+    writer = _Writer(classes)
+    data = writer.encode(values, names, always_decodes=True)
+    return with_notes(data, writer.bases) if is_result else data
 
 
 def decode(classes: Classes, data: bytes, uses: list[Use] | None = None) -> list[Any]:
@@ -138,7 +148,7 @@ class Encoder:
         if data := _of_atoms(values):
             return data, data
         writer = self._writer(Style.EXACT)
-        data = writer.encode(values, names)
+        data = with_notes(writer.encode(values, names), writer.bases)
         if writer.is_compared_as_it_is:
             return data, comparable(data)
         return data, self.compared(values, names)
@@ -161,7 +171,7 @@ def _of_atoms(values: list[Any]) -> bytes | None:
     """Encode the values of most calls quickly, or return None."""
     if ATOMS.issuperset(map(type, values)):
         with suppress(UnicodeEncodeError):
-            data = cbor2.dumps([values])
+            data = dumps([values])
             return None if _NAN in data else data
     return None
 
@@ -182,6 +192,8 @@ class _Writer:
         self._shared_defaults: set[int] = set()
         """The `id` of each empty container that must be written, because it has several references."""
         self.is_compared_as_it_is = True
+        self.bases: dict[str, bytes] = {}
+        """The notes with which a reader can do without the application's containers."""
         self._start()
 
     def _start(self) -> None:
@@ -210,7 +222,7 @@ class _Writer:
         try:
             data = self.write(values)
             if self._needs_check and self._classes.style is not Style.COMPARED:
-                self._check(data)
+                self.check(data)
             elif always_decodes:
                 read(self._classes, data)
         except MemoryError:
@@ -220,8 +232,9 @@ class _Writer:
             raise NotEncodable(_explain(self._classes, dict(named), error)) from None
         return data
 
-    def _check(self, data: bytes) -> None:
+    def check(self, data: bytes) -> None:
         """Bytes that cannot be decoded would stop all members, or replace the log uselessly."""
+        check_room(2 * len(data))
         copies = read(self._classes, data)
         if _Writer(self._classes).write(copies) != data:
             raise ValueError("a decoded copy differs from the original")
@@ -243,7 +256,7 @@ class _Writer:
             self._shared_defaults |= shared
             self._start()
             return self._write(values)
-        data = cbor2.dumps(self._out)
+        data = dumps(self._out)
         if self._nans is None and self._classes.style is Style.EXACT and _NAN in data:
             # The members do not compare this, since one may have copies from a snapshot of 0.7.0.
             self._nans = {}
@@ -317,6 +330,8 @@ class _Writer:
                 return
             numbers.update(new)
             self.numbered.append(values)
+        if shape.base is not object and not shape.name.startswith(ROOT):
+            self.bases[base_note(shape.name)] = f"{ROOT}{shape.base.__name__}".encode()
         self._out += shape.name, len(values)
         if shape.conversion is not None:
             convert, _ = shape.conversion
@@ -472,16 +487,39 @@ def _explain(classes: Classes, named: dict[str, Any], error: Exception) -> str:
     """Say which value caused `error`, and by which path it is reached."""
     if not isinstance(error, UnsupportedError):
         return f"{' or '.join(named)} cannot be encoded and decoded again: {error!r}"
+    what = f"{error}{_advice(classes, error)}"
     queue = deque(named.items())
     seen = dict[int, object]()
     while queue:
         path, value = queue.popleft()
         if value is error.value:
-            return f"{path} cannot be encoded, because it is {error}"
+            return f"{path} cannot be encoded, because it is {what}"
         if type(value) not in ATOMS and id(value) not in seen:
             seen[id(value)] = value
             queue.extend((f"{path}{step}"[:200], part) for step, part in _steps(classes, value))
-    return f"{' or '.join(named)} cannot be encoded, because a part of it is {error}"
+    return f"{' or '.join(named)} cannot be encoded, because a part of it is {what}"
+
+
+def _advice(classes: Classes, error: UnsupportedError) -> str:
+    """Advise `types` only if that works. An array, for example, has contents that cannot be seen."""
+    if not isinstance(error, UnknownTypeError):
+        return ""
+    needed: list[str] = []
+    value = error.value
+    while offered := classes.offering(type(value)):
+        classes = offered
+        needed.append(type(value).__qualname__)
+        try:
+            writer = _Writer(classes)
+            writer.check(writer.write([error.value]))
+        except UnknownTypeError as inner:
+            value = inner.value
+        except Exception:  # whatever the reason is, `types` does not help
+            break
+        else:
+            names = "that class" if len(needed) == 1 else ", ".join(needed)
+            return f" (list {names} in `types`)"
+    return " (convert it to built-in types, such as numbers, lists and dictionaries)"
 
 
 def _steps(classes: Classes, value: Any) -> Iterator[tuple[str, object]]:  # noqa: ANN401 - any value

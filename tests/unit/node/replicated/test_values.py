@@ -329,3 +329,15 @@ def test_a_value_that_only_equals_the_default_is_kept(default, other):
     classes = Classes(Node, [job])
     for value in (job(), job(other)):
         assert repr(decode(classes, encode(classes, [value], ["it"]))) == repr([value])
+
+
+def test_types_is_advised_only_if_that_works():
+    inner, outer = type("Inner", (), {})(), type("Outer", (), {})()
+    outer.part = inner
+    with pytest.raises(NotEncodable, match="list Outer, Inner in `types`"):
+        encode(Classes(dict), [outer], ["it"])
+    assert encode(Classes(dict, [type(outer), type(inner)]), [outer], ["it"])
+    inner.part = type("Float64", (float,), {})()  # like NumPy's, its contents cannot be seen
+    for value in (outer, inner.part):
+        with pytest.raises(NotEncodable, match="convert it to built-in types"):
+            encode(Classes(dict), [value], ["it"])
