@@ -12,10 +12,14 @@ class ProtocolName(click.ParamType):  # type: ignore[type-arg]  # generic since 
 
     name = "protocol"
 
+    def __init__(self, **aliases: str) -> None:
+        """`aliases` are further short names for protocols in modules."""
+        self._aliases = aliases
+
     def get_metavar(self, param: click.Parameter, ctx: click.Context) -> str:
         """List the names in the style of `click.Choice`."""
         del param, ctx
-        return f"[{'|'.join(PROTOCOLS)}|MODULE:NAME]"
+        return f"[{'|'.join([*PROTOCOLS, *self._aliases])}|MODULE:NAME]"
 
     def convert(
         self,
@@ -23,7 +27,8 @@ class ProtocolName(click.ParamType):  # type: ignore[type-arg]  # generic since 
         param: click.Parameter | None,
         ctx: click.Context | None,
     ) -> str:
-        """Return the name unchanged, or fail if the protocol does not exist."""
+        """Return the name that `find_protocol` takes, or fail if the protocol does not exist."""
+        value = self._aliases.get(value, value)
         try:
             find_protocol(str(value))
         except UnknownProtocol as why:

@@ -22,7 +22,7 @@ from gong.harness.store.mutants import Mutant
 from gong.harness.store.simulation.campaigns.campaign import Campaign, Plan, run_campaigns
 from gong.harness.store.simulation.campaigns.seeds import run_world
 from gong.harness.store.simulation.campaigns.trials import is_same_class
-from gong.harness.store.simulation.protocols import simulated
+from gong.harness.store.simulation.protocols import OBJECT, simulated
 from gong.harness.store.simulation.simulators import SIMULATORS, UnknownSimulator, find_simulator
 from gong.harness.store.simulation.worlds.world import Size
 from gong.node.protocols import PROTOCOLS, find_protocol
@@ -63,7 +63,7 @@ class _Score(msgspec.Struct, frozen=True, kw_only=True):
     "--protocol",
     "protocols",
     multiple=True,
-    type=ProtocolName(),
+    type=ProtocolName(object=OBJECT),
     help="Test only the mutants of this protocol. The option may be repeated.  [default: all "
     "built-in protocols]",
 )

@@ -34,6 +34,7 @@ from gong.harness.store.simulation.campaigns.finished_seeds import FinishedSeeds
 from gong.harness.store.simulation.campaigns.seeds import run_world
 from gong.harness.store.simulation.campaigns.shrink import Shrunk, shrink
 from gong.harness.store.simulation.campaigns.tally import Finished, Tally
+from gong.harness.store.simulation.protocols import OBJECT
 from gong.harness.store.simulation.showing.diagram import write_diagram
 from gong.harness.store.simulation.showing.failure_onset import Moment, find_moment
 from gong.harness.store.simulation.showing.story import story_of
@@ -93,7 +94,7 @@ class _Findings:
 @click.command("simulate", epilog=_EPILOG)
 @single_option(
     "--protocol",
-    type=ProtocolName(),
+    type=ProtocolName(object=OBJECT),
     default=("multipaxos",),
     show_default=True,
     help="The consensus protocol to simulate.",

@@ -5,7 +5,7 @@ Start with `SimulatedParts` below, which defines them. Each protocol's module ha
 
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass, replace
-from typing import Any
+from typing import Any, Final
 
 from gong.harness.store.mutants import MUTANTS, Mutant
 from gong.harness.store.mutants.mutant import NO_MUTANT
@@ -13,6 +13,9 @@ from gong.harness.store.simulation.judging.executions import Executions, Members
 from gong.harness.store.simulation.judging.watching import Watcher
 from gong.harness.store.simulation.worlds.world import World
 from gong.node.protocols import Protocol, find_part, find_protocol
+
+OBJECT: Final = f"{__name__}.objects:OBJECT"
+"""What `--protocol object` stands for. No server can run it, so it is not a built-in protocol."""
 
 
 class UnknownMutant(Exception):
