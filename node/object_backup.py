@@ -5,7 +5,8 @@
     ["snapshot","Z29uZy1zbmFwc2hvdAoA…"]     parts of a snapshot, in Base64
     ["slot","kZTOABAAAAEAxA…"]               after a rescue: the commands of each later slot
     ["outcomes","4096 7340032"]              after a rescue: what their replay must reach
-    {"keys":3,"sha256":"…"}
+    ["digest","4207 9437184"]                the same for the object
+    {"keys":4,"sha256":"…"}
 
 Only the class can execute a call, so the slots of a rescue are executed when the file is restored.
 """
@@ -37,6 +38,8 @@ class ObjectBackup:
     slots: tuple[tuple[Command, ...], ...] = ()
     outcomes: tuple[int, int] = (0, 0)
     """A version, and the digest of the outcomes of all updates up to it; zeros if none is known."""
+    digest: tuple[int, int] = (0, 0)
+    """A slot, and the digest of the object after it; zeros if none is known."""
 
 
 def snapshot_of(slot: int, pieces: Iterable[bytes]) -> bytes:
@@ -51,8 +54,9 @@ def write_object(writer: Writer, backup: ObjectBackup) -> None:
     for start in range(0, len(backup.snapshot), PIECE_BYTES):
         writer.add([("snapshot", _text(backup.snapshot[start : start + PIECE_BYTES]))])
     writer.add(("slot", _text(msgspec.msgpack.encode(commands))) for commands in backup.slots)
-    if any(backup.outcomes):
-        writer.add([("outcomes", " ".join(map(str, backup.outcomes)))])
+    for kind, numbers in (("outcomes", backup.outcomes), ("digest", backup.digest)):
+        if any(numbers):
+            writer.add([(kind, " ".join(map(str, numbers)))])
     writer.finish()
 
 
@@ -66,7 +70,7 @@ def read_object(path: Path) -> tuple[ObjectBackup, str]:
         )
     parts: list[bytes] = []
     slots: list[tuple[Command, ...]] = []
-    version = digest = 0
+    checks = {"outcomes": (0, 0), "digest": (0, 0)}
     try:
         [(shard, _)] = description.shards
         for kind, text in pairs(path):
@@ -74,8 +78,9 @@ def read_object(path: Path) -> tuple[ObjectBackup, str]:
                 parts.append(b64decode(text, validate=True))
             elif kind == "slot":
                 slots.append(_COMMANDS.decode(b64decode(text, validate=True)))
-            elif kind == "outcomes":
-                version, digest = map(int, text.split())
+            elif kind in checks:
+                position, digest = map(int, text.split())
+                checks[kind] = position, digest
             else:
                 raise InputError(f"{path}: has a record of the unknown kind {kind!r:.40}")
     except (ValueError, msgspec.DecodeError) as error:
@@ -83,7 +88,7 @@ def read_object(path: Path) -> tuple[ObjectBackup, str]:
     if not parts and not slots:
         raise InputError(f"{path}: holds no object")
     cluster, snapshot = description.header.cluster, b"".join(parts)
-    backup = ObjectBackup(cluster, shard.slot, snapshot, tuple(slots), (version, digest))
+    backup = ObjectBackup(cluster, shard.slot, snapshot, tuple(slots), **checks)
     return backup, description.end.sha256
 
 

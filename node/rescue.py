@@ -72,7 +72,7 @@ def object_on_disk(
     Raises StorageError, Diverged, or InputError if the data directory cannot be read.
     """
     # The commands of the store do not need the object's code.
-    from gong.node.replicated.replay import OutcomesFile  # noqa: PLC0415
+    from gong.node.replicated.replay import ReplayFiles  # noqa: PLC0415
 
     nowhere = Address("", 0)  # the journal has the addresses
     own = ReplicaConfig(id=member, peer_address=nowhere, client_address=nowhere)
@@ -94,14 +94,14 @@ def object_on_disk(
         unopened = SessionedStateMachine(cast("StateMachine", _Unopened()))
         machine, core, snapshot = _recovered(config, member, copy, MultiPaxos, unopened)
         image = b"" if snapshot is None else snapshot.image[0 : len(snapshot.image)]
-        outcomes = OutcomesFile(OsDisk(), copy.parent).load(has_journal=True)
+        outcomes, digest = ReplayFiles(OsDisk(), copy.parent).load(has_journal=True)
     slots = tuple(chosen.commands for chosen in _slots(core, machine.executed_upto))
     members = core.status().configuration.replicas
     # Commands without a session or a body belong to the members, and are not calls.
     if not image and not any(each.client and each.body for slot in slots for each in slot):
         return None, members
     last = machine.executed_upto + len(slots)
-    return ObjectBackup(config.cluster, last, image, slots, outcomes), members
+    return ObjectBackup(config.cluster, last, image, slots, outcomes, digest), members
 
 
 class _Unopened:

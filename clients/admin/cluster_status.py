@@ -21,6 +21,8 @@ from gong.node.wire.messages import (
     ConditionRequest,
     LinkState,
     Located,
+    ReadyReply,
+    ReadyRequest,
     StatusReply,
     StatusRequest,
 )
@@ -39,6 +41,8 @@ class View:
     protocol: str = ""
     conditions: Mapping[ReplicaId, ConditionReply] = field(default_factory=dict)
     """What impairs each replica. A replica that is starting or runs an older version is missing."""
+    obstacles: Mapping[ReplicaId, str] = field(default_factory=dict)
+    """Why each of those replicas is not ready, or "" if it is."""
 
     @property
     def is_leaderless(self) -> bool:
@@ -92,7 +96,13 @@ class View:
             )
         if not has_leader and not self.is_leaderless:
             return "there is no leader, although a majority is connected"
-        return self._why_no_writes(members)
+        return self._why_no_writes(members) or self._why_none_is_ready(statuses)
+
+    def _why_none_is_ready(self, statuses: Sequence[StatusReply]) -> str:
+        if not all(self.obstacles.get(status.replica) for status in statuses):
+            return ""
+        replica = statuses[0].replica
+        return f"no replica is ready; replica {replica}: {self.obstacles[replica]}"
 
     def _why_no_writes(self, members: Sequence[ReplicaId]) -> str:
         full = [
@@ -105,8 +115,13 @@ class View:
         return f"writes cannot succeed: the disk is full on {len(full)} of {len(members)} replicas"
 
     def problems_of(self, replica: ReplicaId) -> tuple[str, ...]:
-        """Describe a full disk and the progress in catching up, if there is anything to report."""
-        return self.conditions[replica].problems if replica in self.conditions else ()
+        """Describe what impairs a replica or keeps it from being ready, unless its status says so."""
+        problems = self.conditions[replica].problems if replica in self.conditions else ()
+        obstacle = self.obstacles.get(replica)
+        # A problem of the whole shard is reported once.
+        if problems or not obstacle or self.problem or obstacle == self.statuses[replica].change:
+            return problems
+        return (f"it is not ready: {obstacle}",)
 
     def why_no_vote(self, replica: ReplicaId) -> str:
         """Explain why the leader cannot count on a replica's vote, or return "" if it can."""
@@ -228,6 +243,7 @@ async def _look_at(shard: int, located: Located, protocol: str) -> View:
     statuses: dict[ReplicaId, StatusReply] = {}
     replies: dict[ReplicaId, ClusterReply] = {}
     conditions: dict[ReplicaId, ConditionReply] = {}
+    obstacles: dict[ReplicaId, str] = {}
     silent: dict[ReplicaId, str | Exception] = {}
     infos: dict[ReplicaId, ReplicaInfo] = {}
     asked: set[tuple[ReplicaId, str]] = set()
@@ -248,6 +264,8 @@ async def _look_at(shard: int, located: Located, protocol: str) -> View:
                     conditions[status.replica] = await replica.ask(
                         ConditionRequest(), ConditionReply
                     )
+                    ready = await replica.ask(ReadyRequest(), ReadyReply)
+                    obstacles[status.replica] = ready.obstacle
         except (CannotConnect, ValueError) as error:
             silent.setdefault(info.replica, error)
 
@@ -272,9 +290,8 @@ async def _look_at(shard: int, located: Located, protocol: str) -> View:
             if info.replica not in statuses and (info.replica, info.client_address) not in asked
         ]
     replicas = tuple(infos[replica] for replica in sorted(infos))
-    return View(
-        replicas, statuses, _unheard(replicas, statuses, replies, silent), protocol, conditions
-    )
+    unheard = _unheard(replicas, statuses, replies, silent)
+    return View(replicas, statuses, unheard, protocol, conditions, obstacles)
 
 
 def _unheard(
@@ -337,6 +354,7 @@ def to_json(view: View) -> dict[str, Any]:
         "replicas": [
             _replica(info, view.statuses.get(info.replica), members)
             | {"not_heard": view.not_heard.get(info.replica, "")}
+            | {"not_ready": view.obstacles.get(info.replica)}
             | _condition(view.statuses.get(info.replica), view.conditions.get(info.replica))
             for info in view.replicas
         ],

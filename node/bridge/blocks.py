@@ -62,7 +62,7 @@ class Block:
     async def exit(self, error: BaseException | None) -> bool:
         """Wait until the Trio block has ended, and return whether to suppress `error`."""
         is_own = self._disarm(error)
-        self._has_failed = isinstance(error, Exception)
+        self._has_failed = isinstance(error, Exception) or (not is_own and self._is_exit(error))
         is_orderly = error is None or is_own or self._has_failed
         if is_orderly:
             self._thread.post(self._leave.set)
@@ -81,6 +81,10 @@ class Block:
         # After Ctrl-C in `_start`, the job either never runs, or is cancelled from its beginning.
         if self._is_started:
             await self._wait_ended()
+
+    def _is_exit(self, error: BaseException | None) -> bool:
+        """Return whether `error` is an ordinary end of the program, which leaves time to clean up."""
+        return isinstance(error, SystemExit)
 
     def _cancel(self) -> None:
         self._thread.cancel(self._job)
@@ -102,6 +106,10 @@ class Block:
 
 class OutermostBlock(Block):
     """The block that starts the thread, and ends it."""
+
+    def _is_exit(self, error: BaseException | None) -> bool:
+        # After `sys.exit` in a signal handler, asyncio cancels its tasks.
+        return error is not None and not isinstance(error, KeyboardInterrupt)
 
     def _start(self) -> None:
         self._thread.start(self._job)

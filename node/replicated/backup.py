@@ -18,7 +18,7 @@ import trio
 
 from gong.input_errors import InputError
 from gong.node.backup_file import Writer
-from gong.node.errors import ConfigError, NodeError, StorageError
+from gong.node.errors import ClassMismatch, ConfigError, NodeError, StorageError
 from gong.node.object_backup import ObjectBackup, read_object, snapshot_of, write_object
 from gong.node.replicated.calls import Calls
 from gong.node.replicated.host import Host
@@ -49,7 +49,13 @@ def _write(path: Path, cluster: str, slot: int, pieces: list[bytes], *, overwrit
 
 
 def prepare_founding(
-    disk: Disk, journal: Path, calls: Calls, initial: object, backup: Path | None
+    disk: Disk,
+    journal: Path,
+    calls: Calls,
+    initial: object,
+    backup: Path | None,
+    *,
+    release: int = 0,
 ) -> str:
     """Prepare a directory whose journal has no records, and return a name for its initial state.
 
@@ -63,7 +69,7 @@ def prepare_founding(
     except InputError as error:
         raise ConfigError(f"restore: {error}") from None
     try:
-        snapshot = _initial_snapshot(calls, initial, contents)
+        snapshot = _initial_snapshot(ObjectState(calls, release), initial, contents)
     except NodeError as error:
         raise ConfigError(
             f"restore: {backup}: cannot be restored with this {calls.name}: {error}"
@@ -100,20 +106,30 @@ def set_initial_snapshot(disk: Disk, journal: Path, snapshot: bytes) -> None:
         raise StorageError(f"{path}: cannot be written: {error.strerror}") from error
 
 
-def _initial_snapshot(calls: Calls, initial: object, backup: ObjectBackup) -> bytes:
-    state = ObjectState(calls)
+def _initial_snapshot(state: ObjectState, initial: object, backup: ObjectBackup) -> bytes:
     state.before_restart = backup.outcomes
     machine = ObjectMachine(state, _NoMember())
+    machine.before_restart = backup.digest
     if backup.snapshot:
         *_, decoded = machine.decode(backup.snapshot)
         assert decoded is not None
         machine.restore(decoded)
+    releases = state.releases
     for commands in backup.slots:
+        if releases.is_outdated and any(each.client and each.body for each in commands):
+            raise _needs_release(releases.in_force)
         machine.execute_slot(machine.executed_upto + 1, commands)
+    if releases.behind_at:
+        raise _needs_release(releases.needed)
     state.check_is_related(initial)
+    releases.restore(b"")  # any release can go on from an object without a log
     state.offers.forget()
     state.shortage.forget_members()
     return snapshot_of(INITIAL_SLOT, machine.copy_application())
+
+
+def _needs_release(release: int) -> ClassMismatch:
+    return ClassMismatch(f"it ends with calls that only release {release} may execute")
 
 
 class _NoMember:

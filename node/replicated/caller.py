@@ -70,6 +70,8 @@ class Caller:
         self._random = random
         self._post: Callable[[Any], None] | None = None
         self.has_space: Callable[[], bool] = lambda: True
+        self.may_set_up: Callable[[], bool] = lambda: True
+        """Asked once the member has caught up, until it is set up."""
         self._nonce = self._new_nonce()
         self._session: ClientId | None = None
         self.is_set_up = False
@@ -127,7 +129,8 @@ class Caller:
 
     def repeat_overdue(self) -> None:
         """Repeat the requests that may have been lost. Call this regularly."""
-        oldest: object = self._nonce  # the request that opens the session
+        # The nonce stands for the request that opens the session.
+        oldest: object = None if self._state.releases.is_stalled else self._nonce
         if self._session is not None:
             oldest = next(iter(self._sent.values()), None)
         if self._updates_timer.is_overdue(oldest):
@@ -144,11 +147,11 @@ class Caller:
     def declare_absent(self, silent: Iterable[int]) -> None:
         """Propose that a MemoryError need not wait for these members."""
         # A member of 0.7.0 would ignore its absence, and go on serving.
-        if self._post is None or not self._state.offers.is_switched or not self.has_space():
+        if not self._state.offers.is_switched:
             return
         for member in silent:
             if not self._state.shortage.is_absent(member):
-                self._tell_all(absence_of(member))
+                self.tell_all(absence_of(member))
 
     def give_up(self, now: float, why: Callable[[], str]) -> None:
         """End the calls whose deadline is not after `now`."""
@@ -220,6 +223,8 @@ class Caller:
 
     def _reconsider(self) -> None:
         """Go on with what has waited for the other members, whose offers may have changed."""
+        if self._state.releases.is_stalled:
+            return
         for call in reversed(self._held):
             call.obstacle = ""
             if call.is_read:
@@ -232,23 +237,26 @@ class Caller:
             self.is_set_up = False
         self._advance()
         if self.is_set_up or self._set_up_obstacle:
-            self._announce()
+            self.announce()
         if self._post is not None and self.has_space():
             for body in self._state.shortage.take_due(self._state.point):
-                self._tell_all(body)
+                self.tell_all(body)
 
-    def _tell_all(self, body: bytes) -> None:
-        assert self._post is not None
+    def tell_all(self, body: bytes) -> bool:
+        """Propose a command of no session, or return False if that is not possible now."""
+        if self._post is None or not self.has_space():
+            return False
         self._post(Propose(Command(CHECKPOINT.client, CHECKPOINT.number, OPEN_SESSION, body)))
+        return True
 
-    def _announce(self) -> None:
+    def announce(self) -> None:
         """Propose this member's offer, unless it is in the log or on its way there."""
         due = self._state.offers.due(is_new_cluster=not self._state.exists)
         if self._post is None or due == self._announcement or not self.has_space():
             return
         self._announcement = due
         if due is not None:
-            self._tell_all(due)
+            self.tell_all(due)
 
     def _missing(self) -> bytes | None:
         """Return the call that creates or extends the object, if it is needed and can be sent."""
@@ -269,7 +277,7 @@ class Caller:
             return None
 
     def _set_up(self) -> None:
-        if self._sent:
+        if self._sent or not self.may_set_up():
             return
         if self._state.offers.is_joining and self._state.exists:
             self._state.check_is_related(self._initial)
@@ -277,7 +285,7 @@ class Caller:
             self._send(Call(body, is_read=False, on_done=lambda: None))
         else:
             self.is_set_up = not self._set_up_obstacle
-            self._announce()
+            self.announce()
 
     def _admits(self, call: Call) -> bool:
         """Hold a call back, and return False, unless all members can execute it."""
@@ -291,7 +299,7 @@ class Caller:
 
     def _advance(self) -> None:
         """Send what can be sent now."""
-        if self._post is None or self._session is None:
+        if self._post is None or self._session is None or self._state.releases.is_stalled:
             return
         if not self.is_set_up:
             self._set_up()
@@ -331,7 +339,7 @@ class Caller:
     def _repeat_updates(self) -> None:
         if self._post is None or not self.has_space():
             return
-        if self._session is None:
+        if self._session is None and not self._state.releases.is_stalled:
             self._post(Propose(Command(self._nonce, OPEN_SESSION, OPEN_SESSION, b"")))
         for call in self._sent.values():
             self._propose(call)

@@ -15,11 +15,13 @@ from typing import Any, Final
 
 from gong.node.core.ballot import Ballot
 from gong.node.core.batching import Batching
-from gong.node.core.interface import LeaderHint, Propose, Ready, Tick
+from gong.node.core.interface import LeaderHint, Propose, Ready, SnapshotSaved, Tick
 from gong.node.core.multipaxos.leader import Leadership
+from gong.node.core.multipaxos.messages import Chunk
 from gong.node.core.multipaxos.replica import MultiPaxos, Parts
 from gong.node.protocols import Protocol
 from gong.node.protocols.multipaxos import MULTIPAXOS
+from gong.node.replicated.machine import ObjectMachine
 from gong.node.types import ClientId, Command, Query, ReplicaId, RequestNumber
 
 
@@ -67,6 +69,18 @@ class Busy:
     """
 
     milliseconds: int
+
+
+@dataclass(frozen=True, slots=True)
+class Behind:
+    """Asks for a snapshot that includes this slot, whose calls the sender's release must not execute."""
+
+    slot: int
+
+
+@dataclass(frozen=True, slots=True)
+class Serving:
+    """Says that the sender has the release that is in force, and could replace an outdated leader."""
 
 
 class _Leadership(Leadership):
@@ -193,10 +207,86 @@ class ObjectCore(MultiPaxos):
             self.leadership.followers.record_contact(sender, self.clock.now + ticks)
 
 
+class MemberCore(ObjectCore):
+    """Adds what a change of the application's release needs: see `releases`."""
+
+    def __init__(self, *, machine: ObjectMachine, **named: Any) -> None:  # noqa: ANN401 - as above
+        super().__init__(**named)
+        self._machine = machine
+        self._source = self.replica
+        """The peer from which a snapshot is being downloaded."""
+        self.is_stopping = False
+
+    def take_ready(self, *, more_comes: bool = False) -> Ready[Any, Any] | None:
+        """Return all outstanding work."""
+        if self.is_stopping and self.log.chosen_upto > self._chosen_recorded:
+            self._record_chosen()  # so that a restart checks all calls before its block begins
+        return super().take_ready(more_comes=more_comes)
+
+    def _on_tick(self) -> None:
+        super()._on_tick()
+        catch_up = self.catch_up
+        catch_up.unusable_from = self._machine.releases.behind_at
+        if not catch_up.unusable_from or catch_up.is_saving or not self._heartbeat_due():
+            return
+        is_downloading = catch_up.downloader.download is not None
+        if is_downloading:
+            catch_up.fetch(self._source)
+        peers = self.membership.peers
+        if not self.membership.is_member and self.leader is not None:
+            peers = (self.leader,)  # a process that joins has no other link
+        if peers and (not is_downloading or catch_up.downloader.is_stalled(self.clock.now)):
+            turn = self.clock.now // self.settings.heartbeat_ticks
+            request: Any = Behind(catch_up.unusable_from)
+            self.outbox.send(peers[turn % len(peers)], request)
+
+    def _on_message(self, sender: ReplicaId, message: Any) -> None:  # noqa: ANN401 - of any kind
+        kind = type(message)
+        if kind is Behind:
+            if self.catch_up.snapshot_slot >= message.slot:
+                self.catch_up.send_chunk(sender, None)
+            else:
+                self._machine.want_snapshot(message.slot)
+        elif kind is Serving:
+            is_idle_leader = self.leadership is not None and self.leadership.transfer is None
+            if is_idle_leader and self._machine.releases.is_outdated:
+                self._on_transfer(sender)
+        else:
+            super()._on_message(sender, message)
+        download = self.catch_up.downloader.download
+        if kind is Chunk and download is not None and download.includes(message):
+            self._source = sender
+
+    def _on_snapshot_saved(self, saved: SnapshotSaved) -> None:
+        slot = saved.snapshot.slot
+        if slot <= self.catch_up.snapshot_slot:
+            super()._on_snapshot_saved(saved)
+            return
+        has_skipped_calls = 0 < self._machine.releases.behind_at <= slot <= self.log.chosen_upto
+        super()._on_snapshot_saved(saved)
+        if has_skipped_calls:
+            self.outbox.restored = saved
+            self.outbox.chosen.clear()
+            self._hand_out_after(slot)
+        self.catch_up.unusable_from = 0  # the next tick asks the machine again
+        sealed_upto = min(slot, self._machine.sealed_upto)
+        if sealed_upto > self.log.truncated_upto:
+            self.log.truncate(sealed_upto)
+
+
 PARTS: Final = replace(
     MULTIPAXOS,
     core=ObjectCore,
-    messages={**MULTIPAXOS.messages, 59: Busy, 60: Forward, 61: Commit, 62: Confirm, 63: Confirmed},
+    messages={
+        **MULTIPAXOS.messages,
+        57: Serving,
+        58: Behind,
+        59: Busy,
+        60: Forward,
+        61: Commit,
+        62: Confirm,
+        63: Confirmed,
+    },
     filling=replace(MULTIPAXOS.filling, lost=(*MULTIPAXOS.filling.lost, Forward)),
     starting_over="take a backup, and pass it to the members of a new cluster as `restore`",
     rescuing=(

@@ -10,13 +10,14 @@ import trio
 
 from gong.node.config import REPLICA_ID_MAX
 from gong.node.core.interface import LeaderHint, Propose
-from gong.node.errors import Diverged
+from gong.node.errors import Diverged, NotEncodable, StorageError
 from gong.node.outcomes import Rejected
 from gong.node.replicated.caller import Call, Caller
 from gong.node.replicated.calls import Calls
-from gong.node.replicated.core import Busy, ObjectCore
+from gong.node.replicated.core import Busy, MemberCore, Serving
 from gong.node.replicated.machine import CHECKPOINT, ObjectMachine
-from gong.node.replicated.replay import OutcomesFile
+from gong.node.replicated.replay import ReplayFiles
+from gong.node.replicated.starting import Starting, WrongRelease
 from gong.node.replicated.state import ObjectState
 from gong.node.runtime.logs import Sparingly, logger
 from gong.node.runtime.replica import Replica
@@ -48,17 +49,35 @@ class Host:
     """Everything that runs behind a `Member`. It exists before the replica does."""
 
     def __init__(
-        self, calls: Calls, initial: object, random: Random, timing: Timing, timeout_s: float
+        self,
+        calls: Calls,
+        initial: object,
+        random: Random,
+        timing: Timing,
+        *,
+        timeout_s: float,
+        release: int,
     ) -> None:
         self.calls: Final = calls
         self.initial: Final = initial
         self._timeout_s = timeout_s
         self._heartbeat_s = timing.heartbeat_ticks * timing.tick_ms / 1000
         self._election_s = timing.election_timeout_ticks * timing.tick_ms / 1000
-        self.state: Final = ObjectState(calls)
+        self.state: Final = ObjectState(calls, release)
         self._caller = Caller(self.state, initial, random, repeat_s=self._election_s)
         self.machine: Final = ObjectMachine(self.state, self._caller)
-        self._core: ObjectCore | None = None
+        self._starting = Starting(
+            self.state, self.machine, self._caller, initial, repeat_s=self._election_s
+        )
+        self._starting.leader = lambda: self.leader
+        self._caller.may_set_up = self._starting.may_set_up
+        self._core: MemberCore | None = None
+        self._sealed_version = 0
+        """The last version that was saved because the members differ."""
+        self._recorded_at = -math.inf
+        self._executing_at = math.inf
+        """When the member's release could last execute calls."""
+        self._stalls = Sparingly()
         self._replica: Replica | None = None
         self._hint: LeaderHint | None = None
         self.is_closed = False
@@ -80,20 +99,17 @@ class Host:
         """The member's replica, once it has started."""
         return self._replica
 
-    @property
-    def is_set_up(self) -> bool:
-        """Whether the object exists, with all the attributes that this member's class expects."""
-        return self._caller.is_set_up
-
-    def make_core(self, **named: Any) -> ObjectCore:  # noqa: ANN401 - what cores are made of
-        """Create the replica's core."""
-        self._core = ObjectCore(**named)
+    def make_core(self, **named: Any) -> MemberCore:  # noqa: ANN401 - what cores are made of
+        """Create the replica's core, once its snapshot has been loaded. Raises WrongRelease."""
+        if self.state.releases.is_outdated:
+            raise WrongRelease(self.state.releases.obstacle())
+        self._core = MemberCore(machine=self.machine, **named)
         self._core.on_leader = self._on_leader
         self._core.may_add = self.state.offers.may_add
         return self._core
 
-    def begin(self, replica: Replica, outcomes: OutcomesFile) -> None:
-        """Attach the replica, which has replayed its journal."""
+    def begin(self, replica: Replica, files: ReplayFiles) -> None:
+        """Attach the replica, which has replayed its journal. Raises WrongRelease."""
         assert self._core is not None
         self._replica = replica
         membership = self._core.membership
@@ -103,17 +119,60 @@ class Host:
         self.state.on_pause = self._on_pause
         self.state.before_encoding = self._announce_pause
         self.machine.is_recent = self._core.is_recent
-        self.machine.on_executed = partial(self._on_executed, outcomes)
-        self._on_executed(outcomes)
+        self.machine.on_executed = partial(self._on_executed, files)
+        self.machine.on_digest = files.digest.save
+        replica.why_not_serving = self.obstacle
+        assert replica.comparison is not None
+        replica.comparison.on_compared = self._starting.on_compared
+        self._starting.check_release()
+        self._on_executed(files)
         self._on_leader(self._hint)
 
-    def close(self) -> None:
-        """End all calls, waits and leads."""
+    def close(self, cause: Exception | None = None) -> None:
+        """End all calls, waits and leads. Blocking code sees their errors before `cause`."""
         self._on_leader(None)
         self.is_closed = True
-        self._caller.give_up(math.inf, lambda: _CLOSED)
+        if self._core is not None:
+            self._core.is_stopping = True
+        self._caller.give_up(math.inf, lambda: _CLOSED if cause is None else f"{_CLOSED}: {cause}")
         self.executions.unpark_all()
         self.elections.unpark_all()
+
+    def save_last(self, files: ReplayFiles) -> None:
+        """Leave what the next start needs. Call this when no further slot can be executed."""
+        assert self._replica is not None
+        releases = self.state.releases
+        self.state.before_encoding = lambda: None  # the links are closed
+        is_saved = False
+        # Without a release, a snapshot would hide a changed method from the next start.
+        if releases.own or releases.is_outdated or self._doubt():
+            try:
+                is_saved = self._replica.snapshots.save_last()
+            except (NotEncodable, StorageError) as error:
+                _log.warning("no final snapshot was saved, so the log keeps the calls: %s", error)
+        if not is_saved:
+            self.machine.record_digest()
+        elif releases.own <= releases.in_force:
+            files.stopped.save(releases.own, self.machine.executed_upto)
+        files.close()
+
+    def obstacle(self) -> str:
+        """Return why this member would not serve a call even with a quorum, or an empty string."""
+        if self.is_closed:
+            return _CLOSED
+        if doubt := self._doubt():
+            return f"it refuses all calls, because {doubt}"
+        return self.why_not_current()
+
+    def why_not_current(self) -> str:
+        """Return why this member's object may lack an update, or an empty string."""
+        if problem := self.state.why_unusable():
+            return problem
+        if self._caller.is_set_up:
+            return ""
+        if self.machine.has_unchecked_calls:
+            return "it has yet to compare its replayed object with another member's"
+        return "it is still setting up the object"
 
     def check_is_usable(self) -> None:
         """Raise Rejected if the member has stopped, or Diverged if its object may be wrong."""
@@ -121,9 +180,9 @@ class Host:
             raise Rejected(_CLOSED)
         if doubt := self._doubt():
             raise Diverged(
-                f"{NOT_DETERMINISTIC}, and restart all members. A comparison found that {doubt}. If"
-                " they still differ, transfer the lead to the member whose object you want to keep,"
-                " and restart all others with empty directories, one at a time"
+                f"{NOT_DETERMINISTIC}. A comparison found that {doubt}. To keep one member's object"
+                " and give up the others, stop all members, run `gong admin rescue FILE --directory"
+                " DIR --id ID` for that member, and start all with new directories and restore=FILE"
             )
 
     def _doubt(self) -> str:
@@ -149,6 +208,8 @@ class Host:
     def start(self, call: Call) -> None:
         """Start a call without waiting for it. Raises Rejected or Diverged."""
         self.check_is_usable()
+        if call.body and self.state.releases.is_outdated:  # waiting cannot help
+            raise Rejected(f"the call had no effect: {self.state.releases.obstacle()}")
         call.deadline = trio.current_time() + self._timeout_s
         self._caller.submit(call)
 
@@ -170,7 +231,10 @@ class Host:
             self._report_warnings()
             if self._doubt():
                 self.executions.unpark_all()
-            if self._replica is None or self.token is None:
+            if self._replica is not None and not self.is_closed:
+                self._protect_object(now)
+                self._follow_release(self._replica, now)
+            if self._replica is None or self.token is None or self.state.releases.is_stalled:
                 compared_at = now  # a checkpoint must not prolong a failover
                 continue
             if self._core is not None and now >= counted_at + self._election_s:
@@ -183,11 +247,39 @@ class Host:
                 compared_at = now
                 self._replica.inbox.post(Propose(CHECKPOINT))
 
+    def _protect_object(self, now: float) -> None:
+        """Make sure that a restart after a crash does not arrive at another object unnoticed."""
+        state = self.state
+        if self._doubt() and state.version != self._sealed_version:
+            self._sealed_version = state.version
+            self.machine.seal()
+        # The comparisons record digests too. A small object can afford more of them.
+        pause_s = state.encoding_s / CHECKPOINT_SHARE
+        if pause_s < CHECKPOINT_S and now >= self._recorded_at + pause_s and not state.alarm:
+            self._recorded_at = now
+            self.machine.record_digest()
+
+    def _follow_release(self, replica: Replica, now: float) -> None:
+        releases = self.state.releases
+        self._starting.on_tick()
+        if releases.is_stalled:
+            self._executing_at = min(self._executing_at, now)
+            if now > self._executing_at + self._timeout_s:
+                self._stalls.log(_log, "this member serves no calls: %s", releases.obstacle())
+            return
+        self._executing_at = now
+        if not releases.in_force or self.leader is None or self.token is not None:
+            return
+        # Clients call only the leader.
+        if self._caller.is_set_up and self.state.offers.release_of(self.leader) != releases.own:
+            replica.send_to_shard(Serving())
+
     def _has_changed(self) -> bool:
         """Whether another checkpoint could find anything new."""
         if self.state.alarm:
             return self.state.version != self.state.alarm_version
-        return not self.machine.point(1)
+        # A member may have skipped the last checkpoint, and only an agreement ends a doubt.
+        return not self.machine.point(1) or bool(self._doubt())
 
     def _report_alarm(self) -> None:
         if self.state.alarm:
@@ -209,14 +301,14 @@ class Host:
         if self._replica is None:
             obstacle = "it is loading its data, or has none and is waiting for all other members"
         else:
-            obstacle = self._replica.obstacle() or self.state.shortage.obstacle()
+            obstacle = self._replica.obstacle()
         late = f"it did not complete within {self._timeout_s:g} s"
         return f"{late}, and this member is not ready: {obstacle}" if obstacle else late
 
-    def _on_executed(self, outcomes: OutcomesFile) -> None:
+    def _on_executed(self, files: ReplayFiles) -> None:
         # Otherwise a restart with more memory, or with the previous class, has other outcomes.
-        if self.state.is_trusted:
-            outcomes.save(self.state.version, self.state.outcomes)
+        if self.machine.is_trusted:
+            files.outcomes.save(self.state.version, self.state.outcomes)
         if self.executions:
             self.executions.unpark_all()
 

@@ -12,17 +12,20 @@ from contextlib import suppress
 from typing import Any, ClassVar, Final, Protocol, TypeVar
 
 from gong.node.errors import NotEncodable
+from gong.node.replicated.releases import RELEASE, Releases
 from gong.node.replicated.shortage import POLL
 from gong.node.replicated.state import ObjectState
-from gong.node.state_machine.sessions import SessionedStateMachine, Told
+from gong.node.state_machine.sessions import PLACES_PER_SLOT, SessionedStateMachine, Told
 from gong.node.state_machine.snapshot import Capture, State
-from gong.node.types import ClientId, Command, Configuration, Query, RequestNumber
-from gong.node.wire.messages import FRAME_BYTES_MAX, Executed, Interrupted
+from gong.node.types import OPEN_SESSION, ClientId, Command, Configuration, Query, RequestNumber
+from gong.node.wire.messages import FRAME_BYTES_MAX, Executed, Expired, Interrupted
 
 _T = TypeVar("_T")
 
 CHECKPOINT: Final = Command(ClientId(0), RequestNumber(1), RequestNumber(0), b"")
-"""No session has this name, so the command changes nothing. A body is for `offers` or `shortage`."""
+"""No session has this name, so the command changes nothing. A body is for `offers`, `shortage` or
+`releases`.
+"""
 
 REPLAY_S: Final = 3.0
 """A snapshot is due once the calls since the last one took this long, because a restart repeats them.
@@ -70,6 +73,34 @@ class ObjectMachine(SessionedStateMachine):
         self._failure: BaseException | None = None
         self._has_withheld = False
         """Whether the member has missed a response, because the object might have been wrong."""
+        self.before_restart = (0, 0)
+        """A slot and the digest that the previous process had after it, which a replay must reach."""
+        self.on_digest: Callable[[int, int], None] = lambda _slot, _digest: None
+        """Called with such a pair for the next process."""
+        self.is_replaying = False
+        """Whether the member is still catching up after its start."""
+        self._recorded_version = 0
+        """The last version whose object a snapshot has supplied, or whose digest is on the disk."""
+        self._captured_upto = 0
+        self._sealed_upto = 0
+        self.has_peer_snapshot = False
+        """Whether a snapshot has replaced the state while the member was behind."""
+
+    @property
+    def has_unchecked_calls(self) -> bool:
+        """Whether the replay has gone beyond the last object that is known to be right."""
+        return self.is_replaying and self._state.version != self._recorded_version
+
+    @property
+    def is_trusted(self) -> bool:
+        """Whether the object is known to be right, so that it may be saved."""
+        return self._state.is_trusted and not self.has_unchecked_calls and self._failure is None
+
+    def end_replay(self) -> None:
+        """Note that the replay has been checked as far as that is possible."""
+        if self.is_replaying:
+            self.is_replaying = False
+            self.on_executed()
 
     def _unless_failed(self, work: Callable[..., _T], *arguments: Any) -> _T:  # noqa: ANN401
         """After a failure or Ctrl-C in the middle of a slot, never use the state again.
@@ -97,6 +128,7 @@ class ObjectMachine(SessionedStateMachine):
     ) -> None:
         """Execute the next slot. Raises ClassMismatch or MemoryError."""
         shortage = self._state.shortage
+        releases = self._state.releases
 
         def tell_both(answer: Told) -> None:
             if shortage.obstacle() and answer.client != CHECKPOINT.client:
@@ -107,22 +139,68 @@ class ObjectMachine(SessionedStateMachine):
             self._observer.on_answer(answer)
             tell(_for_client(answer) if type(answer) is Executed else answer)
 
-        special = [command.body for command in commands if command.client == CHECKPOINT.client]
-        for body in filter(None, special):
-            self._unless_failed(self._take, body)
+        if releases.is_outdated:
+            # The callers learn that their sessions have ended, and so that these had no effect.
+            first_session = releases.began_in * PLACES_PER_SLOT
+            for command in commands:
+                if command.number != OPEN_SESSION and command.client < first_session:
+                    tell_both(Expired(command.client, command.number))
+            return
+        releases.note_sessions(slot, commands)
+        special = [command for command in commands if command.client == CHECKPOINT.client]
+        for command in special:
+            if command.body:
+                self._unless_failed(self._take, slot, command.body)
+        if any(command.body and command.client in self._sessions for command in commands):
+            releases.note_call(slot)
+        if releases.behind_at:
+            commands = tuple(special)
         began = time.monotonic()
         execute = super().execute_and_tell
         self._unless_failed(execute, slot, commands, tell_both, configuration, name)
         self._replay_s += time.monotonic() - began
         self._end_withholding()
-        if CHECKPOINT.body in special and self.is_recent(slot) and self._state.is_trusted:
+        if slot == self.before_restart[0] and not releases.behind_at:
+            self._unless_failed(self._check_replay)
+        if CHECKPOINT in special and self.is_recent(slot) and self._state.is_trusted:
             with suppress(NotEncodable):  # the state has raised its alarm, and this is no point
                 self._digest = self._unless_failed(self._state.digest)
                 self._checkpoint = slot
+                self.record_digest()
         self.on_executed()
 
-    def _take(self, body: bytes) -> None:
+    def _check_replay(self) -> None:
+        state = self._state
+        if state.version == self._recorded_version:
+            return  # no call was executed again
+        try:
+            digest = state.digest_quietly()
+        except MemoryError:
+            return  # the calls stay unchecked, and the next comparison raises the alarm
+        except NotEncodable as error:
+            raise state.mismatch(f"now give an object in which {error}") from None
+        if digest != self.before_restart[1]:
+            raise state.mismatch("give another object than before the restart")
+        self._recorded_version = state.version
+
+    def record_digest(self) -> None:
+        """Pass the object's digest to `on_digest`, if an update has been executed since the last."""
+        state = self._state
+        if state.version == self._recorded_version or not self.is_trusted:
+            return
+        with suppress(NotEncodable, MemoryError):  # the next comparison raises the alarm
+            digest = self._digest if self.point(1) else state.digest_quietly()
+            self.on_digest(self.executed_upto, digest)
+            self._recorded_version = state.version
+
+    def _take(self, slot: int, body: bytes) -> None:
         """Execute a command of no session."""
+        if body.startswith(RELEASE):
+            if self._state.releases.take(slot, body):
+                for session in list(self._sessions):
+                    self._forget(session)
+                self._replay_s = math.inf
+            return
         if not body.startswith(POLL):
             self._state.offers.take(body)
             return
@@ -138,6 +216,8 @@ class ObjectMachine(SessionedStateMachine):
 
     def read(self, query: Query) -> Executed:
         """Perform a client's read, or let the member perform those that waited for this query."""
+        if problem := self._state.releases.obstacle():
+            return Executed(query.client, query.number, self._state.rejection(problem))
         if problem := self._state.shortage.obstacle():
             self._has_withheld = True
             return Executed(query.client, query.number, self._state.rejection(problem))
@@ -165,8 +245,28 @@ class ObjectMachine(SessionedStateMachine):
         return self._state.alarm
 
     def may_capture(self) -> bool:
-        """Whether the outcomes have been checked, and there is no alarm."""
-        return self._state.is_trusted and not self.alarm
+        """Whether the replay has been checked, and there is no alarm."""
+        return self.is_trusted and not self.alarm
+
+    def want_snapshot(self, slot: int) -> None:
+        """Make a snapshot due, if it would be the first that includes this slot."""
+        if self._captured_upto < slot <= self.executed_upto:
+            self._replay_s = math.inf
+
+    def seal(self) -> None:
+        """Replace the whole log with a snapshot, because a replay would give another object."""
+        self._sealed_upto = self.executed_upto
+        self.want_snapshot(self.executed_upto)
+
+    @property
+    def sealed_upto(self) -> int:
+        """The last slot that a peer should get in a snapshot, rather than execute."""
+        return max(self._sealed_upto, self._state.releases.began_in)
+
+    @property
+    def releases(self) -> Releases:
+        """How the member's release relates to the log."""
+        return self._state.releases
 
     def is_replay_slow(self) -> bool:
         """Whether a restart would spend too long on the slots since the last capture."""
@@ -176,17 +276,21 @@ class ObjectMachine(SessionedStateMachine):
         """Capture the state. Raises NotEncodable."""
         captured = self._unless_failed(super().capture)
         self._replay_s = 0.0
+        self._captured_upto = captured.slot
         return captured
 
     def copy_application(self) -> Iterator[bytes]:
         """Encode the object for a backup. Raises NotEncodable."""
-        if problem := self._state.shortage.obstacle():
+        if problem := self._state.why_unusable():
             raise NotEncodable(problem)
         return super().copy_application()
 
     def restore(self, state: State) -> None:
         """Replace the state with that of a snapshot."""
+        self.has_peer_snapshot |= self._state.releases.behind_at > 0
         super().restore(state)
+        self._recorded_version = self._state.version
+        self._captured_upto = state.slot
         self._replay_s = 0.0
         self._observer.on_restored()
         self.on_executed()

@@ -10,7 +10,6 @@ from decimal import Decimal
 from enum import Enum
 from fractions import Fraction
 from functools import partial
-from itertools import chain
 from typing import Any, Final, NamedTuple, get_origin
 
 ATOMS: Final = frozenset({type(None), bool, int, float, str, bytes})
@@ -36,10 +35,6 @@ class Model(NamedTuple):
     is_frozen: bool
     library: str
     """The module that has written the class's `__getstate__`, if the application has not."""
-    computed: tuple[str, ...] = ()
-    """The fields with any other default, such as the result of a function."""
-    makers: tuple[Any, ...] = ()
-    """The factories, defaults and annotations from which the constructor may fill the fields."""
 
 
 class _Field(NamedTuple):
@@ -47,7 +42,6 @@ class _Field(NamedTuple):
 
     default: Any
     factory: Any
-    annotation: Any
     converter: Any = MISSING
 
 
@@ -98,7 +92,7 @@ def _url(kind: Any, text: str) -> object:  # noqa: ANN401 - a class
 def _of_dataclass(kind: Any) -> Model:  # noqa: ANN401 - any class
     # Without slots, a field that is no parameter and has no factory stays a class attribute.
     declared = {
-        field.name: _Field(field.default, field.default_factory, field.type)
+        field.name: _Field(field.default, field.default_factory)
         for field in dataclasses.fields(kind)
         if field.init or field.default_factory is not MISSING or not kind.__dictoffset__
     }
@@ -113,7 +107,7 @@ def _of_attrs(kind: Any) -> Model:  # noqa: ANN401 - any class
         if type(default).__module__.startswith("attr."):
             factory = getattr(default, "factory", MISSING)
             default = MISSING
-        declared[field.name] = _Field(default, factory, field.type, field.converter or MISSING)
+        declared[field.name] = _Field(default, factory, field.converter or MISSING)
     is_frozen = getattr(kind.__setattr__, "__name__", "") == "_frozen_setattrs"
     return _model(declared, "attr", is_frozen=is_frozen)
 
@@ -122,20 +116,17 @@ def _of_pydantic(kind: Any) -> Model:  # noqa: ANN401 - any class
     declared = {}
     for name, field in kind.model_fields.items():
         default = MISSING if field.is_required() else field.default
-        declared[name] = _Field(default, field.default_factory or MISSING, field.annotation)
+        declared[name] = _Field(default, field.default_factory or MISSING)
     return _model(declared, "pydantic", is_frozen=bool(kind.model_config.get("frozen")))
 
 
 def _model(declared: dict[str, _Field], library: str, *, is_frozen: bool) -> Model:
-    defaults, computed = {}, []
+    defaults = {}
     for name, field in declared.items():
         default = _default(field)
         if _is_constant(default):
             defaults[name] = default
-        elif field.default is not MISSING or field.factory is not MISSING:
-            computed.append(name)
-    makers = tuple(chain.from_iterable(declared.values()))
-    return Model(tuple(declared), defaults, is_frozen, library, tuple(computed), makers)
+    return Model(tuple(declared), defaults, is_frozen, library)
 
 
 def _default(field: _Field) -> object:

@@ -32,7 +32,6 @@ import msgspec
 from gong.node.replicated import generics
 from gong.node.replicated.calls import EXTEND, Calls, Invocation, misfit
 from gong.node.replicated.classes import ROOT, slots_of
-from gong.node.replicated.creatable import creatable
 from gong.node.replicated.models import model_of
 from gong.node.replicated.reading import Use
 from gong.node.replicated.sentinels import SentinelName
@@ -57,8 +56,8 @@ class Offer(msgspec.Struct, frozen=True):
     """The fields without which an instance cannot be decoded."""
     name: str = ""
     """The name of the replicated class."""
-    computed: dict[str, tuple[str, ...]] = {}
-    """For each class that the methods can create, the fields whose default is not a constant."""
+    release: int | None = None
+    """The member's release, or 0. A member of gong 0.8.0 reports none, and knows no releases."""
 
 
 class _Announcement(msgspec.Struct, frozen=True):
@@ -75,8 +74,8 @@ class _Saved(msgspec.Struct, frozen=True):
 class Offers:
     """The offers that one member has found in the log."""
 
-    def __init__(self, calls: Calls) -> None:
-        self._own: Final = _offer_of(calls)
+    def __init__(self, calls: Calls, release: int = 0) -> None:
+        self._own: Final = _offer_of(calls, release)
         self._name = calls.name
         self.me = 0
         self.members: Callable[[], Sequence[int]] = tuple
@@ -99,6 +98,17 @@ class Offers:
     def announced(self) -> list[Offer]:
         """Return the last offer of each member, also of those that have been removed."""
         return [announcement.offer for announcement in self._announced.values()]
+
+    def release_of(self, member: int) -> int | None:
+        """Return the release that a member has last announced, if it has."""
+        known = self._announced.get(member)
+        return None if known is None else known.offer.release
+
+    @property
+    def all_know_releases(self) -> bool:
+        """Whether no member runs a version of gong that would fail on the commands of `releases`."""
+        announced = self._announced.keys() & self.others()
+        return self.is_switched and None not in map(self.release_of, announced)
 
     def may_add(self, newcomer: int) -> bool:
         """Whether a process can execute the log. Before the switch, it may be one of 0.7.0."""
@@ -179,27 +189,13 @@ class Offers:
             return self.is_switched
         return self.is_switched and self._differing.keys().isdisjoint(self._concerned())
 
-    def conflict(self) -> str:
-        """Return why this member's class must not be deployed, or an empty string.
-
-        Holding calls back does not help if the old methods themselves create other instances. It is
-        enough to fit one member, so that no offer can stop a member that has already been serving.
-        """
-        if not self._differing:
-            return ""
-        problem = ""
-        for member in (self.me, *self.others()):
-            if known := self._announced.get(member):
-                problem = _changed_field(known.offer, self._own)
-                if not problem:
-                    break
-        return problem
-
-    def obstacle(self, call: Invocation, uses: list[Use]) -> str:
+    def obstacle(self, call: Invocation, uses: list[Use], release: int) -> str:
         """Return why another member cannot execute a call that this one can, or an empty string."""
         for member in self._concerned():
             offer = self._differing.get(member)
-            if offer is not None and (problem := self._lack(offer, call, uses)):
+            if offer is None or (release and offer.release != release):
+                continue  # only the release that is in force executes the call
+            if problem := self._lack(offer, call, uses):
                 return (
                     f"member {member} cannot execute it: {problem}. Start that member with the"
                     " same class, or remove it"
@@ -251,35 +247,16 @@ class Offers:
         return [text] if text in self._own.parts else generics.class_names(text)
 
 
-def _offer_of(calls: Calls) -> Offer:
+def _offer_of(calls: Calls, release: int) -> Offer:
     methods = {name: _parameters(calls.signature(name)) for name in calls.methods}
-    created = creatable(calls.kind, calls.types)
-    parts, required, computed = {}, {}, {}
+    parts, required = {}, {}
     for name, kind in calls.classes.items():
         parts[name], needed = _parts_of(kind, is_root=name == ROOT)
         if kind is SentinelName:
             parts[name] = tuple(calls.classes.sentinels.by_name)
         if needed:
             required[name] = needed
-        if kind in created and not name.startswith(ROOT):
-            computed[name] = model_of(kind).computed
-    return Offer(methods, parts, required, calls.name, computed)
-
-
-def _changed_field(running: Offer, own: Offer) -> str:
-    """Describe a field that only one release has, and that the members' digests would include."""
-    for name in sorted(running.computed.keys() & own.computed.keys()):
-        if added := set(own.computed[name]).difference(running.parts[name]):
-            return (
-                f"the new field {name}.{min(added)} lacks a constant default, so this member would"
-                " differ from the others. Let it default to None, and set it in a new method"
-            )
-        if removed := set(running.computed[name]).difference(own.parts[name]):
-            return (
-                f"this member's {name} lacks the field {min(removed)}, so it would differ from the"
-                " others. Keep that field"
-            )
-    return ""
+    return Offer(methods, parts, required, calls.name, release)
 
 
 def _parts_of(kind: Any, *, is_root: bool) -> tuple[tuple[str, ...], tuple[str, ...]]:  # noqa: ANN401

@@ -1,5 +1,7 @@
 """Check the arguments of `open_replicated`, and run the member's replica during its block."""
 
+import atexit
+import os
 from collections.abc import AsyncIterator, Callable, Iterable, Iterator, Mapping
 from contextlib import asynccontextmanager, contextmanager
 from functools import cache, partial
@@ -19,11 +21,13 @@ from gong.node.protocols.registry import OBJECT_PROTOCOL
 from gong.node.replicated.backup import prepare_founding, set_initial_snapshot
 from gong.node.replicated.bridged import bridged_member
 from gong.node.replicated.calls import CREATE, Calls
+from gong.node.replicated.core import MemberCore
 from gong.node.replicated.host import NOT_DETERMINISTIC, Host
 from gong.node.replicated.member import Member
 from gong.node.replicated.membership import Membership
 from gong.node.replicated.outside import screen
-from gong.node.replicated.replay import OutcomesFile, ReplayMismatch
+from gong.node.replicated.replay import ReplayFiles, ReplayMismatch
+from gong.node.replicated.starting import WrongRelease
 from gong.node.replicated.state import UnsafeChange
 from gong.node.replicated.values import encode
 from gong.node.runtime.bootstrap.founding import find_identity
@@ -57,6 +61,7 @@ async def open_replicated(
     listen: str | None = None,
     metrics: str | None = None,
     types: Iterable[type] = (),
+    release: int | None = None,
 ) -> AsyncIterator[Member]:
     """Run one member of a replicated object during an `async with` or a plain `with` block.
 
@@ -81,12 +86,15 @@ async def open_replicated(
         listen: The address to bind, if it is not this member's address in `members`.
         metrics: The address at which to serve Prometheus metrics and health probes.
         types: Classes of values that the module of `kind` neither defines nor imports by name.
+        release: A positive number that you raise whenever the meaning of an update changes. A call
+            is executed only by the release under which it was logged.
 
     Raises:
         ConfigError: An argument is invalid, or an address cannot be bound.
         StorageError: The disk failed or cannot be trusted.
         NotEncodable: The object holds a value that cannot be encoded.
-        ClassMismatch: This member lacks a method or a class, or a replayed call has another result.
+        ClassMismatch: This member lacks a method or a class, its replay gives another result or
+            object, or the data needs another release.
         Diverged: This member's object differs from that of a majority.
         Removed: This member was removed from the cluster.
     """
@@ -100,9 +108,9 @@ async def open_replicated(
         snapshots=_checked("snapshots", snapshots, Snapshots),
         tls=None if tls is None else _absolute(_checked("tls", tls, Tls)),
     )
-    _check(config, timeout_s)
+    _check(config, timeout_s, release)
     calls, random = Calls(kind, types), Random()  # system-seeded, so that incarnations differ
-    host = Host(calls, _initial(calls), random, timing, timeout_s)
+    host = Host(calls, _initial(calls), random, timing, timeout_s=timeout_s, release=release or 0)
     start = _first_start(join, restore)
     running = _Running(host, config, ReplicaId(me), random, start=start, timeout_s=timeout_s)
     async with running.open():
@@ -149,7 +157,9 @@ class _Running:
         host.machine.screen = partial(screen, host)
         self._asking = trio.CancelScope()
         self._told_to_stop = trio.Event()
-        self._outcomes = OutcomesFile(OsDisk(), config.journal_path(me).parent)
+        self._files = ReplayFiles(OsDisk(), config.journal_path(me).parent)
+        self._owner: int | None = os.getpid()
+        """The process that has yet to save the member's last state."""
 
     @asynccontextmanager
     async def open(self) -> AsyncIterator[None]:
@@ -160,7 +170,7 @@ class _Running:
                 await tasks.start(self.run)
                 try:
                     yield
-                except Exception as raised:
+                except (Exception, SystemExit) as raised:
                     error = raised  # it is raised as it is, after the lead has been handed over
                 finally:
                     self.stop()
@@ -173,6 +183,17 @@ class _Running:
         self._told_to_stop.set()
 
     async def run(self, task_status: trio.TaskStatus[None]) -> None:
+        try:
+            await self._run_with_advice(task_status)
+        except NodeError as error:
+            self._host.close(error)
+            raise
+        finally:
+            self._host.close()
+            self._files.close()
+            atexit.unregister(self._save_last)
+
+    async def _run_with_advice(self, task_status: trio.TaskStatus[None]) -> None:
         try:
             with (
                 with_repair_advice(self._config, self._me),
@@ -190,19 +211,39 @@ class _Running:
         except Diverged as error:
             raise Diverged(f"{NOT_DETERMINISTIC}. A comparison found that {error}") from None
         except ReplayMismatch as error:
-            raise ClassMismatch(
-                f"{error}. The data is intact, so start this member with the previous class. If"
-                f" the change is a deliberate repair, delete {self._outcomes.path} to accept the"
-                " new results"
-            ) from None
-        except UnsafeChange as error:
+            raise ClassMismatch(f"{error}. {self._how_to_change()}") from None
+        except (UnsafeChange, WrongRelease) as error:
             raise ClassMismatch(f"{error}. The data is intact") from None
         except ClassMismatch as error:
             advice = "Its data is intact, so start it again with a class that has what is missing"
             raise ClassMismatch(f"{error}. {advice}") from error.__cause__
-        finally:
-            self._host.close()
-            self._outcomes.close()
+
+    def _how_to_change(self) -> str:
+        releases = self._host.state.releases
+        previous = releases.in_force or 1
+        return (
+            "The data is intact. To apply a change only to later calls, first run the previous"
+            f" class with release={previous} on all members, and then the new class with"
+            f' release={previous + 1}. If the class has not changed, see "A replay differs" in'
+            " the manual"
+        )
+
+    def _make_core(self, *, has_journal: bool, **named: Any) -> MemberCore:  # noqa: ANN401
+        """Read the member's own files, now that the directory is locked, and create the core."""
+        host = self._host
+        outcomes, digest = self._files.load(has_journal=has_journal)
+        host.state.before_restart = outcomes
+        host.machine.before_restart = digest
+        stopped, _ = self._files.stopped.load(is_valid=has_journal)
+        if stopped >= host.state.releases.own:  # that release is about to execute calls again
+            stopped, _ = self._files.stopped.load(is_valid=False)
+        host.state.releases.cleanly_stopped = stopped
+        return host.make_core(**named)
+
+    def _save_last(self) -> None:
+        if self._owner == os.getpid():  # a forked child inherits the handlers of `atexit`
+            self._owner = None
+            self._host.save_last(self._files)
 
     @contextmanager
     def _as_removal(self) -> Iterator[None]:
@@ -223,24 +264,26 @@ class _Running:
         joins = False
         with self._asking:
             has_journal = await trio.to_thread.run_sync(has_records, disk, config.journal_path(me))
-            load = partial(self._outcomes.load, has_journal=has_journal)
-            self._host.state.before_restart = await trio.to_thread.run_sync(load)
             if not has_journal:  # otherwise the journal says what this member is
                 config, identity = await self._find_identity(started)
                 joins = identity is None
         if self._asking.cancelled_caught:
             return
+        self._host.machine.is_replaying = not isinstance(identity, Founder)
         async with open_replica(
             config,
             me,
             random=self._random,
-            core=self._host.make_core,
+            core=partial(self._make_core, has_journal=has_journal),
             machine=self._host.machine,
             identity=identity,
             joins=joins,
             remembered=await load_remembered(config, me),
         ) as replica:
-            self._host.begin(replica, self._outcomes)
+            self._host.begin(replica, self._files)
+            replica.on_stopped = self._save_last
+            # If a signal handler calls `sys.exit` while Trio waits, Trio abandons all tasks.
+            atexit.register(self._save_last)
             if self._start.contact is not None and identity is None:
                 await self._membership.join(replica, self._start.contact)
             started()
@@ -260,7 +303,10 @@ class _Running:
             config, is_member = await self._membership.survey(start.contact)
             is_new = not is_member
         calls, initial = self._host.calls, self._host.initial
-        prepare = partial(prepare_founding, disk, journal, calls, initial, start.backup)
+        release = self._host.state.releases.own
+        prepare = partial(
+            prepare_founding, disk, journal, calls, initial, start.backup, release=release
+        )
         initial_state = await trio.to_thread.run_sync(prepare)
         if is_new:
             await check_is_new(config, me)
@@ -333,7 +379,9 @@ def _absolute(tls: Tls) -> Tls:
     return msgspec.structs.replace(tls, **paths)
 
 
-def _check(config: ClusterConfig, timeout_s: object) -> None:
+def _check(config: ClusterConfig, timeout_s: object, release: object) -> None:
+    if release is not None and (type(release) is not int or not 0 < release < 1 << 63):
+        raise ConfigError(f"release: expected a positive 64-bit integer, found {release!r:.80}")
     check_timeout(timeout_s)
     if (problem := timing_problem(config.timing)) is not None:
         raise ConfigError(problem)

@@ -36,9 +36,8 @@ def _obstacle(host: Host, request: Request | Query) -> str:
     """
     if host.token is None:
         return "this member does not lead"
-    if not host.is_set_up:
-        # The object may not exist yet, and the replay after a restart may not have been checked.
-        return "the leader is still setting up the object"
+    if problem := host.why_not_current():
+        return f"the leader is not ready: {problem}"
     if request.client == CHECKPOINT.client:
         return f"the session {request.client} is reserved for the members"
     is_read = type(request) is Query

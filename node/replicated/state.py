@@ -32,6 +32,7 @@ from gong.node.replicated.classes import Style
 from gong.node.replicated.models import FIELDS_SET
 from gong.node.replicated.offers import Offers
 from gong.node.replicated.reading import Use, comparable, notes_of, with_notes
+from gong.node.replicated.releases import Releases
 from gong.node.replicated.replay import ReplayMismatch
 from gong.node.replicated.shortage import Point, Shortage
 from gong.node.replicated.values import Encoder, decode, mutable_parts
@@ -53,6 +54,8 @@ _OFFERS: Final = "offers"
 """The note of a capture that holds the members' offers."""
 _SHORTAGE: Final = "shortage"
 """The note that says which members are absent, and what they have reported."""
+_RELEASES: Final = "releases"
+"""The note that says which release is in force."""
 
 _NEEDS_UPGRADE: Final = "its values need all members to run a newer version of gong than 0.7.0"
 
@@ -71,14 +74,15 @@ class UnsafeChange(ClassMismatch):
 class ObjectState:
     """Owns the object. No reference to it, or to a part of it, leaves this class."""
 
-    def __init__(self, calls: Calls) -> None:
+    def __init__(self, calls: Calls, release: int = 0) -> None:
         self._calls = calls
         self._outside = _outside_state_of(calls.kind)
         caches.watch(kind for _, kind in calls.classes.items())
         for kind in self._outside.classes:
             calls.classes.note_caches(kind)
         self._encoder = Encoder(calls.classes, self._outside.objects)
-        self.offers: Final = Offers(calls)
+        self.offers: Final = Offers(calls, release)
+        self.releases: Final = Releases(release)
         self.shortage: Final = Shortage(self.offers)
         self.lacks_attributes = False
         """Whether the new attributes of this member's class are waiting for another member."""
@@ -115,9 +119,13 @@ class ObjectState:
 
     @property
     def is_trusted(self) -> bool:
-        """Whether the object is known to be right, so that it may be saved and compared."""
+        """Whether the object is known to be right, as far as the outcomes of its calls can show."""
         is_replayed = self.version >= self.before_restart[0]
-        return is_replayed and not self.shortage.obstacle() and not self.offers.conflict()
+        return is_replayed and not self.shortage.obstacle() and not self.releases.behind_at
+
+    def why_unusable(self) -> str:
+        """Return why no call may see the object at present, or an empty string."""
+        return self.releases.obstacle() or self.shortage.obstacle()
 
     # ── Before the log ───────────────────────────────────────────────────────────────────────
 
@@ -131,7 +139,6 @@ class ObjectState:
 
         Raises UnsafeChange.
         """
-        self._check_fields()
         if self._object is None:
             return self._calls.encode(CREATE, (initial,), {})
         attributes = self._attributes(initial)
@@ -142,10 +149,6 @@ class ObjectState:
         present = self._calls.classes.shape_of(self._object).attributes(self._object)
         self._check_is_separate(initial, attributes, [name for name in new if name not in present])
         return body
-
-    def _check_fields(self) -> None:
-        if problem := self.offers.conflict():
-            raise UnsafeChange(problem)
 
     def check_is_related(self, initial: object) -> None:
         """Raise ClassMismatch if the object is of an unrelated class.
@@ -199,7 +202,7 @@ class ObjectState:
 
     def admit(self, body: bytes, *, is_read: bool) -> bytes:
         """Return this member's own call in a form that all can execute. Raises NotExecutableError."""
-        if problem := self.shortage.obstacle():
+        if problem := self.why_unusable():
             raise NotExecutableError(problem)
         if self.offers.all_are_alike:
             return body
@@ -209,7 +212,7 @@ class ObjectState:
             return body
         uses: list[Use] = []
         call = self._calls.decode(body, uses)
-        if problem := self.offers.obstacle(call, uses):
+        if problem := self.offers.obstacle(call, uses, self.releases.in_force):
             raise NotExecutableError(problem)
         if is_read or self.offers.is_switched:
             return body
@@ -261,16 +264,18 @@ class ObjectState:
 
     def _check_replay(self) -> None:
         version, outcomes = self.before_restart
-        if self.version != version or self.outcomes == outcomes:
-            return
-        self._check_fields()  # this cause has a better message
+        if self.version == version and self.outcomes != outcomes:
+            raise self.mismatch("have other results than before the restart")
+
+    def mismatch(self, difference: str) -> ReplayMismatch:
+        """Return the error for a replay that has ended in this difference."""
         problem = (
-            "the calls in the log have other results than before the restart, so a method of"
-            f" {self._calls.name} has changed or is not deterministic"
+            f"the calls in the log {difference}, so a method of {self._calls.name}, or a class that"
+            " it uses, has changed or is not deterministic"
         )
         if failure := self._calls.last_failure:
             problem += f" (the last exception was {failure})"
-        raise ReplayMismatch(problem)
+        return ReplayMismatch(problem)
 
     def _empty_caches(self) -> None:
         # Another thread may add a class while it encodes an argument.
@@ -376,16 +381,25 @@ class ObjectState:
         This encodes the whole object, and raises or ends the alarm.
         """
         with self._encoding():
-            if self.offers.is_switched:
-                data = self._encoder.compared(self._values(), ("self",))
-            else:
-                data = comparable(self._encoded())
-            self._size = len(data)
+            digest = self._digest()
             needs_capture = self.alarm or self._unsaved()
         # The members can still be compared if only a snapshot is impossible.
         with suppress(NotEncodable):
             if needs_capture:
                 self.capture()
+        return digest
+
+    def digest_quietly(self) -> int:
+        """Return the same digest, but leave the alarm alone. Raises NotEncodable or MemoryError."""
+        with self._pause():
+            return self._digest()
+
+    def _digest(self) -> int:
+        if self.offers.is_switched:
+            data = self._encoder.compared(self._values(), ("self",))
+        else:
+            data = comparable(self._encoded())
+        self._size = len(data)
         return hashed(data) % DIGESTS
 
     def capture(self) -> bytes:
@@ -397,9 +411,15 @@ class ObjectState:
                     f"{changed} has changed, but a snapshot has only the instance; keep all state"
                     " in attributes that __init__ creates"
                 )
+            notes = {
+                _OFFERS: self.offers.save(),
+                _SHORTAGE: self.shortage.save(),
+                _RELEASES: self.releases.save(),
+            }
+            # This copies the data, and so can also run out of memory.
+            data = with_notes(data, {name: note for name, note in notes.items() if note})
         self.alarm = ""
-        notes = {_OFFERS: self.offers.save(), _SHORTAGE: self.shortage.save()}
-        return with_notes(data, {name: note for name, note in notes.items() if note})
+        return data
 
     def _unsaved(self) -> str:
         """Return a part of the object's state that has changed outside it. Raises NotEncodable.
@@ -425,12 +445,21 @@ class ObjectState:
         return ""
 
     @contextmanager
-    def _encoding(self) -> Iterator[None]:
-        """Announce and measure the pause, and raise the alarm if the encoding fails."""
+    def _pause(self) -> Iterator[None]:
+        """Announce and measure the pause for an encoding."""
         self.before_encoding()
         began = time.thread_time()
         try:
             with _without_collections():
+                yield
+        finally:
+            self.encoding_s = time.thread_time() - began
+
+    @contextmanager
+    def _encoding(self) -> Iterator[None]:
+        """Pause for an encoding, and raise the alarm if it fails."""
+        try:
+            with self._pause():
                 yield
         except (NotEncodable, MemoryError) as error:
             reason = str(error)
@@ -439,8 +468,6 @@ class ObjectState:
             self.alarm = f"the state of {self._calls.name} cannot be saved: {reason}"
             self.alarm_version = self.version
             raise NotEncodable(self.alarm) from None
-        finally:
-            self.encoding_s = time.thread_time() - began
 
     def _values(self) -> list[Any]:
         return [self.version, self.outcomes, *self._initialized, self._object]
@@ -477,6 +504,7 @@ class ObjectState:
         self.version, self.outcomes, *self._initialized, self._object = values
         self.offers.restore(notes.get(_OFFERS, b""))
         self.shortage.restore(notes.get(_SHORTAGE, b""))
+        self.releases.restore(notes.get(_RELEASES, b""))
         self._empty_caches()  # they would take an equal instance for the one that was replaced
         self.alarm = ""
 

@@ -57,6 +57,8 @@ class Comparison:
         """Sends this replica's digest to all other replicas of its shard."""
         self.on_doubt: Callable[[str], None] = lambda _: None
         """Called when states differ and no majority agrees on one of them."""
+        self.on_compared: Callable[[int, Mapping[ReplicaId, bool]], None] | None = None
+        """Called with a point, and whether each other replica so far had this state there."""
         self.equal_upto = 0
         """The last point at which a majority had this state."""
         self.doubt = ""
@@ -112,7 +114,8 @@ class Comparison:
 
     def on_told(self, sender: ReplicaId, told: StateDigest) -> None:
         """Record a digest from another replica. Raises Diverged."""
-        if sender in self._members():
+        # A replica that joins may not know the members yet. Only theirs count towards a majority.
+        if sender in self._members() or self.on_compared is not None:
             _keep(self._told.setdefault(sender, {}), told)
             self._judge(told.point)
 
@@ -131,6 +134,9 @@ class Comparison:
             return
         members = self._members()
         told = self._told_at(point, members)
+        if self.on_compared is not None:
+            peers = self._told_at(point, [who for who in self._told if who != self._replica])
+            self.on_compared(point, {who: it.digest == own.digest for who, it in peers.items()})
         right = _common(told, members)
         if right is None:
             others = [who for who, each in told.items() if each.digest != own.digest]

@@ -19,8 +19,8 @@ An exception in any task propagates through its nursery, cancels all other tasks
 process. No stage is restarted inside the process; only links are retried.
 """
 
-from collections.abc import AsyncIterator
-from contextlib import asynccontextmanager
+from collections.abc import AsyncIterator, Callable, Iterator
+from contextlib import asynccontextmanager, contextmanager
 from dataclasses import replace
 from functools import partial
 from random import Random
@@ -97,6 +97,11 @@ _INCARNATION_BITS: Final = 62
 class Replica:
     """Connects the parts of one replica. `open_replica` starts its tasks."""
 
+    why_not_serving: Callable[[], str] | None = None
+    """Returns why an application that embeds the replica serves no calls, if it does not."""
+    on_stopped: Callable[[], None] | None = None
+    """Called after a stop or a cancellation, while the directory is still locked."""
+
     def __init__(
         self,
         config: ClusterConfig,
@@ -163,7 +168,7 @@ class Replica:
         # Read the version now, so that a status request does not block the replica on file I/O.
         self._version = gong_version()
         self._journal = saved.journal
-        self._snapshots = self._snapshotter(disk, saved)
+        self.snapshots = self._snapshotter(disk, saved)
 
     def _client_port(self) -> ClientPort:
         port = ClientPort(
@@ -187,6 +192,7 @@ class Replica:
             peers=self.peers,
             leader=lambda: self._core.status().leader,
             condition=self.condition,
+            obstacle=self.obstacle,
             machine=self._machine,
             comparison=self.comparison,
             propose=lambda command: self.inbox.post(Propose(command)),
@@ -267,7 +273,7 @@ class Replica:
         """Return what impairs this replica."""
         return ConditionReply(
             is_disk_full=not self._journal.has_space(),
-            lacks_snapshot_space=self._snapshots.lacks_space,
+            lacks_snapshot_space=self.snapshots.lacks_space,
             lag=self._core.status().lag,
         )
 
@@ -285,6 +291,8 @@ class Replica:
             linked=sum(info.replica in linked for info in group),
             group=len(group),
         )
+        if not reason and self.why_not_serving is not None:
+            return self.why_not_serving()
         refusals = (each.link.refused_because for each in self.peers)
         mismatch = next((each for each in refusals if each.startswith(OTHER_CLUSTER)), "")
         return f"{reason}; {mismatch}" if reason and mismatch else reason
@@ -346,7 +354,7 @@ class Replica:
             outboxes=self.outboxes,
             replies=self.replies,
             counters=self.counters,
-            snapshots=self._snapshots,
+            snapshots=self.snapshots,
             turn_to=self.peers.turn_to,
             ticker=self._ticker,
         )
@@ -369,7 +377,7 @@ class Replica:
         on copies of the state and has its own files.
         """
         stages.start_soon(driver.storage.run)
-        stages.start_soon(self._snapshots.run)
+        stages.start_soon(self.snapshots.run)
         stages.start_soon(driver.run)
 
     async def start_peers(self, peer_tasks: trio.Nursery, *, serves_clients: bool) -> None:
@@ -554,7 +562,7 @@ async def _serving(
     running: Replica, driver: Driver, *, serves_clients: bool
 ) -> AsyncIterator[None]:
     """Run the tasks of a replica that has loaded its data."""
-    with bare_errors(NodeError):
+    with _reporting_stop(running), bare_errors(NodeError):
         async with trio.open_nursery() as stages:
             running.start_stages(stages, driver)
             async with (
@@ -570,6 +578,19 @@ async def _serving(
                     client_tasks.cancel_scope.cancel()  # last opened, first closed
                 peer_tasks.cancel_scope.cancel()
             running.stop()
+
+
+@contextmanager
+def _reporting_stop(running: Replica) -> Iterator[None]:
+    has_failed = False
+    try:
+        yield
+    except Exception:
+        has_failed = True
+        raise
+    finally:
+        if not has_failed and running.on_stopped is not None:
+            running.on_stopped()
 
 
 def _restored(

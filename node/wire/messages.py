@@ -7,6 +7,7 @@
    client ── StatusRequest ───────────────▶ replica ── StatusReply ──▶ client
    client ── ClusterRequest ──────────────▶ replica ── ClusterReply ─▶ client
    client ── ConditionRequest ────────────▶ replica ── ConditionReply ─▶ client
+   client ── ReadyRequest ────────────────▶ replica ── ReadyReply ─▶ client
    client ── CopyRequest* ────────────────▶ replica ── CopyReply ────▶ client
    client ── CheckRequest* ───────────────▶ replica ── CheckReply ───▶ client
    client ── TransferRequest ─────────────▶ leader ─── TransferReply ──▶ client
@@ -400,6 +401,19 @@ class ConditionReply:
 
 
 @dataclass(frozen=True, slots=True)
+class ReadyRequest:
+    """Asks what the replica's probe `/ready` would say."""
+
+
+@dataclass(frozen=True, slots=True)
+class ReadyReply:
+    """The response to `ReadyRequest`."""
+
+    obstacle: str
+    """Why the replica is not ready, or an empty string if it is."""
+
+
+@dataclass(frozen=True, slots=True)
 class TransferRequest:
     """Asks the leader to transfer its leadership to `to`."""
 
@@ -670,6 +684,8 @@ CLIENT_CODEC: Final[Codec[Any]] = Codec(
         114: Evicted,
         116: ConditionRequest,
         117: ConditionReply,
+        118: ReadyRequest,
+        119: ReadyReply,
     }
 )
 MASTER_CODEC: Final[Codec[Any]] = Codec(

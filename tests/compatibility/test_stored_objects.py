@@ -6,12 +6,14 @@ import attrs
 import pydantic
 import pytest
 
+from gong.node.errors import ClassMismatch
 from gong.node.replicated.calls import Calls
 from gong.node.replicated.reading import comparable
 from gong.node.replicated.shortage import Point
 from gong.node.replicated.state import ObjectState
 from gong.node.replicated.values import Encoder, decode
 from tests.compatibility.project import object_members
+from tests.compatibility.project.object_releases import till
 from tests.compatibility.project.replicated_object import Shelf, newer_values, values
 from tests.compatibility.samples import with_samples
 from tests.support.node.objects import Notes, open_group
@@ -62,6 +64,22 @@ async def test_sentinels_nans_and_omitted_defaults_are_restored(sample, name):
     assert nan is same_nan is not constant
     assert others == expected[4:]
     assert others[0].tags is not others[1].tags
+
+
+@pytest.mark.slow
+@with_samples("unnumbered.gong")
+async def test_a_stored_digest_and_a_stored_release_still_count(sample):
+    for fee, directory in ((2, "unnumbered"), (1, "numbered")):
+        with pytest.RaisesGroup(ClassMismatch):
+            async with open_group(till(fee), sample / directory, count=1):
+                pass
+    for directory, options, total in (
+        ("unnumbered", {}, 1),
+        ("new", {"restore": sample / "unnumbered.gong"}, 1),
+        ("numbered", {"release": 3}, 3),
+    ):
+        async with open_group(till(1), sample / directory, count=1, **options) as group:
+            assert await group[1].object.get() == total
 
 
 def test_attrs_and_pydantic_keep_their_bytes_until_all_members_are_upgraded():

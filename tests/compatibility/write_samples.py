@@ -212,6 +212,12 @@ def object_members(release):
     shutil.rmtree(release.folder / "members")
 
 
+def object_releases(release):
+    [port] = free_ports(1, Random())
+    release.run("python", str(PROJECT / "object_releases.py"), f"127.0.0.1:{port}")
+    release.gong("admin rescue unnumbered.gong --directory=unnumbered --id=1")
+
+
 def remembered_model(release):
     shutil.copy(PROJECT / "own_model.py", release.folder)
     release.variables["XDG_STATE_HOME"] = str(release.folder)
@@ -233,6 +239,7 @@ SAMPLES = {
     },
     "object_backups": object_backups,
     "object_members": object_members,
+    "object_releases": object_releases,
 }
 
 

@@ -78,6 +78,17 @@ class CatchUp:
         """The slot of a complete downloaded snapshot that is not durable yet; 0 if there is
         none.
         """
+        self.unusable_from = 0
+        """A chosen slot that the state machine cannot execute, and needs a snapshot for, or 0."""
+
+    @property
+    def _usable_upto(self) -> int:
+        return self.unusable_from - 1 if self.unusable_from else self._log.chosen_upto
+
+    @property
+    def is_saving(self) -> bool:
+        """Whether a useful snapshot has been downloaded, and is not durable yet."""
+        return self._saving > self._usable_upto
 
     @property
     def snapshot_slot(self) -> int:
@@ -114,9 +125,9 @@ class CatchUp:
     def fetch(self, source: ReplicaId) -> None:
         """Request chosen slots from `source`, unless the response to a request may yet arrive."""
         downloader, now = self.downloader, self._clock.now
-        if self._saving > self._log.chosen_upto:
+        if self.is_saving:
             return
-        downloader.drop_if_covered(self._log.chosen_upto)
+        downloader.drop_if_covered(self._usable_upto)
         if downloader.download is None:
             if now - self._asked_at >= self._settings.heartbeat_ticks:
                 self._fetch_entries(source)
@@ -152,9 +163,9 @@ class CatchUp:
 
     def on_chunk(self, sender: ReplicaId, chunk: Chunk) -> None:
         """Process a chunk. A complete snapshot goes to the driver, which makes it durable."""
-        if chunk.slot <= max(self._log.chosen_upto, self._saving):
+        if chunk.slot <= max(self._usable_upto, self._saving):
             return
-        self.downloader.drop_if_covered(self._log.chosen_upto)
+        self.downloader.drop_if_covered(self._usable_upto)
         if not self.downloader.on_chunk(chunk, self._clock.now):
             return
         self._asked = None

@@ -239,9 +239,12 @@ class MultiPaxos:
         self._has_gap = self._rewrites_journal = self.log.truncated_upto > truncated_upto(records)
         # The state machine is volatile, so after a restart it executes all chosen slots after the
         # snapshot again.
+        self._hand_out_after(executed)
+        self.elections.reset_timeout()
+
+    def _hand_out_after(self, executed: int) -> None:
         for entry in self.log.entries(executed + 1, self.log.chosen_upto):
             self.outbox.chosen.append(_handed_out(entry))
-        self.elections.reset_timeout()
 
     @property
     def log(self) -> Log:

@@ -41,6 +41,9 @@ class Measured(Protocol):
     def status(self) -> StatusReply:
         """Return the current status."""
 
+    def obstacle(self) -> str:
+        """Return why the replica is not ready, or an empty string."""
+
     def alarm(self) -> str:
         """Return why the state cannot be saved, or an empty string."""
 
@@ -91,6 +94,11 @@ class ReplicaMetrics(Collector):
         yield Gauge("gong_accepted_upto", "The highest accepted slot", status.accepted_upto)
         yield Gauge(
             "gong_snapshot_slot", "Last slot covered by the newest snapshot", status.snapshot_slot
+        )
+        yield Gauge(
+            "gong_ready",
+            "1 while the probe /ready succeeds, otherwise 0",
+            float(not self._replica.obstacle()),
         )
         yield Gauge(
             "gong_alarm",

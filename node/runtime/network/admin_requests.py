@@ -32,6 +32,8 @@ from gong.node.wire.messages import (
     CopyRequest,
     LinkState,
     Located,
+    ReadyReply,
+    ReadyRequest,
 )
 
 COPIES_MAX: Final = 2
@@ -77,6 +79,7 @@ class Inquiries:
         peers: Peers,
         leader: Callable[[], ReplicaId | None],
         condition: Callable[[], ConditionReply],
+        obstacle: Callable[[], str],
         machine: SessionedStateMachine,
         comparison: Comparison | None,
         propose: Callable[[Command], None],
@@ -90,15 +93,16 @@ class Inquiries:
         self._peers = peers
         self._leader = leader
         self._condition = condition
+        self._obstacle = obstacle
         self._machine = machine
         self._copies: dict[object, Copy] = {}
         """The copy in progress on each connection."""
 
     def answer(
         self,
-        message: ClusterRequest | ConditionRequest | CopyRequest | CheckRequest,
+        message: ClusterRequest | ConditionRequest | ReadyRequest | CopyRequest | CheckRequest,
         connection: object,
-    ) -> ClusterReply | ConditionReply | CopyReply | CheckReply:
+    ) -> ClusterReply | ConditionReply | ReadyReply | CopyReply | CheckReply:
         """Return the response to a request that arrived on `connection`."""
         match message:
             case CopyRequest(part):
@@ -109,6 +113,8 @@ class Inquiries:
                 return self.cluster()
             case ConditionRequest():
                 return self._condition()
+            case ReadyRequest():
+                return ReadyReply(self._obstacle())
 
     def forget(self, connection: object) -> None:
         """Drop the copy of a connection that has closed."""

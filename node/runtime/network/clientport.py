@@ -55,6 +55,7 @@ from gong.node.wire.messages import (
     ForwardHello,
     NotExecuted,
     Overloaded,
+    ReadyRequest,
     RemoveRequest,
     Request,
     StatusReply,
@@ -211,9 +212,13 @@ class ClientPort:
                 connection.post(self._status())
             case TransferRequest() | AddRequest() | RemoveRequest():
                 connection.post(self._operate(message))
-            case ClusterRequest() | ConditionRequest() | CopyRequest() | CheckRequest() if (
-                self.inquiries is not None
-            ):
+            case (
+                ClusterRequest()
+                | ConditionRequest()
+                | ReadyRequest()
+                | CopyRequest()
+                | CheckRequest()
+            ) if self.inquiries is not None:
                 connection.post(self.inquiries.answer(message, connection))
             case _:
                 raise WireError(f"a client may not send {type(message).__name__}")

@@ -149,13 +149,19 @@ class Writer:
             self._disk.remove(self._unfinished)
 
 
-def save(disk: Disk, directory: Path, slot: int, parts: Iterable[bytes]) -> Snapshot:
+def save(
+    disk: Disk,
+    directory: Path,
+    slot: int,
+    parts: Iterable[bytes],
+    origin: Affiliation | None = None,
+) -> Snapshot:
     """Write a whole snapshot in one blocking call."""
     writer = Writer(disk, directory, slot)
     try:
         for part in parts:
             writer.append(part)
-        return writer.finish()
+        return writer.finish(origin)
     except BaseException:
         writer.abandon()
         raise

@@ -25,7 +25,7 @@ from gong.node.runtime.inbox import Inbox
 from gong.node.runtime.logs import Sparingly, logger
 from gong.node.runtime.persistence.disk import Disk
 from gong.node.runtime.persistence.journal import Journal
-from gong.node.runtime.persistence.snapshots import Policy, Writer, reads_of, with_members
+from gong.node.runtime.persistence.snapshots import Policy, Writer, reads_of, save, with_members
 from gong.node.state_machine.sessions import SessionedStateMachine
 from gong.node.state_machine.snapshot import Capture, State
 from gong.node.wire.messages import Affiliation
@@ -111,6 +111,20 @@ class Snapshotter:
         if is_long or self._machine.is_replay_slow():
             with suppress(NotEncodable):  # the machine has raised its alarm, and the log stays
                 self._post(_Take(self._machine.capture()))
+
+    def save_last(self) -> bool:
+        """Save the state of a replica that has stopped, and return whether a snapshot now has it.
+
+        This blocks, and raises NotEncodable or StorageError.
+        """
+        # At the interpreter's exit, the thread may still be writing a snapshot.
+        if self._thread.borrowed_tokens or not self._machine.may_capture():
+            return False
+        slot = self._machine.executed_upto
+        if slot > (0 if self._newest is None else self._newest.slot):
+            parts = self._machine.encode(self._machine.capture())
+            save(self._disk, self._directory, slot, parts, self._origin())
+        return True
 
     def install(self, snapshot: Snapshot) -> None:
         """Decode and persist a snapshot that a peer has sent."""

@@ -2,6 +2,7 @@
 
 import multiprocessing
 import shutil
+import sys
 import time
 from contextlib import nullcontext
 from dataclasses import field, make_dataclass
@@ -259,18 +260,31 @@ async def test_a_member_that_differs_from_the_majority_stops(tmp_path):
         assert await group[1].object.all() == [-1]
 
 
-async def test_calls_fail_while_all_members_differ_until_the_class_is_corrected(tmp_path):
-    async with open_group(Careless, tmp_path) as group:
+async def test_members_that_all_differ_are_not_ready_and_one_object_can_be_kept(tmp_path):
+    async with open_group(Careless, tmp_path / "old") as group:
         await group[1].object.draw()
         for member in group.values():
             with pytest.raises(gong.Diverged, match="not deterministic"):
                 await member.changed(1)
-            with pytest.raises(gong.Diverged):
+            with pytest.raises(gong.Diverged, match="gong admin rescue"):
                 await member.object.all()
+            assert "refuses all calls" in member._host.replica.obstacle()
+            assert b"gong_ready 0" in ReplicaMetrics(member._host.replica).text()
+        status = await admin("status", f"--endpoints={group.addresses[1]}")
+        assert b"no replica is ready" in status.stdout
+        wanted = group[2]._host.state._object.notes
+        await until(lambda: group[2]._host.replica.status().snapshot_slot)
         await group.crash(1, 2, 3)
-        for me in (1, 2, 3):
-            await group.start(me, Corrected)
-        assert await group[2].object.all() == [-1]
+    await admin("rescue", tmp_path / "kept", f"--directory={tmp_path / 'old'}", "--id=2")
+    async with open_group(Corrected, tmp_path / "new", restore=tmp_path / "kept") as group:
+        await group[1].object.draw()
+        assert await group[3].object.all() == [*wanted, -1]
+        assert b"gong_ready 1" in ReplicaMetrics(group[3]._host.replica).text()
+
+
+async def admin(*words):
+    command = [sys.executable, "-m", "gong", "admin", *words]
+    return await trio.run_process(command, capture_stdout=True)
 
 
 async def test_members_whose_snapshots_all_differ_are_repaired_one_at_a_time(tmp_path):
@@ -381,7 +395,7 @@ async def test_a_replay_with_other_results_stops_and_loses_nothing(tmp_path, way
             await group[1].object.add(note)
         await group.crash(1)
         for _ in range(2):
-            with pytest.raises(gong.ClassMismatch, match=f"AttributeError in Counting.add.*{file}"):
+            with pytest.raises(gong.ClassMismatch, match=r"AttributeError in Counting\.add"):
                 await redeploy()
         assert not list(file.parent.glob("snapshot*"))
         if way_out == "snapshot":
@@ -478,7 +492,7 @@ async def test_a_release_with_a_new_factory_is_refused_and_can_be_rolled_back(tm
         for length in (3, 5):  # the second time, the member also has outcomes with jobs to replay
             await group.crash(1)
             await group[2].object.create()
-            with pytest.raises(gong.ClassMismatch, match=r"Job\.id lacks a constant .* to None"):
+            with pytest.raises(gong.ClassMismatch, match="or a class that it uses, has changed"):
                 await deploy()
             await group.start(1)
             assert len(await group[1].object.create()) == length

@@ -238,7 +238,7 @@ def deploy(library, seed, counts):
             upgraded[me] = step > 60 or not upgraded[me]  # until then, it may be rolled back
             log.start(me, *releases[upgraded[me]])
         kind, types = releases[upgraded[me]]
-        if step % 40 == 0:
+        if step == 0 and seed % 2:  # the object holds a job
             factory = random.choice([uuid4, lambda: ["new"], lambda: defaultdict(list)])
             with pytest.raises(gong.ClassMismatch, match=r"Job\.tags lacks a constant default"):
                 log.start(me, *make(is_new=True, factory=factory))

@@ -73,6 +73,12 @@ class Group(dict):
         return gong.connect_replicated(kind or self._kind, addresses, **options)
 
     async def crash(self, *members):
+        """Like `stop`, but without the last digest or snapshot."""
+        for me in self.keys() & members:
+            self[me]._host.save_last = lambda _files: None
+        await self.stop(*members)
+
+    async def stop(self, *members):
         for me in members:
             self._scopes[me].cancel()
         await until(lambda: self.keys().isdisjoint(members))

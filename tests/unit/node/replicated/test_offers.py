@@ -184,34 +184,6 @@ def creating(job, make):
     return Jobs
 
 
-def validating(job):
-    batch = own(pydantic.create_model("Batch", jobs=(list[job] | None, None)))
-    return lambda: batch(jobs=[{}]).jobs
-
-
-def looking_up(job):
-    kinds = {"job": job}
-    return lambda: kinds["job"]()  # noqa: PLW0108 - the table is the point
-
-
-def as_a_default(job):
-    return own(attrs.make_class("Batch", {"jobs": attrs.field(factory=lambda: [job()])}))
-
-
-@pytest.mark.parametrize("is_added", [True, False])
-@pytest.mark.parametrize("way", [lambda job: job, validating, looking_up, as_a_default])
-async def test_a_changed_field_with_another_factory_is_refused(way, is_added, monkeypatch):
-    def release(*, has_field):
-        job = with_pydantic(tags=lambda: ["new"]) if has_field else with_pydantic()
-        monkeypatch.setitem(globals(), "Job", job)
-        return creating(job, way(job))
-
-    log = Log(release(has_field=not is_added), size=1)
-    with pytest.raises(gong.ClassMismatch, match=r"field (Job\.)?tags.* would differ"):
-        log.start(1, release(has_field=is_added))
-    assert not log[1].machine.may_capture()
-
-
 @pytest.mark.parametrize("is_created_now", [False, True])
 async def test_a_class_that_no_method_has_created_can_gain_any_field(is_created_now, monkeypatch):
     old, new = with_dataclasses(), with_dataclasses(tags=lambda: ["new"])

@@ -1,0 +1,260 @@
+"""Claim: no release of an application computes an acknowledged call differently."""
+
+import shutil
+import signal
+import subprocess
+import sys
+from contextlib import suppress
+from itertools import count
+from random import Random
+
+import pytest
+import trio
+
+import gong
+from gong.harness.cluster.network.ports import free_ports
+from gong.node.errors import ConfigError
+from tests.support.node.objects import open_group, until
+from tests.support.paths import ROOT
+from tests.support.processes import TIMEOUT_S, started
+
+pytestmark = pytest.mark.process
+
+
+def shop(fee, limit=100):
+    class Shop:
+        def __init__(self):
+            self.orders = []
+
+        def order(self, name, amount):
+            if amount > limit:
+                raise ValueError(limit)
+            self.orders.append((name, amount + fee))
+
+        def order_and_tell(self, name, amount):
+            with suppress(ValueError):
+                self.order(name, amount)
+            return fee
+
+        @gong.read_only
+        def all(self):
+            return self.orders
+
+    return Shop
+
+
+async def refusal(group, me, kind, **options):
+    """Return the message with which a member refuses, and check that it serves nothing before."""
+    try:
+        await group.start(me, kind, **options)
+    except gong.ClassMismatch as error:
+        return str(error)
+    with suppress(gong.Rejected, KeyError):
+        pytest.fail(f"it has served {await group[me].object.all()}")
+    error = await until(lambda: group.errors.get(me))
+    assert isinstance(error, gong.ClassMismatch)
+    return str(error)
+
+
+@pytest.mark.parametrize("end", ["stop", "crash"])
+async def test_a_new_fee_without_a_release_is_refused_and_the_advice_works(tmp_path, end):
+    async with open_group(shop(1), tmp_path, count=1) as group:
+        await group[1].object.order("a", 10)
+        if end == "crash":
+            await until((tmp_path / "replica-1" / "digest").exists)
+        await getattr(group, end)(1)
+        for release in (None, 2):
+            message = await refusal(group, 1, shop(2), release=release)
+            assert "another object than before the restart" in message
+            assert "previous class with release=1" in message
+        await group.start(1, release=1)
+        assert await group[1].object.all() == [("a", 11)]
+        await group.stop(1)
+        await group.start(1, shop(2), release=2)
+        await group[1].object.order("b", 10)
+        assert await group[1].object.all() == [("a", 11), ("b", 12)]
+        await group.stop(1)
+        assert "has moved to release 2" in await refusal(group, 1, shop(1), release=1)
+
+
+@pytest.mark.parametrize("has_disk", [True, False])
+async def test_a_member_that_has_missed_the_calls_is_refused_too(tmp_path, has_disk):
+    async with open_group(shop(1), tmp_path) as group:
+        await group[3].object.all()
+        await group.stop(3)
+        await group[1].object.order("a", 10)
+        if not has_disk:
+            shutil.rmtree(tmp_path / "replica-3")
+        assert "another object than member" in await refusal(group, 3, shop(2))
+        await group.start(3)
+        assert await group[3].object.all() == [("a", 11)]
+
+
+async def test_a_newcomer_with_a_new_fee_needs_a_new_release(tmp_path):
+    async with open_group(shop(1), tmp_path, count=1, release=1) as group:
+        await group[1].object.order("a", 10)
+        with pytest.raises(gong.ClassMismatch, match="another object than member 1"):
+            await group.join(2, 1, kind=shop(2))
+        await group.join(2, 1, kind=shop(2), release=2)
+        await group[2].object.order("b", 10)
+        assert await group[2].object.all() == [("a", 11), ("b", 12)]
+
+
+async def test_the_only_member_names_the_release_that_must_run_after_a_crash(tmp_path):
+    async with open_group(shop(1), tmp_path, count=1, release=1) as group:
+        await group[1].object.all()
+        await group.stop(1)
+        await group.start(1)
+        await group[1].object.order("a", 10)
+        await group.crash(1)
+        assert "run release 1" in await refusal(group, 1, shop(2), release=2)
+        await group.start(1)
+        assert await group[1].object.all() == [("a", 11)]
+
+
+async def test_one_member_with_the_old_release_frees_all_after_a_crash_of_all(tmp_path):
+    async with open_group(shop(1), tmp_path, release=1) as group:
+        await group[1].object.order("a", 10)
+        await group.crash(1, 2, 3)
+        for me in (1, 2, 3):
+            await group.start(me, shop(2), release=2)
+        await until(lambda: all("run release 1" in it._host.obstacle() for it in group.values()))
+        await group.stop(3)
+        await group.start(3)
+        assert await group[2].object.all() == [("a", 11)]
+
+
+async def test_a_call_that_no_member_has_executed_does_not_block_the_new_release(tmp_path):
+    async with open_group(shop(1), tmp_path, count=2, release=1) as group:
+        for member in group.values():
+            await member.object.order("a", 10)
+        leader = await group.leader()
+        status = group[leader]._host.replica.status
+        await group.stop(await group.follower())
+        async with trio.open_nursery() as calls:
+            calls.start_soon(group[leader].object.order, "cut off", 10)
+            await until(lambda: status().leader is None)
+            calls.cancel_scope.cancel()
+        await group.stop(leader)
+        for me in (1, 2):
+            await group.start(me, shop(2), release=2)
+        for member in group.values():
+            assert await member.object.all() == [("a", 11)] * 2
+
+
+@pytest.mark.parametrize("release", [None, 1])
+async def test_a_rescued_log_is_not_restored_with_a_new_fee(tmp_path, release):
+    async with open_group(shop(1), tmp_path, count=1, release=release) as group:
+        await group[1].object.order("a", 10)
+        await until((tmp_path / "replica-1" / "digest").exists)
+        await group.crash(1)
+    file = tmp_path / "rescued"
+    rescue = ["admin", "rescue", file, f"--directory={tmp_path}", "--id=1"]
+    await trio.run_process([sys.executable, "-m", "gong", *rescue])
+    expected = pytest.RaisesExc(
+        ConfigError, match="only release 1" if release else "another object"
+    )
+    with pytest.RaisesGroup(expected):
+        async with open_group(shop(2), tmp_path / "new", count=1, restore=file, release=2):
+            pass
+    async with open_group(shop(1), tmp_path / "new", 1, restore=file, release=release) as group:
+        assert await group[1].object.all() == [("a", 11)]
+
+
+async def deploy(group, random, kind, release):
+    """Restart the members together or in turn. In turn, any of them may be killed."""
+    members = random.sample(sorted(group), len(group))
+    is_together = random.random() < 0.4
+    if is_together:
+        for me in members:
+            await group.stop(me)
+    for me in members:
+        if not is_together:
+            await random.choice([group.stop, group.crash])(me)
+        await group.start(me, kind, release=release)
+        if random.random() < 0.3:
+            await trio.sleep(random.uniform(0, 0.2))
+            await (group.stop if is_together else group.crash)(me)
+            await group.start(me, kind, release=release)
+        if not is_together:
+            await group[me].object.all()
+    for member in group.values():
+        await member.object.all()
+
+
+@pytest.mark.parametrize("seed", range(4))
+async def test_generated_releases_under_load_agree_with_the_plain_objects(tmp_path, seed):
+    random = Random(seed)
+    kinds = {release: shop(release, random.randint(5, 10)) for release in (1, 2, 3)}
+    names = count()
+    possible = {}  # for each order, the entries that it may have left
+
+    def plain(release, name, amount):
+        alone = kinds[release]()
+        alone.order_and_tell(name, amount)
+        return alone.all()
+
+    async def load(find_caller):
+        newest = 1
+        while True:
+            await trio.sleep(0.01)
+            if (caller := find_caller()) is None:
+                continue
+            name = next(names)
+            amount = name % 11
+            possible[name] = [[], *(plain(release, name, amount) for release in kinds)]
+            try:
+                release = await caller.object.order_and_tell(name, amount)
+            except gong.Rejected:
+                possible[name] = [[]]
+            except gong.Indeterminate:
+                continue
+            else:
+                assert release >= newest
+                newest = release
+                possible[name] = [plain(release, name, amount)]
+
+    async with open_group(kinds[1], tmp_path, release=1) as group, group.connect() as client:
+        async with trio.open_nursery() as loads:
+            loads.start_soon(load, lambda: client)
+            for me in group:
+                loads.start_soon(load, lambda me=me: group.get(me))
+            for release in (2, 3):
+                await group[1].changed(group[1].version + 20)
+                await deploy(group, random, kinds[release], release)
+                assert await client.object.order_and_tell(None, 99) == release
+            loads.cancel_scope.cancel()
+        for member in group.values():
+            orders = await member.object.all()
+            for name, entries in possible.items():
+                assert [order for order in orders if order[0] == name] in entries
+        assert not group.errors
+
+
+async def test_clients_are_served_while_only_one_member_has_the_new_release(tmp_path):
+    async with open_group(shop(1), tmp_path, release=1) as group, group.connect() as client:
+        await client.object.order("a", 10)
+        old, new = await group.leader(), await group.follower()
+        await group.stop(new)
+        await group.start(new, shop(2), release=2)
+        await group[new].object.all()
+        assert await client.object.order_and_tell("b", 10) == 2
+        with pytest.raises(gong.Rejected, match="has moved to release 2"):
+            await group[old].object.all()
+        assert "has moved" in group[old]._host.replica.obstacle()
+
+
+@pytest.mark.parametrize("library", ["trio", "asyncio", "blocking", "in a method"])
+async def test_sys_exit_in_a_signal_handler_is_a_clean_stop(tmp_path, library):
+    [port] = free_ports(1, Random())
+    program = [sys.executable, "-m", "tests.support.programs.terminated_member", library]
+    # A method that was cut short leaves no snapshot, and the same release executes it again.
+    totals = [(1, 1), (1, 12)] if library == "in a method" else [(1, 1), (2, 3)]
+    for release, total in totals:
+        command = [*program, tmp_path, f"127.0.0.1:{port}", str(release)]
+        with trio.fail_after(TIMEOUT_S):
+            async with started(command, cwd=ROOT, stdout=subprocess.PIPE) as process:
+                assert await process.stdout.receive_some() == b"%d" % total
+                if library != "in a method":
+                    process.send_signal(signal.SIGTERM)
+                assert await process.wait() == 0
