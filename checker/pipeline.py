@@ -31,6 +31,7 @@ from gong.checker.guarantee import GuaranteeModel
 from gong.checker.input.arguments import validate_operations
 from gong.checker.input.forwarded import with_forwarded
 from gong.checker.input.interpretation import interpreted
+from gong.checker.input.left_out import reject_if_explained
 from gong.checker.input.scope import client_history, place_of_incomparable, why_nothing_to_check
 from gong.checker.input.suspect_answers import reject_ambiguous_results
 from gong.checker.input.unkeyed import ObjectNames
@@ -164,6 +165,14 @@ def _run(
             # These mistakes in the input can only cause a false violation, so other verdicts skip the work.
             names.reject_violation()
             found = decision.found if isinstance(decision, Unshrunk) else decision
+            if names.left_out:
+                reject_if_explained(
+                    names.left_out,
+                    _listed(names.history),
+                    found.counterexample.operation,
+                    model,
+                    is_linearizability=options.consistency == "linearizable",
+                )
             _guard(names.history, model, found, budget)
         verdict, unshrunk = _settled(decision, names.history, model, meter, options)
         if isinstance(verdict, NotLinearizable) and isinstance(history, History):

@@ -22,7 +22,8 @@ from gong.checker.input.beginning import InputRow, first_rows, place_of, row_of
 from gong.checker.input.encoding_mismatch import EncodingMismatches
 from gong.checker.input.faithful import is_faithful
 from gong.checker.input.interpretation import interpreted
-from gong.checker.input.scope import annotators_in, unchecked_process_error
+from gong.checker.input.left_out import reject_if_explained
+from gong.checker.input.scope import annotators_in, clients_and_left_out
 from gong.checker.input.suspect_answers import (
     LOOKED_AT,
     are_results_literal,
@@ -44,6 +45,8 @@ from gong.checker.values import Value, show, token
 from gong.checker.verdict import Counterexample
 from gong.history import History, Operation, Outcome
 from gong.history.formats import porcupine
+from gong.history.operation import READS
+from gong.history.schema.kinds import meaning_of
 
 _ACKNOWLEDGED: Final = frozenset({"add", "broadcast", "enqueue", "transfer"})
 """The updates of the weaker guarantees, whose results the models do not read."""
@@ -71,11 +74,13 @@ def reject_false_violation(
 
     Raise `ModelError` if a mistake in a user's model does.
     """
-    if isinstance(model, GuaranteeModel):  # for the others, `ObjectNames` knows what was left out
-        annotators = annotators_in(interpreted(history, model), model)
-        if error := unchecked_process_error({p: o.f for p, o in annotators.items()}, model):
-            raise error
+    # For the other models, the pipeline knows what was left out.
+    if isinstance(model, GuaranteeModel) and annotators_in(interpreted(history, model), model):
+        clients, left_out = clients_and_left_out(_operations(interpreted(history, model)), model)
+        reject_if_explained(left_out, clients, found.operation, model, is_linearizability=False)
     reject_sentinel_values(history, model)
+    if traits_of(model).returns_values:
+        _reject_outcomes_as_results(history)
     is_unwrapped = isinstance(history, History) and history.format == porcupine.NAME
     if not is_built_in(model) and not isinstance(model, GuaranteeModel):
         from gong.checker.input.false_rejections import reject_false_rejection  # noqa: PLC0415 - slow to import
@@ -175,6 +180,21 @@ def _reject_errors_as_results(history: _Recorded, cited: list[Operation]) -> Non
             raise OperationError(
                 f"{place_of(o)}: {o.f} returned {show(o.output)}, which looks like an error. "
                 "Record a timeout as info, and an operation that had no effect as fail"
+            )
+
+
+def _reject_outcomes_as_results(history: _Recorded) -> None:
+    """Refuse reads that all returned words such as "ok", as a field `result` then holds the outcome."""
+    rows = list(first_rows(history, LOOKED_AT))
+    reads = [row for row in rows if row.f in READS and row.outcome is Outcome.OK]
+    if not reads or not all(isinstance(r.output, str) and meaning_of(r.output) for r in reads):
+        return
+    # Without a value beside it, the word can only be what was read.
+    for read in reads:
+        if read.value not in (None, read.output):
+            raise OperationError(
+                f"{read.place}: {read.f} has the value {show(read.value)} and the result "
+                f"{show(read.output)}, which may be its outcome. Record what was read as the result"
             )
 
 

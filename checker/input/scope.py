@@ -4,25 +4,25 @@ A process with a numeric ID is a client. A named process is either a client or a
 annotations, such as a nemesis. Only the model can tell them apart: a
 process is a source of annotations if the model knows none of its operations. If that would be a
 guess, the history is rejected, because ignoring a real operation can both hide a violation and
-cause a false positive. For the same reason, no violation is reported after a process that invokes
-operations was left out.
+cause a false positive. `left_out` refuses a violation that an ignored process may explain.
 """
 
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Sequence
 from functools import cache
 from typing import Final
 
 from gong.checker.errors import OperationError
 from gong.checker.input.beginning import LOOKED_AT, place_of
 from gong.checker.input.interpretation import Interpreter, interpreted
+from gong.checker.input.left_out import Violated, unchecked_process_error
 from gong.checker.input.transactions import reject_transactions
 from gong.checker.input.unclear_locks import reject_unclear_locks
 from gong.checker.input.unkeyed import ObjectNames, reject_unkeyed
 from gong.checker.limits import watched
 from gong.checker.model import Model
 from gong.checker.models.built_in import is_built_in, traits_of
-from gong.checker.values import IncomparableError, show, token
-from gong.history import Event, History, Invocation, Operation, Outcome
+from gong.checker.values import IncomparableError, Value, show, token
+from gong.history import Event, History, Invocation, Ok, Operation, Outcome
 from gong.history.columns import ABSENT, NULL, TEXT
 from gong.history.formats.porcupine import WHOLE, why_whole
 from gong.history.operation import READS, RESPONSE_IS_WRITTEN, TRANSACTION
@@ -31,6 +31,9 @@ NEMESIS: Final = "nemesis"
 """The process whose events are always annotations."""
 
 NO_ANSWER: Final = "no operation completed, so the history has no results to check"
+
+_LEFT_OUT_MAX: Final = 10_000
+"""A stream keeps this many ignored invocations. With more, any violation may depend on one."""
 
 _OTHER_WORDS: Final = frozenset({
     "set", "update", "upsert", "store", "save", "del", "incr", "increment", "decr", "decrement",
@@ -66,12 +69,21 @@ def client_history(
     reject_unclear_locks(history, model)
     if isinstance(history, History):
         _reject_doubtful(history.annotations, model)
-    annotators = annotators_in(history, model)
-    if not annotators:
+    if not annotators_in(history, model):
         return history
-    names.objection = unchecked_process_error({p: o.f for p, o in annotators.items()}, model)
     operations = history.operations if isinstance(history, History) else history
-    return [operation for operation in watched(operations) if operation.process not in annotators]
+    clients, names.left_out = clients_and_left_out(operations, model)
+    return clients
+
+
+def clients_and_left_out(
+    operations: Sequence[Operation], model: Model
+) -> tuple[list[Operation], list[Operation]]:
+    """Return the clients' operations, and those of all other processes except the nemesis."""
+    annotators = annotations_of(operations, model)
+    clients = [o for o in watched(operations) if o.process not in annotators]
+    annotators.pop(NEMESIS, None)
+    return clients, [o for o in watched(operations) if o.process in annotators]
 
 
 def annotators_in(history: History | list[Operation], model: Model) -> dict[int | str, Operation]:
@@ -82,21 +94,6 @@ def annotators_in(history: History | list[Operation], model: Model) -> dict[int 
     if columns is not None and set(columns.native.names) <= set(model.operations):
         return {}
     return annotations_of(history.operations, model)
-
-
-def unchecked_process_error(
-    left_out: Mapping[int | str, str], model: Model
-) -> OperationError | None:
-    """Return the error that replaces a violation, given an operation of each unchecked process."""
-    for process, f in left_out.items():
-        if process != NEMESIS:
-            return OperationError(
-                f"the model {model.name} has no operation {f!r}, and without process "
-                f"{show(process)}, which performs it, the history has a violation. Rename the "
-                f"operation to one of {', '.join(model.operations)}, or pass another model; if "
-                f'that process is not a client, name it "{NEMESIS}"'
-            )
-    return None
 
 
 def _reject_replaced_arguments(history: History | list[Operation], model: Model) -> None:
@@ -198,6 +195,9 @@ class NonClientProcesses:
         self._clients: set[str] = set()
         self._annotators: dict[int | str, str] = {}
         """The first operation name of each process that is treated as a source of annotations."""
+        self._left_out: list[Invocation] = []
+        self._samples: dict[type, Value] = {}
+        """A value of each type that the clients have used."""
 
     def is_annotation(self, event: Event) -> bool:
         """Whether `event` belongs to a process that has performed no operation of the model.
@@ -206,6 +206,16 @@ class NonClientProcesses:
             OperationError: a process that was treated as a source of annotations turns out to be a
                 client. See also `client_history`.
         """
+        if not self._is_of_annotator(event):
+            if isinstance(event, (Invocation, Ok)):
+                self._samples[type(event.value)] = event.value
+            return False
+        is_kept = event.process != NEMESIS and len(self._left_out) < _LEFT_OUT_MAX
+        if is_kept and isinstance(event, Invocation):
+            self._left_out.append(event)
+        return True
+
+    def _is_of_annotator(self, event: Event) -> bool:
         process, known = event.process, self._model.operations
         if not isinstance(process, str) or not known:
             return False
@@ -223,10 +233,13 @@ class NonClientProcesses:
             self._annotators.setdefault(process, f)
         return process in self._annotators
 
-    def reject_violation(self) -> None:
-        """Raise `OperationError` if a process that was left out may explain a violation."""
-        if error := unchecked_process_error(self._annotators, self._model):
-            raise error
+    def reject_violation(self, key: Value) -> None:
+        """Raise `OperationError` if a process that was left out may explain a violation on `key`."""
+        violated = Violated([key], list(self._samples.values()))
+        is_incomplete = len(self._left_out) == _LEFT_OUT_MAX
+        for event in self._left_out:
+            if is_incomplete or violated.may_depend_on(event.key, event.value):
+                raise unchecked_process_error(event.process, event.f, self._model)
 
 
 def _reject_client(process: int | str, f: str, where: str, model: Model) -> None:
@@ -254,6 +267,8 @@ def why_nothing_to_check(history: History | Sequence[Operation]) -> str | None:
         return None
     if not operations:
         return "the history has no operations, and so proves nothing"
+    if isinstance(history, History) and history.nil_reads:
+        return "the only results are reads of nil, which count as unknown in a Jepsen history"
     if all(operation.outcome is Outcome.FAILED for operation in watched(operations)):
         return "all operations failed, so there is nothing to check"
     return NO_ANSWER

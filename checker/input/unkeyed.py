@@ -36,8 +36,8 @@ class ObjectNames:
     def __init__(self, model: Model) -> None:
         self.history: History | list[Operation] = []
         """The history being checked, kept so that it can be examined again after a violation."""
-        self.objection: OperationError | None = None
-        """Another reason not to report a violation of that history."""
+        self.left_out: list[Operation] = []
+        """The operations that were removed from it as annotations, except those of the nemesis."""
         self._is_looked_for = is_built_in(model) and not traits_of(model).reads_take_argument
         self._read: InputRow | None = None
         """The first read whose argument may be a key."""
@@ -89,8 +89,6 @@ class ObjectNames:
         Raises:
             OperationError: a successful read has an argument that may be a key.
         """
-        if self.objection is not None:
-            raise self.objection
         read = self._answered
         if read is not None and is_unset(read.value):
             read = self._other

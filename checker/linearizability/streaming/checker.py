@@ -260,7 +260,7 @@ class StreamingChecker:
         alarm = one.advance()
         if alarm is not None:
             self._validator.on_alarm()
-            self._non_clients.reject_violation()
+            self._non_clients.reject_violation(alarm.key)
             self._alarms.append(alarm)
 
     def _object_of(self, call: PendingCall) -> OneObject:

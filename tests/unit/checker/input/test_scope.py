@@ -4,6 +4,7 @@ import json
 from pathlib import Path
 
 import pytest
+from msgspec.structs import replace
 
 from gong.checker import (
     CONSISTENCIES,
@@ -109,7 +110,7 @@ def test_a_process_treated_as_a_non_client_is_named() -> None:
 
 
 def test_annotations_stay_out_of_the_evidence() -> None:
-    remarks = _by("nemesis", ("kill", "n1", None))
+    remarks = _by("monitor", ("kill", "n1", None))
     history = [*remarks, *_by(1, ("write", 1, None), ("read", None, 2), start=1)]
     verdict = check(history, REGISTER, shrink=False)
     assert isinstance(verdict, NotLinearizable)
@@ -184,3 +185,52 @@ def test_no_violation_is_reported_after_a_process_was_left_out(model: str, resul
 def test_a_stream_raises_no_alarm_after_a_process_was_left_out() -> None:
     with pytest.raises(OperationError, match='without process "writer"'):
         _stream(("c", "write"), ("writer", "erase"), ("c", "read"))
+
+
+STALE = ("write", "a", None), ("write", "b", None), ("read", None, "a")
+LOST = ("write", 1, None), ("read", None, None)
+
+
+@pytest.mark.parametrize(
+    ("model", "rows", "key", "other", "is_clear"),
+    [
+        ("register", STALE, None, {"value": "n1"}, True),
+        ("register", STALE, None, {}, True),
+        ("register", STALE, None, {"value": {"data": "a"}}, False),
+        ("register", LOST, None, {"value": "n1"}, True),
+        ("register", LOST, None, {}, False),
+        ("register", LOST, None, {"outcome": Outcome.FAILED}, True),
+        ("register", LOST, None, {"call": 20, "return_": 21}, True),
+        ("register", LOST, "x", {"value": 1}, True),
+        ("register", LOST, "x", {"key": "x"}, False),
+        ("register", LOST, "x", {"value": ["x", "y"]}, False),
+        ("counter", [("add", 1, None), ("read", None, 6)], None, {"value": 5}, False),
+        ("eventual-set", [("add", 1, None), ("read", None, [2])], None, {"value": "n1"}, True),
+    ],
+)
+def test_a_violation_stands_if_the_ignored_process_cannot_explain_it(
+    *, model, rows, key, other, is_clear
+) -> None:
+    ignored = replace(operation(0, "act", None, call=0, return_=19, process="other"), **other)
+    history = [ignored, *(replace(each, key=key) for each in _by(1, *rows, start=1))]
+    if is_clear:
+        assert check(history, find_model(model)).counterexample
+    else:
+        with pytest.raises(OperationError, match='without process "other"'):
+            check(history, find_model(model))
+
+
+def test_a_stream_raises_an_alarm_that_a_fault_injector_cannot_explain() -> None:
+    checker = StreamingChecker(REGISTER)
+    for process, f, value in (1, "write", 1), ("chaos", "kill", "n1"), (1, "read", None):
+        checker.feed(Invocation(process=process, f=f, value=value))
+        checker.feed(Ok(process=process, f=f))
+    assert checker.finish().kind == "not-linearizable"
+
+
+def test_reads_of_nil_are_not_said_to_be_incomplete(tmp_path: Path) -> None:
+    file = tmp_path / "history.edn"
+    file.write_text(
+        "{:type :invoke, :f :read, :process 0}\n{:type :ok, :f :read, :value nil, :process 0}"
+    )
+    assert "reads of nil" in check(load(file), REGISTER).reason

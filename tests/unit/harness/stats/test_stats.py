@@ -151,10 +151,6 @@ def test_sessions_are_another_load(gong):
     ("lines", "warning"),
     [
         ('{"history": 1}\n', "has no operations"),
-        (
-            "{:type :invoke, :process 0, :f :read}\n{:type :ok, :process 0, :f :read}",
-            "has no times",
-        ),
         ('{"process": 0, "f": "peep", "call_ns": 1, "return_ns": null}', "as writes: peep;"),
     ],
 )
@@ -250,3 +246,11 @@ def test_the_plots_show_whole_names(gong, name):
     gong("stats", stored(name), stored("other"), "--each", "--html", "stats.html")
     plot = re.search("<svg.*?</svg>", Path("stats.html").read_text(), re.DOTALL)[0]
     assert "".join(re.findall(r'class="name"[^>]*>([^<]*)', plot)) == name + "other"
+
+
+def test_a_lack_of_times_is_a_minor_warning(gong):
+    Path("h").write_text("{:type :invoke, :process 0, :f :read}\n{:type :ok, :process 0, :f :read}")
+    for others in ((), (stored("run"),)):
+        result = gong("stats", "h", *others, "--html", "page.html", "--verbose")
+        assert result.code == 0
+        assert "note: the history has no times" in result.err
