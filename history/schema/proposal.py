@@ -16,7 +16,7 @@ from gong.history.schema import fields
 from gong.history.schema.fields import Record, plain
 from gong.history.schema.kinds import RETURNED, UNCLEAR, meaning_of
 from gong.history.schema.mapping import is_unknown
-from gong.history.schema.rules import ALIASES, value_at, word_of
+from gong.history.schema.rules import ALIASES, DECODE, SKIP, value_at, word_of
 
 _DEPTH_MAX: Final = 3
 _WORDS_MAX: Final = 8
@@ -135,11 +135,15 @@ class _Proposal:
         if name in ("f", "type"):
             known = (*known, *fields.TYPE)
         is_enum = any(other.startswith(f"{path}.*") for other in self._words)
+        is_omitted = name.startswith("return") and UNSET in self._values_at(path)
         if words:
             pairs = (f"{word.replace(',', '*')}={meaning}" for word, meaning in words.items())
             self.rules.append(f"{name}={path}:{','.join(pairs)}")
-        elif is_enum or "." in path or plain(path) not in known:
+        elif is_enum or is_omitted or "." in path or plain(path) not in known:
             self.rules.append(f"{name}={path}")
+
+    def _values_at(self, path: str) -> list[Value]:
+        return [value_at(record, path) for record in self._records]
 
     def _enumerations(self) -> list[str]:
         return [path for path in self._free if len(self._words[path]) <= _WORDS_MAX]
@@ -169,8 +173,16 @@ class _Proposal:
         words = {name: name[1:] for name in names if name.startswith(":")}
         words |= {name: _RENAMED[plain(name)] for name in names if plain(name) in _RENAMED}
         words |= {name: "NAME" for name in names[:_WORDS_MAX] if name.isdecimal()}
+        if path and self._has_remarks(path):
+            words[""] = SKIP
         self.add("f", path or "PATH", words)
         return "cas" in map(plain, names)
+
+    def _has_remarks(self, name_path: str) -> bool:
+        """Whether records without an operation's name exist, and are no responses to any client."""
+        nameless = [r for r in self._records if value_at(r, name_path) is UNSET]
+        tokens = {token for record in nameless for name in record for token in _tokens(name)}
+        return bool(nameless) and tokens.isdisjoint({"id", "history", *fields.PROCESS})
 
     def add_times(self, *, are_events: bool) -> None:
         """Find the time of an event, or the two of an operation."""
@@ -208,7 +220,7 @@ class _Proposal:
             if all(value_at(record, path) not in (None, UNSET) for record in self._records)
         ]
         path = self.take(fields.PROCESS, everywhere) or self.take(["id"], everywhere)
-        path = path or self.take(fields.PROCESS)
+        path = path or self.take(fields.PROCESS) or self.take(["id"])
         if path is None:
             self.rules.append("process=PATH" if are_events else "process=")
         elif are_events and self._goes_on_after_timeout(path):
@@ -250,7 +262,9 @@ class _Proposal:
     def add_values(self, *, has_cas: bool) -> None:
         """Find the argument and the result."""
         results = [path for path in self._free if not _OF_RESULTS.isdisjoint(_tokens(path))]
-        output = self.take(fields.VALUE, results) or self.take(_OF_RESULTS)
+        # `read_data` may be a result, but `read_mode` only describes one.
+        named = [path for path in results if _tokens(path)[-1] in (*_OF_RESULTS, "data", "v")]
+        output = self.take(fields.VALUE, results) or self.take(_OF_RESULTS, named)
         old = self.take(("old", "expected", "expect", "from")) if has_cas else None
         new = self.take(("new", "to")) if old else None
         names = (*fields.ARGUMENT, "v", "data", "payload")
@@ -258,17 +272,26 @@ class _Proposal:
         if value and value[-1].isdecimal():  # of arg1 and arg2, either may be the key
             self.rules += ["key=PATH", "value=PATH"]
             return
-        self.add("value", value or new, None if output else self._nulls(value))
-        self.add("output", output, self._nulls(output))
+        self.add("value", value or new, None if output else self._result_words(value, value))
+        self.add("output", output, self._result_words(output, value))
         if old:
             self.rules.append(f"cas.value={old},{new or value or 'PATH'}")
         flags = [p for p in self._free if {*map(plain, self._words[p])} <= {"true", "false"}]
         if has_cas and (swapped := self.take(("swapped", "applied", "cas"), flags)):
             self.rules.append(f"cas.output={swapped}")
 
-    def _nulls(self, path: str | None) -> dict[str, str]:
-        words = self._words[path] if path else []
-        return {word: "null" for word in words if not word or _ABSENT.fullmatch(plain(word))}
+    def _result_words(self, path: str | None, argument: str | None) -> dict[str, str]:
+        """Translate placeholders for a missing value, and numbers that came back as strings."""
+        if path is None:
+            return {}
+        words = self._words[path]
+        found = {word: "null" for word in words if not word or _ABSENT.fullmatch(plain(word))}
+        if sum(map(str.isdecimal, words)) > 1:  # among other numbers, this is no HTTP status
+            found.pop("404", None)
+        numbers = {str(v) for v in self._values_at(argument or path) if type(v) is int}
+        if any(isinstance(v, str) and v in numbers for v in self._values_at(path)):
+            found["*"] = DECODE
+        return found
 
 
 def _is_invocation(word: str) -> bool:

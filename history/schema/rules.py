@@ -17,6 +17,8 @@ RECORDS: Final = "records"
 """The NAME whose PATH names the array that holds the history."""
 SKIP: Final = "skip"
 """The MEANING with which a record is left out."""
+DECODE: Final = "json"
+"""The MEANING with which a string stands for the JSON in it, as "7" does for 7."""
 
 ALIASES: Final[dict[str, Collection[str]]] = {
     "process": fields.PROCESS,
@@ -75,7 +77,7 @@ class Rule:
             if part in _MEANINGS and meaning not in _MEANINGS[part]:
                 known = ", ".join(_MEANINGS[part])
                 raise HistoryError(f"--field {target}: {word!r} must mean one of {known}")
-            words[word] = meaning if part in WORDS else _json_or_text(meaning)
+            words[word] = meaning if part in WORDS else _decoded(meaning)
         items = [item.split("|") for item in paths.split(",") if item]
         return cls(operation=operation.lower(), name=name, items=items, words=words)
 
@@ -109,7 +111,7 @@ class Rule:
             return self.words[word]
         for pattern, meaning in self.words.items():
             if "*" in pattern and fnmatchcase(word, pattern):
-                return meaning
+                return _decoded(value) if meaning == DECODE else meaning
         return value
 
 
@@ -122,6 +124,7 @@ def word_of(value: Value) -> str:
 
 def value_at(value: Value, path: str) -> Value:
     """Follow a path such as `input.args.0` or `op.*.key`. Return UNSET if it leads nowhere."""
+    value = _decoded(value)
     if isinstance(value, list):
         value = {str(index): item for index, item in enumerate(value)}
     if not isinstance(value, dict):
@@ -137,8 +140,11 @@ def value_at(value: Value, path: str) -> Value:
     return UNSET
 
 
-def _json_or_text(text: str) -> Value:
+def _decoded(text: Value) -> Value:
+    """Return the JSON in a string. Any other value stays as it is."""
+    if not isinstance(text, str):
+        return text
     try:
         return msgspec.json.decode(text)
-    except msgspec.DecodeError:
+    except (msgspec.DecodeError, RecursionError):
         return text

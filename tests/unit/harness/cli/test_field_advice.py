@@ -67,6 +67,22 @@ def paired_by_id(operation):
     }
 
 
+def without_empty_fields(operation):
+    client, f, value, result, time, is_ok = operation
+    ending = {"return": time + 5, "result": "ok"} if is_ok else {"result": "unknown"}
+    request = {"client": client, "op": f, "key": "x", "read_mode": "quorum", "call": time}
+    yield {**request, "value": value or result or None, **ending}
+
+
+def with_remarks_and_numbers_as_strings(operation):
+    client, f, value, result, _, is_ok = operation
+    numbers = {"a": 403, "b": 405, "c": 404}
+    read = str(numbers[result]) if result else None
+    yield {"type": "info", "note": "next round"}
+    yield {"process": client, "type": "invoke", "f": f, "value": numbers.get(value)}
+    yield {"process": client, "type": "ok" if is_ok else "info", "f": f, "value": read}
+
+
 def save(path, records):
     if path.suffix == ".csv":
         names = list(dict.fromkeys(name for record in records for name in record))
@@ -89,7 +105,8 @@ def history(path, layout, last_read="c"):
     [
         (nested, "h.json"), (nested, "h.jsonl"), (flat, "h.csv"), (flat, "h.json"),
         (enums, "h.jsonl"), (events, "h.jsonl"), (events, "h.csv"), (keywords, "h.jsonl"),
-        (paired_by_id, "h.jsonl"),
+        (paired_by_id, "h.jsonl"), (without_empty_fields, "h.jsonl"),
+        (with_remarks_and_numbers_as_strings, "h.jsonl"),
     ],
 )  # fmt: skip
 def test_the_advised_command_gives_the_verdict(
@@ -183,3 +200,18 @@ def test_a_path_need_only_be_in_one_of_several_files(tmp_path):
     reader = save(tmp_path / "r.json", [{"f": "read", "seen": 1, **times}])
     merged = load([writer, reader], fields={"value": "sent", "output": "seen"})
     assert {(o.value, o.output) for o in merged.operations} == {(1, None), (None, 1)}
+
+
+def test_an_outcome_in_the_field_result_is_no_violation(capsys, tmp_path):
+    records = [r for each in operations("b") if each[-1] for r in without_empty_fields(each)]
+    gong, file = caller(capsys), save(tmp_path / "h.jsonl", records)
+    code, _, refusal = gong("check", file, "--model", "kv")
+    assert code == 254
+    assert "may be its outcome" in refusal
+    assert gong(*shlex.split(refusal.split("`")[-2])[1:])[0] == 0
+
+
+def test_a_path_enters_json_in_a_string(tmp_path):
+    write = {"process": 1, "f": "write", "body": '{"n": 7}', "call": 1, "return": 2}
+    file = save(tmp_path / "h.jsonl", [write])
+    assert load(file, fields={"value": "body.n"}).operations[0].value == 7
