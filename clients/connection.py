@@ -14,18 +14,16 @@ from gong.clients.cluster_pin import ClusterPin
 from gong.clients.trust import Trust, usual_trust
 from gong.node.errors import NotTrusted, WireError
 from gong.node.tls.mistakes import NEEDS_TLS
-from gong.node.types import OPEN_SESSION, Address, ClientId, Query, ReplicaId, RequestNumber
+from gong.node.types import OPEN_SESSION, Address, ClientId, Query, RequestNumber
 from gong.node.wire.framing import FrameDecoder, frame
 from gong.node.wire.messages import (
     CLIENT_CODEC,
     FRAME_BYTES_MAX,
     MASTER_CODEC,
     OTHER_CLUSTER,
-    AddRequest,
     Affiliation,
     AllowMisplaced,
     Answer,
-    ChangeReply,
     ClientHello,
     Executed,
     Expired,
@@ -37,14 +35,11 @@ from gong.node.wire.messages import (
     NotExecuted,
     Opened,
     Overloaded,
-    RemoveRequest,
     Request,
     Shards,
     StatusReply,
     StatusRequest,
     TooLarge,
-    TransferReply,
-    TransferRequest,
 )
 from gong.node.wire.preface import Speaker, preface
 
@@ -80,7 +75,7 @@ class _PendingRequest:
         self.timeout_s = timeout_s
         self.waiting = trio.CancelScope(deadline=trio.current_time() + timeout_s)
         self.done = trio.Event()
-        self.answer: Answer | StatusReply | TransferReply | ChangeReply | None = None
+        self.answer: Answer | StatusReply | None = None
 
 
 class ReplicaConnection:
@@ -111,28 +106,16 @@ class ReplicaConnection:
         not withdraw the request, which may still be executed.
         """
         answer = await self._ask((request.client, request.number), request, timeout_s)
-        assert not isinstance(answer, StatusReply | TransferReply | ChangeReply)
+        assert not isinstance(answer, StatusReply)
         return answer
 
     async def ask_status(self) -> StatusReply:
         """Return the replica's status. Raises ConnectionLost.
 
-        Only one of the `ask_…` methods may be in progress at a time.
+        Only one such call may be in progress at a time.
         """
         answer = await self._ask(None, StatusRequest())
         assert isinstance(answer, StatusReply)
-        return answer
-
-    async def ask_transfer(self, to: ReplicaId) -> TransferReply:
-        """Ask a leader to transfer its leadership to `to`, with the same rules as `ask_status`."""
-        answer = await self._ask(None, TransferRequest(to))
-        assert isinstance(answer, TransferReply)
-        return answer
-
-    async def ask_change(self, change: AddRequest | RemoveRequest) -> ChangeReply:
-        """Ask a leader to change the membership, with the same rules as `ask_status`."""
-        answer = await self._ask(None, change)
-        assert isinstance(answer, ChangeReply)
         return answer
 
     async def run(self) -> None:
@@ -167,9 +150,9 @@ class ReplicaConnection:
     async def _ask(
         self,
         key: tuple[ClientId, RequestNumber] | None,
-        message: Request | Query | StatusRequest | TransferRequest | AddRequest | RemoveRequest,
+        message: Request | Query | StatusRequest,
         timeout_s: float = math.inf,
-    ) -> Answer | StatusReply | TransferReply | ChangeReply:
+    ) -> Answer | StatusReply:
         question = self._pending[key] = _PendingRequest(timeout_s)
         try:
             with question.waiting:
@@ -222,7 +205,7 @@ class ReplicaConnection:
                 if reason.startswith((NEEDS_TLS, OTHER_CLUSTER)):
                     self._distrust = reason
                 raise _Dismissed(reason)
-            case StatusReply() | TransferReply() | ChangeReply():
+            case StatusReply():
                 question = self._pending.pop(None, None)
             case Opened(client, _):
                 question = self._pending.pop((client, OPEN_SESSION), None)

@@ -75,7 +75,6 @@ class Examination:
     def __init__(self, system: System, cluster: SystemCluster, random: Random) -> None:
         self._system = system
         self._cluster = cluster
-        self._random = random
         is_direct = isinstance(cluster.network, _ForClientsOnly)
         self._places = cluster.places if is_direct else cluster.client_places
         """The nodes as clients reach them in a run."""

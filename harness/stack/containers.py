@@ -30,7 +30,7 @@ class Containers:
     def __init__(
         self, deployment: Deployment, layout: Layout, nodes: Sequence[Node], files: PrivateFiles
     ) -> None:
-        self._deployment, self._layout, self._nodes = deployment, layout, nodes
+        self._layout, self._nodes = layout, nodes
         self._files = files
         self._owners: dict[Instance, Node | None] = {}
         self.by_name: dict[str, Instance] = {}

@@ -8,7 +8,7 @@ import pytest
 import trio
 
 from gong.checker import VerdictKind
-from gong.clients.connection import connect
+from gong.clients.admin.discovery import request_change
 from gong.node.types import ReplicaId
 from gong.node.wire.messages import TransferReply
 from tests.process.store.load import loaded
@@ -55,12 +55,8 @@ async def test_a_leader_hands_over_on_request(tmp_path: Path) -> None:
 async def transfer(running: Running, asked: ReplicaId, to: ReplicaId) -> TransferReply:
     """Ask one replica to let another one lead."""
     address = running.cluster.config.replica(asked).client_address
-    connection = await connect(address, "test", timeout_s=TIMEOUT_S)
-    async with trio.open_nursery() as nursery:
-        nursery.start_soon(connection.run)
-        with trio.fail_after(TIMEOUT_S):
-            reply = await connection.ask_transfer(to)
-        nursery.cancel_scope.cancel()
+    reply = await request_change(address, "test", to)
+    assert isinstance(reply, TransferReply)
     return reply
 
 
