@@ -39,6 +39,7 @@ plugins:
 
 nav:
   - Home: index.md
+  - installing.md
   - tutorial.md
   - coming-from-jepsen.md
   - Test a database:
@@ -70,6 +71,7 @@ nav:
       - Guides:
           - histories/thread-safe-class.md
           - histories/recording.md
+          - histories/report.md
           - histories/analysing.md
       - Reference:
           - histories/checking.md
@@ -106,6 +108,7 @@ nav:
       - store/kv.md
       - store/multi-dispatch.md
       - store/replicated-object.md
+      - store/operating-an-object.md
       - store/replicated-log.md
       - store/operating.md
       - store/tls.md

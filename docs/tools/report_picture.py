@@ -21,7 +21,7 @@ BROWSER = (
 
 
 ONLY_THE_TIMELINE = """<style>
-header, main > :not(#timeline), #timeline h2, #count, #details, #charts, #panels, .legend, .note { display: none; }
+header, main > :not(#timeline), #summarised, #count, #details, #charts, #panels, .legend, .note { display: none; }
 .workbench { display: block; }
 body { padding: 6px 12px; }
 </style>"""

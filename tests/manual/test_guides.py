@@ -26,6 +26,7 @@ def need_redis():
     [
         ("running/run-results.md", "docs/examples/durability.py", 0),
         ("applications/stand-ins.md", "docs/examples/checkout/checkout_test.py", 0),
+        ("applications/stacks.md", "docs/examples/checkout/checkout_test.py", 0),
         ("internals/runtime.md", "node/runtime/replica.py", 8),
     ],
 )
@@ -82,6 +83,11 @@ def test_the_store_survives_faults_under_pytest(page):
 
 @follows("running/requests.md", Step("gong run", prints=CHARGED_TWICE + "lose-response"))
 def test_the_story_of_an_order_has_its_lost_response(page):
+    page.follow()
+
+
+@follows("applications/stacks.md", Step("checkout_test.py", seconds=None))
+def test_the_api_survives_kills(page):
     page.follow()
 
 
