@@ -5,6 +5,7 @@ The servers live in memory and on a fake clock, so each case knows who is at fau
 
 import inspect
 import re
+from dataclasses import replace
 from random import Random
 
 import pytest
@@ -13,6 +14,7 @@ import trio
 import gong
 from gong.harness.errors import InputError
 from gong.harness.planning.options import RunOptions
+from gong.harness.run.job import Allowance
 from gong.harness.run.observations import Progress
 from gong.harness.run.preparation import prepare
 from gong.harness.run.runner import run_cluster
@@ -87,10 +89,11 @@ class Store(gong.System):
         return True
 
 
-async def result_of(attributes, out, workload=None, **given):
+async def result_of(attributes, out, workload=None, *, is_in_search=False, **given):
     options = {"clients": 3, "keys": 2, "rate": 10, "time_limit_s": 8, "nemesis_interval_s": 5}
     options = RunOptions(**options | given, replicas=1, seed=1, out=out)
     run = prepared(options, type("Changed", (Store,), attributes)(), workload=workload)
+    run = replace(run, allowance=Allowance(is_in_search=is_in_search))
     run.system.requires_stress = False  # the history is on the real clock
     directory = RunDirectory.create(options, model="kv")
     return judge(run, directory, await run_cluster(run, directory, Progress()))
@@ -224,3 +227,18 @@ async def test_an_operation_may_be_refused_at_first_if_its_model_says_so(
     result = await result_of({"client": client}, tmp_path, workload, time_limit_s=12)
     assert result.outcome == outcome, result.reason
     assert (trio.current_time() < 12) == bool(error)
+
+
+@pytest.mark.parametrize(
+    ("is_in_search", "broken", "outcome"),
+    [(True, "", "passed"), (False, "", "undecided"), (True, "put", "undecided")],
+)
+async def test_a_run_of_a_search_needs_only_one_kind_of_write(  # noqa: PLR0917
+    tmp_path, autojump_clock, monkeypatch, is_in_search, broken, outcome
+):
+    async def delete(_self, _key):
+        raise Refused
+
+    monkeypatch.setattr(Client, "delete", delete, raising=False)
+    given = {"is_in_search": is_in_search, "time_limit_s": 3}
+    assert (await result_of({"broken": broken}, tmp_path, **given)).outcome == outcome
