@@ -47,8 +47,8 @@ def limits_of(run: Situation, why_real_time: str | None) -> MachineLimits:
             reasons[_PACKETS] = why
             kinds = {name for name, kind in KINDS.items() if _is_between_nodes(kind)}
             proxied = frozenset(kinds - {*options.named_faults})
-    if why_real_time and why_real_time == supervisor.why_not():
-        reasons["stalled threads and long outages, which need virtual time"] = why_real_time
+    if why_real_time and (why := supervisor.why_not()) and why in why_real_time:
+        reasons["stalled threads and long outages, which need virtual time"] = why
     return MachineLimits(reasons, proxied)
 
 

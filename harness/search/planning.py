@@ -71,7 +71,7 @@ class Trial:
         if self.why_real_time:
             echo(f"note: this search runs in real time: {self.why_real_time}", err=True)
         for what, why in self.machine.reasons.items():
-            if why != self.why_real_time:
+            if why not in (self.why_real_time or ""):
                 echo(f"note: this machine cannot test {what}: {why}", err=True)
 
     def rounds(self, wanted: int | None) -> Rounds | None:

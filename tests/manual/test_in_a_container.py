@@ -8,7 +8,7 @@ from tests.support.needed import is_missing
 from tests.support.pages import Step, follows
 from tests.support.programs import confined
 
-LIMITS = r"(?s)this machine cannot test power cuts.*cannot test partitions and other faults"
+LIMITS = r"(?s)cannot test power cuts.*cannot test partitions and.*cannot test stalled threads"
 
 
 @follows(
