@@ -12,7 +12,7 @@ from functools import cache, partial
 from typing import Any, ClassVar, Final
 
 from gong.harness.adapters import Node, NotExecuted, StartError, redis_sentinel
-from gong.harness.adapters.connection import TIMEOUT_S, Connection
+from gong.harness.adapters.connection import TIMEOUT_S, Connection, Declined
 from gong.harness.adapters.database import missing_driver
 from gong.harness.adapters.settings import Configurable
 from gong.harness.adapters.waiting import wait_until
@@ -86,14 +86,28 @@ class Client(redis_sentinel.Operations):
         """Connect before the command, because a later error would not say whether it was sent."""
         from redis.exceptions import RedisClusterException, RedisError  # noqa: PLC0415 - as above
 
-        try:
+        def connect() -> None:
             master = self._cluster.get_node_from_key(key)
             pool = self._cluster.get_redis_connection(master).connection_pool
             pool.release(pool.get_connection())
+
+        try:
+            try:
+                connect()
+            except (RedisError, RedisClusterException):
+                self._find_master(key)
+                connect()
         except (RedisError, RedisClusterException) as error:
-            with suppress(RedisError, RedisClusterException):  # the next command asks again
-                self._cluster.nodes_manager.initialize()
             raise NotExecuted(f"cannot connect to the master: {error}") from error
+
+    def _find_master(self, key: str) -> None:
+        """Update the map for one key. Rebuilding it after each error would stall the other shards."""
+        slot, manager = self._cluster.keyslot(key), self._cluster.nodes_manager
+        address = _master_of(slot, (self._node, *self._node.others))
+        if address and (master := manager.get_node(*self._way_to(address))):
+            manager.slots_cache[slot] = [master]
+        else:
+            manager.initialize()
 
     def close(self) -> None:
         """End the connections."""
@@ -197,6 +211,16 @@ def _shard_of_slot(slot: int) -> int:
 def _ask(node: Node, *words: str) -> Any:  # noqa: ANN401 - any RESP value
     with closing(Connection(node.address())) as connection:
         return redis_sentinel.ask(connection, *words)
+
+
+def _master_of(slot: int, nodes: Sequence[Node]) -> tuple[str, int] | None:
+    """Return the address that the first node to respond has for the master of a slot."""
+    for node in nodes:
+        with suppress(OSError, EOFError, Declined):  # the node may be down
+            for first, last, (host, port, *_), *_ in _ask(node, "CLUSTER", "SLOTS"):
+                if first <= slot <= last:
+                    return host, port
+    return None
 
 
 def _fields(node: Node, *words: str) -> dict[str, str]:

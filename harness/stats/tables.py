@@ -76,6 +76,8 @@ def headline(summary: Summary) -> str:
     words = count_of(counted, "operation")
     if summary.seconds:
         words += f" in {duration(summary.seconds)}"
+    elif counted and not summary.has_times:
+        words += " without times"
     if later := summary.operations - counted:
         words += f" (not counting {later:,} after the load)"
     if summary.faults:
@@ -191,7 +193,9 @@ def _recoveries(summary: Summary) -> list[Table]:
         "A fault shows the longest outage that overlaps it. The last column is how long an outage "
         "went on after the fault's end."
     )
-    if summary.failovers:
+    if summary.shards or any(each.shard for each in summary.failovers):
+        note += " A success in any shard ends these outages."
+    elif summary.failovers:
         note += f' For writes, a failover takes its place, and a missing one has "{_NO_END}".'
     if any(_NO_END in recovery(each.recovery_s, each.met_requests) for each in summary.faults):
         note += f' A recovery has "{_NO_END}" if the load stopped during the outage.'

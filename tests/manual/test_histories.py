@@ -118,9 +118,9 @@ def test_a_torn_transaction_is_explained(page):
 @follows(
     "histories/analysing.md",
     Step("--out", seconds=1),
-    "gong run",
+    Step("gong run", varies=True, prints=r"failover +served again after"),
     Step("gong stats old new", prints=r"(?m)^  old .*\n  new "),
-    "gong stats",
+    Step("gong stats", varies=True, prints=r"kill-leader +replica \d +[\d.]+ +served again after"),
 )
 def test_a_run_is_analysed_and_two_builds_are_compared(page):
     page.follow()
