@@ -2,7 +2,6 @@
 
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
-from math import inf
 
 from gong.harness.timeline.bands import Leader
 from gong.harness.timeline.figures import Figures
@@ -31,12 +30,6 @@ class ShardSummary:
     recoveries: Sequence[ShardRecovery]
     longest_unavailable_s: Mapping[str, float]
     """The longest outage of its "reads" and of its "writes"."""
-
-    @property
-    def slowest_recovery_s(self) -> float | None:
-        """The longest of the `recoveries`. It is infinite if one had no end."""
-        times = [s for each in self.recoveries for s in each.recovery_s.values()]
-        return max((inf if s is None else s for s in times), default=None)
 
 
 def shard_summaries(figures: Figures) -> dict[str, ShardSummary]:

@@ -27,8 +27,8 @@ def expected_of(case):
     return by_victim.get(case.victim, _of_server)(case)
 
 
-def _of_idle_fault(_case):
-    return {"undecided": ("too quiet",)}
+def _of_idle_fault(case):
+    return {"undecided": ("no failover" if "kill-leader" in case.faults else "too quiet",)}
 
 
 def _of_server(case):

@@ -1,7 +1,8 @@
 """Keep a minority of the nodes broken until the majority has served a write.
 
 Healing hides a liveness bug, because the nodes that return set the system in motion again. This
-module only gives the system the time to show progress. `gong.harness.run.checks.progress` judges it.
+module only gives the system the time to show progress. `gong.harness.run.checks.progress` and
+`gong.harness.timeline.failovers` judge it.
 """
 
 from collections.abc import Callable, Collection, Sequence
@@ -17,7 +18,7 @@ from gong.harness.concurrency.waiting import until
 from gong.harness.faults.interface import ActiveFault, Target
 from gong.harness.timeline.bands import node_number
 from gong.harness.workloads.load import Answered
-from gong.history import Ok
+from gong.harness.workloads.steering import is_served
 
 PATIENCE_S: Final = 1.0
 """A request that has had no response for this long counts as not served."""
@@ -105,9 +106,9 @@ async def wait_failover(target: Target, fault: ActiveFault, leadership: Leadersh
     sample += steering.recent
     steering.recent.clear()  # the old leader may have served these
 
-    def is_served(each: Answered) -> bool:
+    def is_new_write(each: Answered) -> bool:
         request, response = each.request, each.response
-        if not isinstance(response, Ok) or (request.at or began) < began:
+        if not is_served(response) or (request.at or began) < began:
             return False
         if fault.set_links and node_number(str(response.node)) in isolated:
             return False
@@ -122,7 +123,7 @@ async def wait_failover(target: Target, fault: ActiveFault, leadership: Leadersh
             await trio.sleep_forever()
         answers = [*steering.recent]
         steering.recent.clear()
-        served = [*filter(is_served, answers)]
+        served = [*filter(is_new_write, answers)]
         seen, has_write = seen + len(answers), has_write or bool(served)
         if used:
             used |= await _shards_used(target, answers)

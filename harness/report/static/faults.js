@@ -31,7 +31,8 @@ function faultRows() {
     ...emptyRow(shards.length > 1 && shard ? nameOf(shard) : "leader"),
     leaders: data.leaders.filter((leader) => leader.shard === shard),
   }));
-  const outages = Object.entries(data.outages).map(([kind, periods]) => ({ ...emptyRow(`${kind} unavailable`), periods }));
+  const labelOf = (kind) => (kind.startsWith("shard ") ? `${kind} down` : `${kind} unavailable`);
+  const outages = Object.entries(data.outages).map(([kind, periods]) => ({ ...emptyRow(labelOf(kind)), periods }));
   return outages.concat(leaders, ...byName.values());
 }
 
