@@ -10,7 +10,8 @@ from benchmarks import crash_histories, plain_histories
 from benchmarks.everyday import steps
 from benchmarks.everyday.histories import CASES, history_of
 from gong.checker.budget import Budget, Meter
-from gong.checker.limits import limited
+from gong.checker.limits import LimitReached, limited
+from gong.checker.linearizability.search import attempts
 from gong.checker.linearizability.search.live.search import LiveSearch
 from gong.checker.linearizability.search.prepare import prepare
 from gong.checker.linearizability.witness import validate_order
@@ -87,3 +88,17 @@ def test_it_changes_no_verdict_on_lost_writes(case):
     for model in models_of(case):
         assert gong.check(history, model, shrink=False).kind == "not-linearizable"
         assert gong.check(history, model, shrink=False, engine="native").kind == "not-linearizable"
+
+
+def test_the_other_searches_guess_from_the_same_states_after_it_has_given_up(monkeypatch):
+    workload, samples = crash_histories.WORKLOADS["members"], []
+
+    def guesser(table, _lowered):
+        samples.append(list(table.states))
+        raise LimitReached("the test has its sample")
+
+    monkeypatch.setattr(attempts, "Guesser", guesser)
+    history = crash_histories.with_crashes(workload, Random("members, seed 0"), operations=1000)
+    for engine in ("native", "auto"):
+        gong.check(history.operations, workload.model, engine=engine)
+    assert samples[0] == samples[1]

@@ -206,13 +206,17 @@ BUDGET = Budget(time_limit_s=60, memory_limit_mb=2_000)
 
 @pytest.mark.parametrize("model", [plain_models.Versions(), Log()])
 def test_a_read_shows_the_order_of_a_burst(model):
-    assert isinstance(check(stalls(60, every=30), model, budget=BUDGET), Linearizable)
+    assert isinstance(
+        check(stalls(60, every=30), model, budget=BUDGET, engine="native"), Linearizable
+    )
 
 
 @pytest.mark.parametrize("name", ["text", "versions", "queue", "cas-register"])
 def test_twenty_clients_need_no_declarations(name):
     history = history_of(WORKLOADS[name], random.Random(1), operations=200, clients=20)
-    assert isinstance(check(history, WORKLOADS[name].model, budget=BUDGET), Linearizable)
+    assert isinstance(
+        check(history, WORKLOADS[name].model, budget=BUDGET, engine="native"), Linearizable
+    )
 
 
 @pytest.mark.slow

@@ -19,4 +19,6 @@ pytestmark = pytest.mark.skipif(native_search() is None, reason="no native engin
 def test_a_correct_history_with_crashes_takes_little_work(name):
     history = with_crashes(WORKLOADS[name], Random(f"{name}, seed 0"), operations=1000).operations
     budget = Meter(Budget()).allowing(1_500_000).as_budget()
-    assert isinstance(check(history, model_of(TWINS[name]), budget=budget), Linearizable)
+    assert isinstance(
+        check(history, model_of(TWINS[name]), budget=budget, engine="native"), Linearizable
+    )

@@ -47,7 +47,7 @@ def in_turn(*requests):
 @pytest.mark.slow
 @pytest.mark.parametrize("name", NAMES)
 def test_a_correct_history_with_crashes_passes(name):
-    verdict = check(crashed(name).operations, WORKLOADS[name].model, budget=BUDGET)
+    verdict = check(crashed(name).operations, WORKLOADS[name].model, budget=BUDGET, engine="native")
     assert isinstance(verdict, Linearizable)
 
 
