@@ -41,6 +41,7 @@ _DIVERGENCE: Final = (
     "divergent write order",
     "sessions disagree about which write is the newer one",
 )
+ANOMALIES: Final = tuple(name for name, _ in (*_BY_CHAIN.values(), _LONGER_CHAIN, _DIVERGENCE))
 
 
 class Explainer:
