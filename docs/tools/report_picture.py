@@ -1,6 +1,6 @@
 """Make the README's picture of a report: `python docs/tools/report_picture.py`.
 
-This takes a screenshot of the timeline of `runs/latest`, so first perform the README's first run, and
+This takes a screenshot of the timeline of `runs/latest`, so first perform the README's run of etcd, and
 copy its output into the README. It needs chromium.
 """
 

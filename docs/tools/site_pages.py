@@ -19,7 +19,9 @@ OUTSIDE: Final = "project/"
 SOURCES: Final = (
     *("*.md", "LICENSE", "docs/**/*", "examples/**/*"),
     *("benchmarks/README.md", "benchmarks/*/README.md", "tests/generated/README.md"),
-    "checker/linearizability/search/wing_gong.py",  # the README links to it
+    # The README links to the core of the source.
+    *("checker/linearizability/search/wing_gong.py", "history/recording/recorder.py"),
+    *("node/runtime/replica.py", "node/core/multipaxos/replica.py"),
 )
 LINK: Final = re.compile(r"(?<=\]\()[\w./-]+(?=[#)])")
 

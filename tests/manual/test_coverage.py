@@ -29,7 +29,11 @@ PAGES += FINDINGS
 INSTALLATION = re.compile(r"(sudo )?(apt|apt-get|pip) install ")
 
 RUN_ELSEWHERE = {
-    ("README.md", "--system redis-cluster"): "process/harness/adapters/test_redis_cluster.py",
+    ("README.md", "gong node --local"): "process/store/test_local_cluster.py",
+    ("README.md", "gong kv"): "process/store/test_local_cluster.py",
+    ("store/replicas.md", "gong node --local"): "process/store/test_local_cluster.py",
+    ("store/replicas.md", "gong kv put"): "process/store/test_local_cluster.py",
+    ("store/replicas.md", "gong kv get"): "process/store/test_local_cluster.py",
     ("running/debugging.md", "gong explain"): "process/virtual/test_shrink_and_branch.py",
     ("running/debugging.md", "gong inspect"): "process/virtual/test_shrink_and_branch.py",
     ("databases/systems.md", "--faults power-cut"): "manual/test_runs.py",

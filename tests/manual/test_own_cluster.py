@@ -20,6 +20,12 @@ def test_init_writes_the_patterns_that_are_shown(page):
     assert page.blocks("python")[0] in (page.folder / "raft_test.py").read_text()
 
 
+@follows("README.md", INIT, Step("gong run raft_test.py", seconds=6, prints="leader changed"))
+def test_the_readme_kills_the_leader_of_ones_own_server(page):
+    save_server(page)
+    page.follow()
+
+
 @follows("tutorial.md", INIT)
 def test_the_tutorial_leads_to_a_test_of_ones_own(page):
     save_server(page)

@@ -91,9 +91,10 @@ def test_the_tour_compares_the_protocols(page):
 @follows(
     "store/replicas.md",
     "--config",
-    Step("gong admin", prints=" leader "),
+    Step("gong admin --master", prints=" leader "),
     Step("blue red", status=1, add=PATIENT),
-    Step("gong kv", add=PATIENT),
+    # Without an address, a command would reach the developer's own local cluster.
+    Step("gong kv --master", add=PATIENT),
     Step("kill -KILL", replace={"kill -KILL %2": "{ kill -KILL %2 && ! wait %2; } 2> /dev/null"}),
     Step("kill $(", add="&& wait"),
 )
@@ -108,19 +109,15 @@ def test_the_cluster_of_the_tour_survives_a_kill(page):
     page.follow()
 
 
-@follows(
-    "README.md",
-    Step("gong node", replace={" &": " 2>> nodes.log &"}),
-    Step("get colour", add=PATIENT, prints="^blue$"),
-    Step("gong kv", add=PATIENT),
-    Step("kill $(", add="&& wait"),
-)
-def test_the_cluster_of_the_readme_stores_a_key(page):
+@follows("store/replicas.md")
+def test_the_example_without_a_master_stores_a_key(page):
     config = "examples/cluster.toml"
     page.save(config, on_free_ports(page, (ROOT / config).read_text()))
-    page.follow(until="gong kv")
-    wait_logged(page, "now leads", "nodes.log")
-    page.follow()
+    for n in (1, 2, 3):
+        page.shell(f"gong node --config {config} --id {n} 2> {n}.log &")
+    wait_logged(page, "now leads", "?.log")
+    output_of(page, f"gong kv --config {config} put colour blue {PATIENT}")
+    assert output_of(page, f"gong kv --config {config} get colour {PATIENT}") == "blue\n"
 
 
 @follows("store/kv.md", "export", Step("gong kv", add=PATIENT))
