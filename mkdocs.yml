@@ -60,12 +60,13 @@ nav:
           - databases/workloads.md
   - Test an application:
       - applications/tutorial.md
+      - applications/stacks.md
       - applications/compose.md
       - applications/images.md
       - applications/test-templates.md
-      - applications/stacks.md
       - applications/stand-ins.md
       - applications/call-faults.md
+      - applications/stack-reference.md
   - Check a history:
       - histories/tutorial.md
       - Guides:

@@ -1,8 +1,9 @@
 """The pages that check a recorded history."""
 
 import json
+import re
 
-from tests.support.pages import Step, follows
+from tests.support.pages import ROOT, Step, follows
 
 
 def sequential(*operations, start=0):
@@ -44,10 +45,16 @@ def test_the_three_verdicts_are_printed_as_shown(page):
     page.follow()
 
 
-@follows("README.md", "gong check examples")
+@follows("README.md", "examples/paint.jsonl")
 def test_the_history_of_the_readme_has_a_stale_read(page):
     page.follow()
-    assert "Stale read" in (page.folder / "paint.html").read_text()
+
+
+@follows("histories/report.md", "gong report examples")
+def test_the_report_of_a_file_has_its_violation(page):
+    page.save("examples/paint.jsonl", (ROOT / "examples/paint.jsonl").read_text())
+    page.follow()
+    assert "Stale read" in (page.folder / "examples/paint.html").read_text()
 
 
 @follows("histories/checking.md", "--key-fields")
@@ -61,10 +68,12 @@ def test_key_fields_separate_objects(page):
     page.follow()
 
 
-@follows("histories/causal-consistency.md", "gong check")
-def test_a_stale_read_is_causally_consistent(page):
-    page.save("history.jsonl", sequential(PUT, {**PUT, "value": "newer"}, {**GET, "process": 1}))
+@follows("histories/causal-consistency.md", ".csv")
+def test_an_answer_must_not_be_seen_without_its_question(page):
     page.follow()
+    page.shell("grep -v eve,get,answer reply.csv > stale.csv")
+    status, printed = page.shell("gong check stale.csv --model kv --consistency causal")
+    assert status == 0, printed
 
 
 def save_jepsen_run(page, name):
@@ -82,11 +91,13 @@ def test_a_file_in_a_jepsen_store_is_checked(page):
     page.follow()
 
 
-@follows("README.md", Step("gong check store", prints=r"(?s)1: linearizable.*2: linearizable"))
-def test_the_readme_checks_a_whole_jepsen_store(page):
+@follows("histories/checking.md")
+def test_a_whole_jepsen_store_is_checked(page):
     save_jepsen_run(page, "etcd/1")
     save_jepsen_run(page, "etcd/2")
-    page.follow()
+    status, printed = page.shell("gong check store")
+    assert status == 0
+    assert re.search(r"(?s)1: linearizable.*2: linearizable", printed)
 
 
 @follows("databases/transactions.md", "bookings.jsonl")
@@ -103,7 +114,12 @@ def test_write_skew_is_explained_drawn_and_verified(page):
     assert wide.count('<g class="edge rw">') == narrow.count('<g class="edge rw">') == 2
 
 
-@follows("histories/weaker-guarantees.md", Step("gong check", status=1, prints="Wrong echo"))
+@follows("histories/weaker-guarantees.md", "jobs.csv")
+def test_a_queue_may_repeat_a_message_but_not_lose_one(page):
+    page.follow()
+
+
+@follows("histories/weaker-guarantees.md", Step("echo.py", status=1, prints="Wrong echo"))
 def test_a_model_for_another_guarantee_finds_a_violation(page):
     page.save("history.jsonl", sequential({"f": "echo", "value": 1, "output": 2}))
     page.follow()

@@ -1,6 +1,7 @@
-"""The example of the page on test templates, with this machine's Python and SDK in its image."""
+"""The example of the pages on test templates and images, with this machine's Python and SDK."""
 
 import json
+import re
 import shutil
 import subprocess
 import sys
@@ -12,11 +13,17 @@ import pytest
 
 from gong.harness.virtual.supervisor import why_not
 from tests.support.harness.images import write_image
+from tests.support.pages import agrees, commands, read
 
-PAGE = "applications/test-templates.md"
+PAGES = ("applications/test-templates.md", "applications/images.md")
 EXAMPLE = Path(__file__).parents[2] / "examples/test-templates"
-_REPLACED = "It needs Docker. The test below runs the example with an archive and a fixed seed."
-NOT_RUN = {(PAGE, part): _REPLACED for part in ("cd examples", "docker", "gong ")}
+_REPLACED = "It needs Docker. The test below runs the example with an archive instead."
+NOT_RUN = {(page, part): _REPLACED for page in PAGES for part in ("cd examples", "docker", "gong ")}
+
+
+def without_numbers(text):
+    """Remove the counts and IDs, which depend on the machine's Python."""
+    return re.sub(r"\w*\d\w*", "", text)
 
 
 @pytest.mark.process
@@ -42,19 +49,20 @@ def test_the_example_loses_notes_until_it_writes_through(tmp_path, image_cache, 
     override = {"services": {"notes": volumes, "client": volumes}}
     (tmp_path / "compose.override.yaml").write_text(json.dumps(override))
 
-    def run():
-        arguments = (
-            "compose.yaml --images images --faults kill:notes --time-limit 8 --seed 1 --json"
-        )
-        command = [sys.executable, "-m", "gong", "run", *arguments.split()]
-        done = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, check=False)
-        assert done.stdout, done.stderr
-        return json.loads(done.stdout)
+    shown = [commands(read(page))[2] for page in PAGES]
+    (line,) = {command.text for command in shown}
 
-    assert 'Always "acknowledged notes are stored" was false on client' in run()["reason"]
+    def run():
+        command = [sys.executable, "-m", *line.split(), "--images", "images"]
+        return subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, check=False)
+
+    broken = run()
+    assert broken.returncode == 1, broken.stdout + broken.stderr
+    for command in shown:
+        assert agrees(without_numbers(command.shown), without_numbers(broken.stdout)), broken.stdout
     monkeypatch.setenv("WRITE_THROUGH", "1")
     fixed = run()
-    assert fixed["outcome"] == "passed", fixed["reason"]
+    assert fixed.returncode == 0, fixed.stdout + fixed.stderr
     assert (
         "and 0 of them are missing"
         in (tmp_path / "runs/latest/logs/client.commands.log").read_text()
