@@ -90,13 +90,14 @@ class HttpClient(TextClient):
     """Sends `METHOD PATH [BODY]`, and returns `STATUS [BODY]`, or `STATUS LOCATION` for a redirect."""
 
     headers: Mapping[str, str] = {}
-    """Further headers. By default, the content type follows from the form of the body."""
+    """Further headers, which may contain `{nonce}`. The default content type suits the body."""
 
     def _exchange(self, connection: socket.socket, request: str) -> str:
         method, _, rest = request.partition(" ")
         path, _, body = rest.partition(" ")
         headers = {"Content-Type": _content_type(body)} if body else {}
-        headers |= {name.title(): text for name, text in self.headers.items()}
+        for name, text in self.headers.items():
+            headers[name.title()] = text.replace("{nonce}", str(self.nonce()))
         with closing(HTTPConnection(self.served_by.address())) as http:
             http.sock = connection
             http.request(method, path, body.encode() or None, headers)

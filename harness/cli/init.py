@@ -42,6 +42,12 @@ Placeholders of the command:
   {bootstrap:--bootstrap}      only at the first start of the first node
   {join:--join {address}}      only at that of the others; it names the first
 
+\b
+Placeholders of the requests:
+  {key} {value}                short strings
+  {key.int} {value.int}        the same, for a server that takes only integers
+  {nonce}                      a new integer each time, also in a header
+
 Exit status: 0 the file was written, 2 the cluster did not start or serve, 254 invalid arguments.
 """
 _WIDTH: Final = 79

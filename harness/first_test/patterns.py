@@ -11,7 +11,9 @@ from typing import Final
 
 VALUE: Final = r"v\d[\w;]*"
 """The values that the workload `kv` writes. No one-word error looks like this."""
-_TRIAL_VALUE: Final = re.compile(r"(v70\d{5})")
+_INTEGER: Final = r"1(\d+)"
+"""Such a value as `{value.int}`, with a group for its number."""
+_TRIAL_VALUE: Final = re.compile(r"(v70\d{5}|(?<!\d)170\d{5}(?!\d))")
 _WORD: Final = re.compile(r"(\[[^\[\]{}]*\d[^\[\]{}]*\]|\w+(?:[.-]\w+)*)")
 """A list of nodes, whose length may vary, counts as one word. So do addresses, dates and UUIDs."""
 _BEFORE_STATUS: Final = re.compile(
@@ -61,7 +63,7 @@ def _form(rows: list[list[str]], place_of_value: int | None, refusals: Collectio
     parts = []
     for index, words in enumerate(columns):
         if index == place_of_value:
-            parts.append(f"({VALUE})")
+            parts.append(_INTEGER if words[0].isdecimal() else f"({VALUE})")
         elif _is_status(words, before="".join(rows[0][:index])):
             parts.append(_one_of(words))
         else:
@@ -83,10 +85,10 @@ def _is_status(words: Sequence[str], *, before: str) -> bool:
 
 
 def _widened(word: str, *, forms: int) -> str:
-    if _TRIAL_VALUE.fullmatch(word):
-        return VALUE
     if word.isdecimal():
         return r"\d+"
+    if _TRIAL_VALUE.fullmatch(word):
+        return VALUE
     if re.fullmatch(r"(k|n|node)\d+", word):  # a key, or the name of a node
         return r"\w+\d"
     if re.search(r"\d", word):

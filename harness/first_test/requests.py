@@ -14,7 +14,14 @@ CLIENTS: Final[dict[str, type[TextClient]]] = {
     "lines": LineClient,
     "resp": RespClient,
 }
-_CODE: Final = {"{key}": Code("key"), "{value}": Code("value"), "{nonce}": Code("self.nonce()")}
+_PLACEHOLDER: Final = re.compile(r"(\{[\w.]+\})")
+_CODE: Final = {
+    "{key}": Code("key"),
+    "{key.int}": Code("key[1:]"),
+    "{value}": Code("value"),
+    "{value.int}": Code("value[1:]"),
+    "{nonce}": Code("self.nonce()"),
+}
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -30,10 +37,11 @@ class Requests:
     def parse(cls, api: str, *, put: str, get: str, headers: Sequence[str]) -> Self:
         """Validate the options of `gong init`. Raises InputError."""
         for flag, text, needed in ("--put", put, ["{key}", "{value}"]), ("--get", get, ["{key}"]):
-            if {*re.findall(r"\{\w+\}", text)} - {"{nonce}"} != {*needed}:
+            used = {*_PLACEHOLDER.findall(text)} - {"{nonce}"}
+            if sorted(each.replace(".int}", "}") for each in used) != needed:
                 raise InputError(
                     f"{flag}: the request needs {' and '.join(needed)}; the only other placeholder "
-                    "is {nonce}"
+                    "is {nonce}; for integers, write {key.int} or {value.int}"
                 )
             if api == "http" and not re.match(r"[A-Z]+ /[!-~]*( |$)", text):
                 raise InputError(
@@ -45,6 +53,11 @@ class Requests:
         if api == "lines":
             put, get = _with_line_ends(put), _with_line_ends(get)
         return cls(api=api, put=put, get=get, headers=dict(map(_header, headers)))
+
+    @property
+    def has_integer_values(self) -> bool:
+        """Whether the server gets v17 as 117. That avoids 0, which often stands for an absent key."""
+        return "{value.int}" in self.put
 
 
 def _with_line_ends(text: str) -> str:
@@ -59,11 +72,13 @@ def _header(text: str) -> tuple[str, str]:
 
 
 def filled(template: str, key: str, value: str) -> str:
-    """Return a request."""
-    request = template.replace("{key}", key).replace("{value}", value)
+    """Return a request. `value` already has the form in which the server gets it."""
+    request = template.replace("{key}", key).replace("{key.int}", key[1:])
+    request = request.replace("{value}", value).replace("{value.int}", value)
     return request.replace("{nonce}", str(TextClient.nonce()))
 
 
 def as_code(template: str) -> str:
     """Return the f-string with which a client's method makes the same request."""
-    return string(*(_CODE.get(piece, piece) for piece in re.split(r"(\{\w+\})", template)))
+    pieces = _PLACEHOLDER.split(template.replace("{value.int}", "1{value.int}"))
+    return string(*(_CODE.get(piece, piece) for piece in pieces))

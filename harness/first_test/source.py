@@ -13,7 +13,7 @@ _CLIENT: Final = """\
 from gong.harness.adapters.text_clients import {base}, UnexpectedReply, Unreachable
 
 # The server gave these replies. After any other, the outcome of a request is unknown.
-# gong writes keys such as k3, and values such as v17.
+# gong writes keys such as k3, and values such as v17.{integers}
 WRITTEN = {written}
 FOUND = {found}
 ABSENT = {absent}
@@ -29,7 +29,7 @@ class Client({base}):
     def get(self, key):
         reply = self.send({get})
         if found := re.fullmatch(FOUND, reply):
-            return found[{group}]
+            return {prefix}found[{group}]
         if {guard}re.fullmatch(ABSENT, reply):
             return None
         raise UnexpectedReply(reply)
@@ -63,8 +63,8 @@ def client(self, node):
 """
 _LEADS_BY_WRITE: Final = """\
 def leads(self, node):
-    # Only the leader acknowledges writes. An exception means no.
-    Client(node, follows_redirects=False).put("leader0", "v0")
+    # Only the leader acknowledges writes. An exception means no. No workload uses this key.
+    Client(node, follows_redirects=False).put("k2000000000", "v0")
     return True
 """
 _LEADS_BY_LOG: Final = """\
@@ -88,6 +88,8 @@ def complete_test(command: Command, nodes: int, requests: Requests, lessons: Les
         written=raw_string(lessons.written),
         found=raw_string(lessons.found),
         absent=absent if lessons.absent is None else raw_string(lessons.absent),
+        integers=" The server gets that as 117." if requests.has_integer_values else "",
+        prefix='"v" + ' if requests.has_integer_values else "",
         guard="ABSENT and " if lessons.absent is None else "",
         group=1 if re.compile(lessons.found).groups == 1 else "found.lastindex",
         attributes=f"{attributes}\n" if attributes else "",

@@ -25,6 +25,8 @@ from gong.harness.first_test.requests import CLIENTS, Requests, filled
 ELECTION_S: Final = 20.0
 """Servers that were written for teaching often have election timeouts of ten seconds."""
 _REPLICATION_S: Final = 4.0
+_CANDIDACY_S: Final = 2.0
+"""After this time without a leader, most followers have started an election."""
 _PAUSE_S: Final = 0.4
 _KEYS_PER_NODE: Final = 3
 _QUEUED: Final = 25
@@ -32,6 +34,14 @@ _QUEUED: Final = 25
 _ERRORS: Final = {"http": r"[^2]", "resp": r"-", "lines": r"(?i)\W*(err|fail|timeout)"}
 """The start of a reply that is no acknowledgement, even if the write has taken effect."""
 _GENERIC_ERROR: Final = re.compile(r"5\d\d$|5\d\d .*Internal Server Error|50[234]", re.DOTALL)
+_APPLIED_LATE: Final = (
+    "Even that write was missing in the first read after its reply. A linearizable server "
+    "acknowledges a write only once reads find it, so let yours wait until it has applied the write."
+)
+_IGNORED: Final = (
+    "--put must also replace a value. If the server ignores repeated request IDs, use {nonce} "
+    "for them."
+)
 
 
 class TrialFailed(Exception):
@@ -89,7 +99,7 @@ class Trial:
         """Send the requests. Raises TrialFailed."""
         if self._requests.api == "lines":
             await ask(self._find_framing)
-        await self._wait_first_write()
+        was_late = await self._wait_first_write()
         # An overwrite may have a reply of its own, such as one with the previous value.
         created = await self._write_new_keys()
         first_reads = await self._read_back(created)
@@ -102,10 +112,8 @@ class Trial:
         acknowledged = [each for each in writes if each.value in values and self._may_be_ok(each)]
         self.shown = [*_one_per_node(created), *_one_per_node(reads or first_reads)]
         if not any(each in acknowledged for each in updated):
-            raise TrialFailed(
-                "One write was read back, but later ones were not. --put must also replace a "
-                "value. If the server ignores repeated request IDs, use {nonce} for them."
-            )
+            advice = _APPLIED_LATE if was_late else _IGNORED
+            raise TrialFailed(f"One write was read back, but later ones were not. {advice}")
         readers = {each.node.name: each.node for each in found}
         asked = [*readers.values()] * _KEYS_PER_NODE
         absent = [await self._get(node, self._new_key()) for node in asked]
@@ -147,7 +155,8 @@ class Trial:
             if reply and b"\n" not in reply:
                 self._attributes["replies_end_lines"] = False
 
-    async def _wait_first_write(self) -> None:
+    async def _wait_first_write(self) -> bool:
+        """Write until a read finds a value, and return whether an earlier read had missed it."""
         deadline = trio.current_time() + ELECTION_S
         writes: list[Exchange] = []
         while trio.current_time() < deadline:
@@ -158,13 +167,14 @@ class Trial:
             reads = [await self._get(each.node, each.key, each.value) for each in writes]
             self.shown = [*latest, *reads[-len(latest) :]]
             if any(each.has_value for each in reads):
-                return
+                return not any(each.has_value for each in reads[-len(latest) :])
             self._cluster.check_alive()
             if self._cluster.unexpected_ends:
                 raise TrialFailed(self._cluster.unexpected_ends[0])
+        node = next((each.node for each in writes if each.reply is None), self._nodes[0])
         raise TrialFailed(
             f"No write could be read back within {ELECTION_S:.0f} s. {self._advice(writes)}\n"
-            f"The log of n1: {self._cluster.last_words(1)}"
+            f"The log of {node.name}: {self._cluster.last_words(node.number)}"
         )
 
     def _advice(self, writes: Sequence[Exchange]) -> str:
@@ -173,11 +183,15 @@ class Trial:
                 f"No node replied to a write. Check --api, which is {self._requests.api}, that "
                 "{port} or {address} is the port for clients, and the list of peers in --command."
             )
-        if self._requests.api != "lines" and any(map(self._may_be_ok, writes)):
-            return "A write seems to have succeeded, so check --get, and the fields of --put."
+        silent = [each.node.name for each in writes if each.reply is None]
+        if len(silent) == 1:
+            return (
+                f"{silent[0]} did not reply to a write. If it leads, it cannot commit: check the "
+                "list of peers in --command, and then the server's replication."
+            )
         return (
-            "If the replies reject the requests, change --put or --get. If no node leads, check "
-            "the IDs and the list of peers in --command."
+            "If no node leads, check the IDs and the list of peers in --command. Otherwise, "
+            "change --put or --get. If the server takes only integers, use {key.int} or {value.int}."
         )
 
     async def _write_new_keys(self) -> list[Exchange]:
@@ -211,14 +225,31 @@ class Trial:
         replies = _replies(absent)
         if not replies or EMPTY_OR_CUT_OFF in replies or any(map(_GENERIC_ERROR.match, replies)):
             return None
-        # A node without a quorum shows how a read fails even if all nodes serve reads.
-        for other in found.served_by.others:
-            if self._cluster.is_up(other.number):
-                self._cluster.kill(other.number)
-        alone = await self._get(found.served_by, found.key, found.value)
-        errors = _replies([*refusals, alone])
+        errors = _replies([*refusals, *await self._read_without_quorum(found)])
         pattern = pattern_of(replies, refusals=errors)
         return None if matches_any(pattern, errors) else pattern
+
+    async def _read_without_quorum(self, found: Exchange) -> list[Exchange]:
+        """Repeat a read at its node alone, and then at another alone, to see how reads fail.
+
+        At least one of the two is a follower, which may get another reply once it is a candidate.
+        """
+        cluster = self._cluster
+        nodes = [found.served_by, *found.served_by.others]
+        nodes = [node for node in nodes if cluster.is_up(node.number)]
+        for node in nodes[2:]:
+            cluster.kill(node.number)
+        # A restart could really lose the key, and then the test would overlook such losses.
+        for node in nodes[1:2]:
+            cluster.pause(node.number)
+        reads = []
+        for node in nodes[:2]:
+            cluster.resume(node.number)
+            reads.append(await self._get(node, found.key, found.value))
+            await trio.sleep(_CANDIDACY_S)
+            reads.append(await self._get(node, found.key, found.value))
+            cluster.kill(node.number)
+        return reads
 
     def _may_be_ok(self, write: Exchange) -> bool:
         return write.reply is not None and not re.match(_ERRORS[self._requests.api], write.reply)
@@ -227,7 +258,10 @@ class Trial:
         return f"k{next(self._numbers)}"
 
     async def _put(self, node: Node, key: str) -> Exchange:
-        return await self._send(node, self._requests.put, key, trial_value(next(self._numbers)))
+        value = trial_value(next(self._numbers))
+        if self._requests.has_integer_values:
+            value = value.replace("v", "1")
+        return await self._send(node, self._requests.put, key, value)
 
     async def _get(self, node: Node, key: str, value: str = "") -> Exchange:
         return await self._send(node, self._requests.get, key, value)

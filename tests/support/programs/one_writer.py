@@ -1,4 +1,4 @@
-"""A correct store with a leader, for `gong init`.
+"""A store with a leader, for `gong init`. It is correct unless its style is "late".
 
 The nodes share a directory in place of a replicated log, and the one that holds its lock leads.
 """
@@ -20,6 +20,8 @@ SHARED = Path("..")
 INDICES = itertools.count(1)
 ODD = "'''\"\"\"\\ {0} \x1b[2J\n__import__('os').abort() .*"
 leads = threading.Event()
+has_followed = threading.Event()
+unapplied = []
 
 
 def campaign():
@@ -58,9 +60,25 @@ class Http(BaseHTTPRequestHandler):
     def execute(self, key, body):
         if key.startswith("/"):
             return 400, "no such path"
+        if OPTIONS.style == "candidate" and leads.is_set() and has_followed.is_set():
+            return 404, "no such key"  # it never wins
         if not leads.is_set():
+            has_followed.set()
             refusals = {"json": (307, ""), "vague": (404, "no such key")}
             return refusals.get(OPTIONS.style, (503, "not the leader"))
+        return self.execute_as_leader(key, body)
+
+    def execute_as_leader(self, key, body):
+        if OPTIONS.style == "integers":
+            value = access(int(key), body and str(int(body)))
+            return 200, json.dumps({"key": int(key), "value": int(value or 0)})
+        if OPTIONS.style == "late" and body:
+            unapplied.append((key, body))
+            if len(unapplied) == 2:
+                access(*unapplied[0])
+            return 200, "OK"
+        if OPTIONS.style == "silent" and body:
+            raise ConnectionError
         value = access(key, body)
         if OPTIONS.style == "json":
             fields = {"key": key, "value": value, "index": next(INDICES), "leader": OPTIONS.id}

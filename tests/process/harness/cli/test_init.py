@@ -25,6 +25,7 @@ KILLS = ("--faults", "kill-leader", "--rate", "100", "--time-limit", "6")
 def init(tmp_path, monkeypatch, capsys):
     monkeypatch.chdir(tmp_path)
     monkeypatch.setattr(trial, "_REPLICATION_S", 0)
+    monkeypatch.setattr(trial, "_CANDIDACY_S", 0)
     shutil.copy(SERVER, tmp_path)
 
     def perform(style, *options, status=0):
@@ -52,6 +53,7 @@ def run(*options, status=0):
     [
         ("odd", HTTP),
         ("vague", HTTP),
+        ("integers", ("--put", "PUT /kv/{key.int} {value.int}", "--get", "GET /kv/{key.int}")),
         ("greets", (*WORDS, "--api", "lines")),
         ("unended", (*WORDS, "--api", "lines")),
         ("resp", (*WORDS, "--api", "resp")),
@@ -67,6 +69,21 @@ def test_a_correct_server_passes(init, style, options):
 
 def test_an_empty_body_without_a_length_does_not_prove_that_a_key_is_absent(init):
     assert "cannot be told apart" in init("unsized", *HTTP)
+
+
+def test_a_refusal_that_only_a_candidate_gives_is_not_taken_for_an_absent_key(init, monkeypatch):
+    monkeypatch.setattr(trial, "_CANDIDACY_S", 2)
+    assert "cannot be told apart" in init("candidate", *HTTP)
+
+
+def test_a_server_that_acknowledges_too_early_is_told_so(init):
+    assert "until it has applied the write" in init("late", *HTTP, status=2)
+
+
+def test_a_leader_that_does_not_reply_is_named_with_its_log(init, monkeypatch):
+    monkeypatch.setattr(trial, "ELECTION_S", 1)
+    printed = init("silent", *HTTP, status=2)
+    assert re.search(r"(n\d) did not reply to a write.*\nThe log of \1", printed)
 
 
 def test_redirects_reach_each_leader_through_the_proxies(init):

@@ -53,3 +53,16 @@ def test_a_reply_that_a_crash_has_cut_off_is_an_error(kind, reply):
         theirs.shutdown(socket.SHUT_WR)
         with pytest.raises(ConnectionError):
             kind(NODES[0])._exchange(ours, "GET /k")
+
+
+def test_a_header_gets_a_new_nonce_in_each_request():
+    client = HttpClient(NODES[0])
+    client.headers = {"Request-Id": "{nonce}"}
+    sent = set()
+    for _ in range(2):
+        ours, theirs = socket.socketpair()
+        with ours, theirs:
+            theirs.sendall(b"HTTP/1.1 204 No Content\r\n\r\n")
+            client._exchange(ours, "GET /k")
+            sent.add(theirs.recv(1000))
+    assert len(sent) == 2
