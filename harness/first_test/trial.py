@@ -314,7 +314,7 @@ def _add_notes(lessons: Lessons, lost: Sequence[Exchange], reads: Sequence[Excha
     if any(each.reply is None for each in reads):
         lessons.notes.append(
             "A node did not reply to a read. Let followers refuse with a reply, because the test "
-            "takes a silent node to be stuck."
+            "cannot pass with a silent node."
         )
     if lessons.absent is None:
         lessons.notes.append(

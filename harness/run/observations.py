@@ -202,6 +202,8 @@ class Observed:
     busy: Busy | None = None
     stuck: str | None = None
     """What did not recover after the cluster was healed."""
+    early_answers: dict[str, bool] = field(default_factory=dict)
+    """For each node that got a request before the first fault, whether it served or refused one."""
     quiet: Quiet | None = None
     """How gong waited for the system to finish its work, if it did."""
     final_reads: FinalReads | None = None

@@ -74,6 +74,16 @@ def _stuck(run: EndedRun) -> Finding:
     if (reads := run.observed.final_reads) and reads.doubt:
         text = f"{run.observed.stuck}. {reads.doubt}. {IF_LIMITED}"
         return Finding(Level.INCONCLUSIVE, text, kind=FindingKind.CUT_SHORT, comes_first=True)
+    answers = run.observed.early_answers
+    answering = [name for name, has_answered in answers.items() if has_answered]
+    # One silent node may be broken, but if all followers are silent, that may be their design.
+    if len(answering) == 1 and len(answers) > 2:
+        text = (
+            f"{run.observed.stuck}\n    Only {answering[0]} answered even before the first fault, "
+            "so gong cannot tell a follower from a node that is stuck. Let followers refuse "
+            "requests at once, or let the client find the leader."
+        )
+        return Finding(Level.INCONCLUSIVE, text, kind=FindingKind.CUT_SHORT, comes_first=True)
     return Finding(Level.FAILURE, f"stuck: {run.observed.stuck}", kind=FindingKind.STUCK)
 
 

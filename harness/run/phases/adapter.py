@@ -719,15 +719,20 @@ class AdapterRun(Loading):
             sole_writer.note_write(client.node.name, writer=writer, called=called, now=now)
 
     def _worker(self, client: Client) -> Worker:
-        send = self._followed(client)
+        send, observed = self._followed(client), self._context.observed
 
         async def perform(request: Request) -> Response:
             called = trio.current_time()
+            if not observed.fault_stats.faults:
+                observed.early_answers.setdefault(client.node.name, False)
             response = await send(request)
             self._note_writer(client, request, response, called)
             self._note_response(client, request, response)
-            if isinstance(response, Ok) and not self._context.observed.fault_stats.faults:
-                self._served.add(client.node.number)
+            if not observed.fault_stats.faults:
+                if isinstance(response, Ok):
+                    self._served.add(client.node.number)
+                if isinstance(response, Ok) or client.refusals:
+                    observed.early_answers[client.node.name] = True
             return response
 
         return perform
