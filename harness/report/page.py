@@ -63,6 +63,7 @@ _SHOWN_AS: Final = {"nemesis": "faults", "nemesis_interval_s": "fault_interval_s
 EVENTS_LISTED_MAX: Final = 300
 EVENTS_DRAWN_MAX: Final = 2_000
 """The number of faults, of single events, of leaders and of outages that the timeline draws."""
+_SHARD_ROWS_MAX: Final = 32
 SUSPECTS_MAX: Final = 5_000
 """Of a larger counterexample, the page shows the steps and the operations closest to the violation."""
 
@@ -208,9 +209,13 @@ def render(history: History, judged: Mapping[str, Any], subject: Subject) -> str
 
 
 def _drawn_outages(figures: Figures) -> dict[str, Sequence[Outage]]:
-    rows = dict(figures.by_kind)
-    for shard, kinds in figures.by_shard.items():
-        rows |= {f"shard {shard} {kind}": each for kind, each in kinds.items()}
+    of_shards = {
+        f"shard {shard} {kind}": each
+        for shard, kinds in figures.by_shard.items()
+        for kind, each in kinds.items()
+    }
+    worst = sorted(of_shards, key=lambda name: -of_shards[name].outages.longest_s)[:_SHARD_ROWS_MAX]
+    rows = figures.by_kind | {name: each for name, each in of_shards.items() if name in worst}
     return {name: each.outages.windows for name, each in rows.items() if each.outages.windows}
 
 

@@ -199,8 +199,8 @@ class Service:
         for period in _longer_than(limit_s, periods):
             if not any(abs(each.end_s - period.end_s) < limit_s for each in outages):
                 return (
-                    f"no operation succeeded for {period.seconds:.1f} s, from {period.begin_s:.1f} s "
-                    f"to {period.end_s:.1f} s; gong did not count those failures as an outage, so "
+                    f"no operation succeeded for {period.seconds:.1f} s, starting at "
+                    f"{period.begin_s:.1f} s; gong did not count those failures as an outage, so "
                     "check whether a working system may respond like that"
                 )
         return None

@@ -108,7 +108,7 @@ def check_shards(run: EndedRun) -> Iterator[Finding]:
     if is_numbered and not of_keys:
         text = (
             f"{' and '.join(in_order(first_leaders.values()))} claimed to lead at the same time, "
-            "before any fault. If they lead different shards, let the adapter's `leads` return those"
+            "before any fault. If they lead different shards, let `leads` return those"
         )
         yield Finding(Level.WARNING, text)
     elif not of_keys:
@@ -116,7 +116,8 @@ def check_shards(run: EndedRun) -> Iterator[Finding]:
             Level.NOTE,
             f"The system has {len(shards):,} shards with their own leaders, but the outages are "
             "those of the whole system, and each failover is only that of the leader. For each "
-            "shard's writes, the adapter needs `shard_of`, and the load needs keys in several shards.",
+            "shard's writes, the adapter needs `shard_of`, and the load needs keys in several "
+            "shards.",
         )
     elif of_keys.isdisjoint(shards) and not is_numbered:
         text = (
