@@ -73,8 +73,8 @@ def search_options(command: _Command) -> _Command:
         "--rounds",
         type=click.IntRange(min=1),
         metavar="N",
-        help="Search until this many rounds are complete. A round tries each workload, method of "
-        "maintenance, size and kind of fault of the test.",
+        help="Search until this many rounds are complete. A round tries each workload, admin "
+        "operation, size and kind of fault of the test.",
     )(command)
     return click.option(
         "--search",

@@ -11,6 +11,8 @@ from dataclasses import dataclass, field
 from math import ceil
 from typing import Final
 
+from gong.harness.faults.coverage.crashes import faults_at
+from gong.harness.faults.coverage.housekeeping import READ_ERROR
 from gong.harness.formatting.plurals import count_of
 from gong.harness.planning.memory import recipe_of
 from gong.harness.run.result import Owed, RunResult
@@ -39,15 +41,15 @@ class Account:
     """Why it was given up. It is None again if another run meets the obligation after all."""
     excluded: frozenset[str] = frozenset()
     """The kinds of fault that have turned out to be impossible on this machine."""
-    touches_files: bool | None = None
-    """Whether the maintenance at which it aims has reached a crash point, once a run has shown that."""
+    changes_files: bool | None = None
+    """Whether the maintenance at which it aims changes any file, once a run has shown that."""
 
     @property
     def applies(self) -> bool:
         """Whether there is anything to test. Otherwise the account has no targets."""
         kinds = {*self.obligation.kinds}
         is_impossible = bool(kinds) and kinds <= self.excluded
-        return not is_impossible and self.touches_files is not False
+        return not is_impossible and self.changes_files is not False
 
     @property
     def _targets(self) -> list[str]:
@@ -132,7 +134,9 @@ class Account:
         focus, survey = self.obligation.assignment.focus, result.handover
         method = focus.method if focus else None
         if method and survey and method in survey.amounts and method in result.maintained:
-            self.touches_files = bool(self.touches_files or survey.points.get(method))
+            # The survey empties the page cache, so even an idle server may read its files.
+            faults = {fault for each in survey.points.get(method, ()) for fault in faults_at(each)}
+            self.changes_files = bool(self.changes_files or faults - {READ_ERROR})
 
     def add_own(self, result: RunResult) -> None:
         """Count a run that was for this obligation, and give up if further ones look useless."""

@@ -81,9 +81,14 @@ def test_a_further_run_is_as_large_as_the_rest_of_its_obligation():
 
 @pytest.mark.parametrize(
     ("points", "maintained", "applies"),
-    [({}, ["transfer"], False), ({"a point": 1}, ["transfer"], True), ({}, [], True)],
+    [
+        ({}, ["transfer"], False),
+        ({"after `cache eviction` and before `read log`": 1}, ["transfer"], False),
+        ({"after `fsync log` and before `write log`": 1}, ["transfer"], True),
+        ({}, [], True),
+    ],
 )
-def test_maintenance_that_touches_no_file_needs_no_disk_faults(points, maintained, applies):
+def test_maintenance_that_changes_no_file_needs_no_disk_faults(points, maintained, applies):
     errors = obligation("errors", 5, Measure.POINTS, focus=Focus(method="transfer"))
     rounds = Rounds([obligation("another drill", 1), errors], wanted=1)
     survey = Handover(amounts={"transfer": 2}, points={"transfer": points})
