@@ -237,6 +237,7 @@ class Membership:
         """Ask these members and the ones that they name, each once, until one of them leads."""
         waiting = list(addresses)
         asked = {self._own.client_address}
+        problem = self._problem
         while waiting:
             if (address := waiting.pop(0)) in asked:
                 continue
@@ -244,6 +245,7 @@ class Membership:
             if (status := await self._status(address)) is None:
                 continue
             if status.role == Role.LEADER.value:
+                self._problem = problem  # a follower on the way is not what has failed
                 return status
             self._problem = f"{address}: {status.change or 'it does not lead'}"
             for info in status.members:
