@@ -125,6 +125,12 @@ def test_a_model_for_another_guarantee_finds_a_violation(page):
     page.follow()
 
 
+@follows("histories/models.md", "bookings.jsonl")
+def test_a_class_finds_a_lost_booking(page):
+    page.save("bookings.jsonl", *(block for block in page.blocks("jsonl") if '"book"' in block))
+    page.follow()
+
+
 @follows("histories/kafka.md", "gong check")
 def test_a_torn_transaction_is_explained(page):
     page.save("torn.edn", *page.blocks("clojure"))
