@@ -109,7 +109,7 @@ _BY_CASE = {
         "unfinished-run-passes": _without("check_completion"),
     },
     f"{_ALONE} victim=test step=write behaviour=fail": {
-        "no-success-passes": _wrong("run.checks.coverage", "in run.observed.asked:", "in ():"),
+        "no-success-passes": _wrong("run.checks.coverage", "in run.observed.asked}", "in ()}"),
     },
     f"kind=adapter mode=fix workload=invariant bug=True {_UNCHECKED}": {
         "fix-without-its-check": _wrong(
@@ -125,9 +125,7 @@ _BY_CASE = {
         "secret-in-result": Mutant(
             _MASKING, "secrets.masked_json(fields, _OWN_FIELDS)", "{**fields}", "the secret of"
         ),
-        "secret-in-log": Mutant(
-            _MASKING, "return secrets.masked(data)\n", "return data\n", "/logs/"
-        ),
+        "secret-in-log": Mutant(_MASKING, "secrets.masked(piece)", "piece", "/logs/"),
         "secret-in-name": Mutant(_MASKING, "    _mask_names(run, secrets)\n", "", "name of a file"),
         "masking-follows-links": Mutant(_MASKING, "path.lstat()", "path.stat()", "have changed"),
     },

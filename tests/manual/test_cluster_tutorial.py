@@ -47,5 +47,6 @@ def test_the_tutorial_goes_from_leader_kills_to_a_gate(page):
 
 def test_the_workflow_runs_the_gate_of_the_tutorial():
     workflow = read("running/ci.md").replace(" --virtual-time", "")
-    gate = {command.text for command in commands(read(PAGE))[-2:]}
+    lines = [each.text for each in commands(read(PAGE)) if "cluster.py" in each.text]
+    gate = set(lines[-2:])
     assert set(re.findall(r"- run: (gong \w+ .+)", workflow)) == gate

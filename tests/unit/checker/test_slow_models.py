@@ -71,7 +71,11 @@ def test_a_slow_model_is_not_called_after_the_time_limit(
     assert model.steps_after(model.asked[0] + LIMIT_S + 0.005) <= 1
 
 
-def test_an_order_that_there_was_no_time_to_replay_proves_nothing() -> None:
+def test_an_order_that_there_was_no_time_to_replay_proves_nothing(monkeypatch) -> None:
+    # Only the model's steps take time, so that a busy machine cannot move the limit.
+    slept = [time.monotonic()]
+    monkeypatch.setattr(time, "sleep", slept.append)
+    monkeypatch.setattr(time, "monotonic", lambda: sum(slept))
     model = Slow()
     begun = time.monotonic()
     writes = timeline(*(("write", n, None, 2 * n, 2 * n + 1) for n in range(4)))

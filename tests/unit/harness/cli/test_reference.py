@@ -5,7 +5,7 @@ import re
 import click
 
 from gong.harness.cli import group
-from gong.harness.cli.reference import REGENERATE, _subcommands, page
+from gong.harness.cli.reference import REGENERATE, page
 from tests.support.paths import ROOT
 
 PAGE = ROOT / "docs" / "commands.md"
@@ -40,7 +40,7 @@ def test_the_exit_status_stays_although_the_example_before_it_is_left_out():
 
 
 def test_the_page_has_the_flags_that_the_help_of_a_run_leaves_out():
-    run = next(_subcommands(click.Context(group, info_name="gong"))).command
+    run = group.get_command(click.Context(group), "run")
     flags = {flag for option in run.params for flag in option.opts if flag.startswith("--")}
     assert {"--nemesis", "--test"} <= flags <= set(re.findall(r"--[\w-]+", page()))
 
