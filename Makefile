@@ -28,7 +28,7 @@ HAS_NATIVE := ls $(VENV)/lib/*/site-packages/gong/*/_native*.so >/dev/null 2>&1
 FIRST_SEED ?= $(shell printf '%d' "0x$$(git rev-parse HEAD 2>/dev/null | cut -c1-8 | grep . || echo 0)")
 SEEDS ?= 300
 RUNTIME_SEEDS ?= 20
-PROTOCOLS ?= multipaxos mdl epaxos spaxos
+PROTOCOLS ?= multipaxos mdl epaxos spaxos object
 
 PROCESS_GROUPS := harness store virtual manual browser
 SLOW_GROUPS := slow-checker slow-simulator slow-other wheel

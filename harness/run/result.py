@@ -394,7 +394,7 @@ class RunResult(Struct, frozen=True, kw_only=True):
     handover: Handover | None = None
     """What a drill passes to its next run in the search. Its form may change."""
     maintained: list[str] = []
-    """The adapter's methods of maintenance that have succeeded at least once."""
+    """The adapter's admin operations (`varied_maintenance`) that have succeeded at least once."""
     reached: list[str] | None = None
     """The events at which the steps of strategies were performed."""
     choices: dict[str, bool] = {}
