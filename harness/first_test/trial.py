@@ -36,7 +36,8 @@ _ERRORS: Final = {"http": r"[^2]", "resp": r"-", "lines": r"(?i)\W*(err|fail|tim
 _GENERIC_ERROR: Final = re.compile(r"5\d\d$|5\d\d .*Internal Server Error|50[234]", re.DOTALL)
 _APPLIED_LATE: Final = (
     "Even that write was missing in the first read after its reply. A linearizable server "
-    "acknowledges a write only once reads find it, so let yours wait until it has applied the write."
+    "acknowledges a write only once reads find it, so let yours wait until it has applied the "
+    "write."
 )
 _IGNORED: Final = (
     "--put must also replace a value. If the server ignores repeated request IDs, use {nonce} "
@@ -113,6 +114,8 @@ class Trial:
         self.shown = [*_one_per_node(created), *_one_per_node(reads or first_reads)]
         if not any(each in acknowledged for each in updated):
             advice = _APPLIED_LATE if was_late else _IGNORED
+            if not any(map(self._may_be_ok, writes)):
+                advice = "None was acknowledged, so the cluster may have lost its leader, or hung."
             raise TrialFailed(f"One write was read back, but later ones were not. {advice}")
         readers = {each.node.name: each.node for each in found}
         asked = [*readers.values()] * _KEYS_PER_NODE
@@ -191,7 +194,7 @@ class Trial:
             )
         return (
             "If no node leads, check the IDs and the list of peers in --command. Otherwise, "
-            "change --put or --get. If the server takes only integers, use {key.int} or {value.int}."
+            "change --put or --get. For a server of integers, use {key.int} or {value.int}."
         )
 
     async def _write_new_keys(self) -> list[Exchange]:

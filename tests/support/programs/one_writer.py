@@ -77,6 +77,8 @@ class Http(BaseHTTPRequestHandler):
             if len(unapplied) == 2:
                 access(*unapplied[0])
             return 200, "OK"
+        if OPTIONS.style == "once" and body and next(INDICES) > 1:
+            return 503, "no quorum"
         if OPTIONS.style == "silent" and body:
             raise ConnectionError
         value = access(key, body)

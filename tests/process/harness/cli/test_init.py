@@ -76,8 +76,11 @@ def test_a_refusal_that_only_a_candidate_gives_is_not_taken_for_an_absent_key(in
     assert "cannot be told apart" in init("candidate", *HTTP)
 
 
-def test_a_server_that_acknowledges_too_early_is_told_so(init):
-    assert "until it has applied the write" in init("late", *HTTP, status=2)
+@pytest.mark.parametrize(
+    ("style", "advice"), [("late", "until it has applied"), ("once", "None was acknowledged")]
+)
+def test_the_advice_says_why_later_writes_were_not_read_back(init, style, advice):
+    assert advice in init(style, *HTTP, status=2)
 
 
 def test_a_leader_that_does_not_reply_is_named_with_its_log(init, monkeypatch):
