@@ -120,6 +120,18 @@ def test_the_example_without_a_master_stores_a_key(page):
     assert output_of(page, f"gong kv --config {config} get colour {PATIENT}") == "blue\n"
 
 
+@follows(
+    "store/replicated-object.md", "python seats.py", Step("kill $(", add="&& wait 2> /dev/null")
+)
+def test_a_seat_is_booked_only_once(page):
+    page.follow()
+
+
+@follows("store/operating-an-object.md", "shop.py")
+def test_a_new_fee_leaves_old_orders_alone(page):
+    page.follow()
+
+
 @follows("store/kv.md", "export", Step("gong kv", add=PATIENT))
 def test_keys_are_written_and_listed(page):
     start_cluster(page)
@@ -130,7 +142,8 @@ def test_keys_are_written_and_listed(page):
 
 @follows(
     "store/backup.md",
-    Step("admin backup", prints="slot"),
+    Step("admin backup", varies=True, prints="1 key, the state after slot"),
+    Step("admin describe", varies=True, prints=r"(?s)format +version 1.*keys +1\n.*\(verified\)"),
     Step("admin rescue", prints="slot"),
     "gong admin",
     Step("sha256sum", prints=r'^(\w{64})  -\n\{"keys":1,"sha256":"\1"\}'),
@@ -158,17 +171,24 @@ def http_get(address, path):
         return connection.getresponse().read().decode()
 
 
-@follows("store/operating.md", "--join", Step("gong admin", add=PATIENT))
+@follows(
+    "store/operating.md",
+    "--join",
+    Step("admin status", add=PATIENT, varies=True, prints="role +ballot +chosen +executed"),
+    Step("admin check", add=PATIENT, varies=True, prints="replica 3: equal after slot"),
+    Step("gong admin", add=PATIENT),
+)
 def test_a_replica_is_replaced_and_the_cluster_is_monitored(page):
     start_cluster(page, TOUR + 'metrics_address = "127.0.0.1:7433"\n')
     page.shell(f"export GONG_ENDPOINTS={page.addresses['127.0.0.1:7412']}")
+    output_of(page, f"gong kv put colour blue {PATIENT}")
     fourth = TOUR[TOUR.rindex("[[replica]]") :].replace("3", "4")
     page.save("with-four.toml", on_free_ports(page, TOUR + fourth))
     page.follow(until="admin add")
     wait_logged(page, "serves", "4.log")
-    page.follow(until="admin status")
-    output_of(page, "wait $pid2")
     page.follow()
+    output_of(page, "wait $pid2")
+    output_of(page, f"gong admin status {PATIENT} && gong admin check {PATIENT}")
 
     monitoring = page.addresses["127.0.0.1:7433"]
     served = re.findall(r"# TYPE (\w+)", http_get(monitoring, "/metrics"))
