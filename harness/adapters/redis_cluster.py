@@ -102,12 +102,12 @@ class Client(redis_sentinel.Operations):
 
     def _find_master(self, key: str) -> None:
         """Update the map for one key. Rebuilding it after each error would stall the other shards."""
+        from redis.cluster import PRIMARY, ClusterNode  # noqa: PLC0415 - an optional dependency
+
         slot, manager = self._cluster.keyslot(key), self._cluster.nodes_manager
-        address = _master_of(slot, (self._node, *self._node.others))
-        if address and (master := manager.get_node(*self._way_to(address))):
-            manager.slots_cache[slot] = [master]
-        else:
-            manager.initialize()
+        if address := _master_of(slot, (self._node, *self._node.others)):
+            master = ClusterNode(*self._way_to(address), PRIMARY)  # type: ignore[no-untyped-call]
+            manager.slots_cache[slot] = [manager.nodes_cache.setdefault(master.name, master)]
 
     def close(self) -> None:
         """End the connections."""

@@ -145,11 +145,15 @@ class Service:
         self, shard: str | None, kinds: dict[str, Availability]
     ) -> dict[str, Availability]:
         """Make each measured failover the recovery of the writes, so that there is only one figure."""
-        for each in self.failovers if "writes" in kinds else ():
-            if each.shard == shard and each.outcome == "missing":
-                kinds["writes"].recoveries_s[each.number] = None
-            elif each.shard == shard and not each.reason:
-                kinds["writes"].recoveries_s[each.number] = each.seconds
+        if (writes := kinds.get("writes")) is None:
+            return kinds
+        for each in (each for each in self.failovers if each.shard == shard):
+            if each.outcome == "missing":
+                writes.recoveries_s[each.number] = None
+            elif not each.reason:
+                writes.recoveries_s[each.number] = each.seconds
+            elif writes.recoveries_s[each.number] == 0:  # the outage fell between two writes
+                writes.recoveries_s[each.number], writes.met_requests[each.number] = None, False
         return kinds
 
     def of(self, places: Sequence[int], reading: Collection[int] = ()) -> dict[str, Availability]:

@@ -445,12 +445,8 @@ class Schedule:
         is_required = fault.kind in self._required and self._kinds[fault.kind].role is Role.LEADER
         has_overtime = is_failing_over and self._extends_load
         length_s = max(fault.length_s if has_overtime else 0, trio.current_time() - began)
-        if is_failing_over and is_required and active.keeps_down:
-            length_s = inf  # the kill of a leader waits for the election in any case
-        elif has_overtime and active.leadership:
-            turns = target.fault_stats.turns.get(fault.kind, {})
-            if is_required and any(turns.get(shard) == 1 for shard in active.leadership.shards):
-                length_s = inf  # this may be the shard's only turn
+        if has_overtime and is_required and self._is_first_turn(fault.kind, active):
+            length_s = inf  # the later ones keep their timing, because a quick restart finds bugs
 
         def is_over() -> bool:
             if not ((has_overtime and is_required) or self._has_spare_time()):
@@ -459,6 +455,13 @@ class Schedule:
 
         with trio.move_on_at(inf if has_overtime else target.end):
             await progress.hold(target, active, began=began, length_s=length_s, is_over=is_over)
+
+    def _is_first_turn(self, kind: str, active: ActiveFault) -> bool:
+        """Return whether this is the first such fault of a shard, or the first kill of the only leader."""
+        stats = self._target.fault_stats
+        if active.leadership and (shards := active.leadership.shards):
+            return any(stats.turns.get(kind, {}).get(shard) == 1 for shard in shards)
+        return active.keeps_down and stats.faults[kind] == 1
 
     async def _hold_as_planned(self, index: int, active: ActiveFault, began: float) -> None:
         with trio.move_on_at(self._target.end):

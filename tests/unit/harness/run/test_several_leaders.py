@@ -34,6 +34,7 @@ def test_the_verdict_and_the_figures_of_each_shard_are_true(run, seed):
     assert ("no new leader" in (result.reason or "")) == bool(truth.without_failover)
     failed_over = [truth.without_failover.isdisjoint(lost) for lost in system.lost]
     assert [kill.new_leader_s is not None for kill in result.kills] == failed_over
+    assert len(result.failovers) == sum(map(len, system.lost))
     assert result.leader_changes == sum(len(leaders) - 1 for leaders in system.terms)
     lacks_keys = truth.names_shards and not truth.has_shard_of
     assert any("whole system" in note for note in result.notes) == lacks_keys
@@ -46,8 +47,6 @@ def test_the_verdict_and_the_figures_of_each_shard_are_true(run, seed):
 
     for shard in shards if truth.has_shard_of else ():
         recoveries = result.shards[str(shard)].recoveries
-        failovers = [each for each in result.failovers if each.shard == str(shard)]
-        assert len(failovers) == sum(shard in lost for lost in system.lost)
         seconds = recoveries[0].recovery_s["writes"]
         if shard in truth.without_failover:
             assert seconds is None or seconds > 9
@@ -104,7 +103,7 @@ def test_the_node_that_leads_most_shards_is_killed_first(run):
 
 def test_the_summary_the_json_and_the_page_have_a_row_for_each_shard(run):
     system = WithShardOf(Truth(replicas=PAIRS, names_shards=True))
-    result = run(system, time_limit_s=14)
+    result = run(system, time_limit_s=14, extends_load=True)
     assert RunResult.of(result.as_json()).shards.keys() == {"0", "1"}
     text = " ".join(summary(result, is_verbose=False).split())
     assert "shard 0 led by n1, then n3; served again after 2." in text
@@ -187,7 +186,7 @@ def test_a_recovery_is_no_shorter_than_the_election_although_requests_are_rare(r
     system = WithShardOf(Truth(replicas=PAIRS, names_shards=True, election_s=1.5))
     result = run(system, time_limit_s=28, rate=1.5 + seed / 2)
     recoveries = [each for shard in result.shards.values() for each in shard.recoveries]
-    times = [each.recovery_s["writes"] for each in recoveries]
+    times = [s for each in recoveries if (s := each.recovery_s.get("writes")) is not None]
     assert min(times) >= 1.5
 
 

@@ -131,6 +131,13 @@ def test_a_given_time_limit_or_interval_is_kept(run, given, reason):
     assert result.failovers[0].result == f"not measured, because the {reason} ended first"
 
 
+def test_rapid_kills_restart_the_old_leader_as_soon_as_it_has_a_successor(run):
+    truth = RoutedTruth(replicas=ONE, election_s=1, warm_up_s=1)
+    result = run(truth, "kill-leader", nemesis_interval_s=4, time_limit_s=12)
+    assert [each.outcome for each in result.failovers] == ["served", *["not measured"] * 2]
+    assert result.outcome == "passed"
+
+
 def test_only_a_run_without_a_time_limit_is_extended():
     options = prepare({"nemesis": ("kill-leader",)}).options
     assert options.extends_load
