@@ -67,9 +67,11 @@ nav:
       - applications/stand-ins.md
       - applications/call-faults.md
       - applications/stack-reference.md
+      - applications/compose-reference.md
   - Check a history:
       - histories/tutorial.md
       - Guides:
+          - histories/writing-a-model.md
           - histories/thread-safe-class.md
           - histories/recording.md
           - histories/report.md

@@ -125,9 +125,9 @@ def test_a_model_for_another_guarantee_finds_a_violation(page):
     page.follow()
 
 
-@follows("histories/models.md", "bookings.jsonl")
-def test_a_class_finds_a_lost_booking(page):
-    page.save("bookings.jsonl", *(block for block in page.blocks("jsonl") if '"book"' in block))
+@follows("histories/writing-a-model.md", "bookings.jsonl", "moves.jsonl")
+def test_a_class_and_a_step_function_find_their_violations(page):
+    page.save("bookings.jsonl", *page.blocks("jsonl"))
     page.follow()
 
 

@@ -13,7 +13,7 @@ from gong.harness.cluster.network import namespaces
 from gong.harness.cluster.network.ports import free_ports
 from tests.support.harness.disks import need_disks
 from tests.support.needed import is_missing
-from tests.support.pages import FINDINGS, Step, blocks, follows, read
+from tests.support.pages import FINDINGS, Step, files, follows, read
 from tests.support.processes import wait_until
 
 LIGHT = "--clients 6 --rate 100"
@@ -27,7 +27,7 @@ NOT_RUN = {
     (
         "databases/remote-hosts.md",
         "--hosts",
-    ): "It needs other machines. See tests/support/harness/remote_hosts.py.",
+    ): "It needs other machines. test_remote_hosts.py compares its output.",
     ("measurements.md", "benchmarks.scoreboard"): "It is a benchmark with many long runs.",
     ("measurements.md", "benchmarks.real_bugs"): "It is a benchmark that takes hours.",
     ("measurements.md", "benchmarks.plain --crashes"): "It is a benchmark that takes minutes.",
@@ -74,6 +74,11 @@ def test_redis_survives_a_power_cut_only_if_it_always_syncs(page):
 def test_a_job_can_require_namespaces_and_power_cuts(page):
     need_disks()
     need_namespaces()
+    page.follow()
+
+
+@follows("store/protocols.md", Step("gong run", seconds=None, prints="5 replicas of epaxos"))
+def test_the_chosen_protocol_survives_a_kill(page):
     page.follow()
 
 
@@ -151,10 +156,7 @@ async def test_dask_workers_simulate_run_and_check(page):
     if find_spec("distributed") is None:
         is_missing("Dask is missing: install gong with the extra [dask]")
     page.save("nightly.toml", "[[matrix]]\nreplicas = 1\nclients = 2\nrate = 100\n")
-    page.save(
-        "model.py",
-        next(b for b in blocks(read("histories/models.md"), "python") if "class Bank" in b),
-    )
+    page.save("model.py", files(read("histories/writing-a-model.md"))["bank.py"])
     move = ':process 0, :f :move, :value ["a" "b" 1]'
     for name in "ab":
         page.save(f"histories/{name}.edn", f"{{:type :invoke, {move}}}\n{{:type :ok, {move}}}\n")

@@ -197,8 +197,9 @@ def test_the_page_names_every_model_and_operation() -> None:
 
 
 def examples() -> dict[str, str]:
-    page = (ROOT / "docs" / "histories/models.md").read_text()
-    blocks = re.findall(r"^```python\n(.*?)^```$", page, re.MULTILINE | re.DOTALL)
+    folder = ROOT / "docs" / "histories"
+    pages = (folder / "writing-a-model.md").read_text() + (folder / "models.md").read_text()
+    blocks = re.findall(r"^```python\n(.*?)^```$", pages, re.MULTILINE | re.DOTALL)
     return {match[1]: block for block in blocks if (match := re.search(r"class (\w+)", block))}
 
 

@@ -360,8 +360,8 @@ def test_keys_are_checked_in_worker_processes():
 
 
 def test_the_page_shows_what_its_example_finds(tmp_path):
-    page = (Path(__file__).parents[5] / "docs/histories/models.md").read_text()
-    section = page.partition("## Writing a custom model")[2]
+    page = (Path(__file__).parents[5] / "docs/histories/writing-a-model.md").read_text()
+    section = page.partition("## An ordinary class")[2]
     for name, language in (("seats.py", "python"), ("history.jsonl", "jsonl")):
         (tmp_path / name).write_text(section.partition(f"```{language}\n")[2].partition("```")[0])
     model = gong.find_model(str(tmp_path / "seats.py"))
