@@ -11,6 +11,7 @@ import pytest
 
 from tests.support.harness.remote_hosts import ADDRESSES, PATH, TIMEOUT_S, three_hosts, wait_for
 from tests.support.needed import is_missing
+from tests.support.pages import commands, outline, read
 
 pytestmark = pytest.mark.process
 
@@ -34,11 +35,15 @@ def result_of(done):
     return json.loads(done.stdout)
 
 
-def test_etcd_passes_under_kills_pauses_and_partitions(hosts, tmp_path):
+def test_etcd_passes_under_kills_pauses_and_partitions_as_the_manual_shows(hosts, tmp_path):
     needs("etcd", "etcd-server")
-    options = ("--system", "etcd", "--hosts", "a,b,c", "--out", tmp_path, "--json")
-    faults = ("--nemesis", "pause,partition-one,kill", "--nemesis-interval", 2, "--time-limit", 8)
-    result = result_of(hosts.run(*RUN, *options, *faults, *LIGHT))
+    line, shown = commands(read("databases/remote-hosts.md"))[0]
+    options = line.removeprefix("gong run").split()
+    options[options.index("--hosts") + 1] = "a,b,c"
+    done = hosts.run(*RUN, *options, "--out", tmp_path, *LIGHT)
+    assert done.returncode == 0, done.stdout + done.stderr
+    assert [part for part in outline(shown) if part not in done.stdout] == [], done.stdout
+    result = json.loads((tmp_path / "latest" / "result.json").read_text())
     assert result["outcome"] == "passed", result
     assert result["faults"].keys() == {"kill", "pause", "partition-one"}
     assert result["bites"]["partition-one"] > 0
