@@ -55,9 +55,9 @@ def find_system(name: str) -> System:
     if place == MAELSTROM:
         if not rest.strip():
             raise UnknownSystem("maelstrom: specify the program, such as maelstrom:./node.py")
-        from gong.harness.adapters import maelstrom  # noqa: PLC0415 - few runs need it
+        from gong.harness.adapters.maelstrom import adapter as nodes  # noqa: PLC0415 - seldom used
 
-        return maelstrom.System(rest)
+        return nodes.System(rest)
     if place == MAELSTROM_TEST:
         raise UnknownSystem(
             f"{MAELSTROM_TEST} is a whole test and not an adapter; run it with gong.Test, or use "

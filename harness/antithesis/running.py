@@ -22,11 +22,11 @@ from gong.harness.antithesis.commands import Command, Kind, drivers_among, of_ki
 from gong.harness.antithesis.load import Pace, load_of, request_for
 from gong.harness.antithesis.stack import TemplateStack, quiet_requests
 from gong.harness.cluster import assertions
+from gong.harness.cluster.in_image import OUTPUT
 from gong.harness.cluster.log_findings import OF_COMMANDS
 from gong.harness.cluster.nodes import SystemCluster
 from gong.harness.concurrency.waiting import notify
 from gong.harness.containers.execution import Completed, NotRunning
-from gong.harness.containers.instance import OUTPUT
 from gong.harness.faults.interface import ClientBarrier
 from gong.harness.files.watching import watching_files
 from gong.harness.run.observations import Probed, Unserved

@@ -22,7 +22,7 @@ import trio
 from msgspec.structs import replace
 
 from gong.harness.cluster import client_assertions
-from gong.harness.containers.instance import OUTPUT_SUFFIX
+from gong.harness.cluster.in_image import OUTPUT_SUFFIX
 from gong.harness.files.watching import watching_files
 from gong.node.runtime.nursery import bare_errors
 

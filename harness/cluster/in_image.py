@@ -1,22 +1,29 @@
-"""Run the command of an adapter in a container image, with one container for each node."""
+"""What the core knows about containers: the image of an adapter, and the images that a run chooses.
 
-import os
-import shutil
+`gong.harness.containers` does the work, and is imported only for a system that has an image.
+"""
+
+# ruff: noqa: PLC0415
+
 import sys
 from collections.abc import Iterator, Mapping, Sequence
-from contextlib import ExitStack, contextmanager
+from contextlib import AbstractContextManager, contextmanager, nullcontext
+from contextvars import ContextVar
 from os import PathLike
 from pathlib import Path
-from typing import Final
+from typing import TYPE_CHECKING, Final, NamedTuple
 
 from gong.harness.cluster.interface import Node, System
-from gong.harness.containers.container import Bind, Container, File, Mount, Volume
-from gong.harness.containers.images import Image, Wanted, find_images, source_of
-from gong.harness.containers.instance import Instance
-from gong.harness.containers.views import STORAGE, mounted
-from gong.harness.errors import InputError, StartError
-from gong.harness.virtual.supervised import is_sandboxed
+from gong.harness.errors import InputError
 
+if TYPE_CHECKING:
+    from gong.harness.containers.images import Image
+    from gong.harness.containers.nodes import NodeContainers
+
+
+OUTPUT: Final = Path("/.gong/output")
+"""Where a container writes its assertions. It is the only part of the run's logs that it sees."""
+OUTPUT_SUFFIX: Final = ".output"
 _VERSION: Final = "{version}"
 
 
@@ -39,8 +46,10 @@ class ContainerImage:
         """Return the name of the image that has a version of the server."""
         return self.name.replace(_VERSION, version)
 
-    def find(self, versions: Sequence[str]) -> dict[str, Image]:
+    def find(self, versions: Sequence[str]) -> "dict[str, Image]":
         """Return the images of all versions, by their names. Raises InputError."""
+        from gong.harness.containers.images import Wanted, find_images, source_of
+
         if _VERSION in self.name and not versions:
             raise InputError(f"the image {self.name} needs the adapter's `versions`")
         wanted = [Wanted(self.name_for(str(each))) for each in versions or [""]]
@@ -56,75 +65,40 @@ def image_of(system: System) -> ContainerImage | None:
     return image if isinstance(image, ContainerImage) else None
 
 
-class NodeContainers:
-    """The containers of an adapter's nodes. Created by `open_containers`."""
+def open_containers(
+    system: System, images: "Mapping[str, Image]", nodes: Sequence[Node], run: Path
+) -> "AbstractContextManager[NodeContainers | None]":
+    """Mount the files of each node, if the adapter has an image. Raises StartError."""
+    if (declared := image_of(system)) is None:
+        return nullcontext()
+    from gong.harness.containers.nodes import mount_containers
 
-    def __init__(
-        self,
-        declared: ContainerImage,
-        images: Mapping[str, Image],
-        nodes: Sequence[Node],
-        run: Path,
-    ) -> None:
-        self._declared, self._run = declared, run
-        self.instances = {
-            (node.number, name): Instance(f"{node.name}-{index}", self._container(node, image))
-            for node in nodes
-            for index, (name, image) in enumerate(images.items())
-        }
+    return mount_containers(declared, images, nodes, run)
 
-    def _container(self, node: Node, image: Image) -> Container:
-        hosts = ["127.0.0.1 localhost", *(f"{each.host} {each.name}" for each in node.all)]
-        mounts: list[Mount] = [
-            Bind(str(node.data), node.data),
-            File("/etc/hosts", "".join(f"{line}\n" for line in hosts).encode()),
-        ]
-        for target in image.config.volumes:
-            seed = image.resolve(target)
-            mounts.append(Volume(target=target, seed=seed if seed.is_dir() else None))
-        return Container(
-            files=image,
-            mounts=mounts,
-            directory=str(node.data),
-            account=image.account(self._declared.user),
-            hostname=node.name,
-        )
 
-    def instance_for(self, node: Node) -> Instance:
-        """Return the container for the node's next launch, with its mounts. Raises StartError."""
-        instance = self.instances[node.number, self._declared.name_for(node.version)]
-        image, account = instance.container.image, instance.container.account
-        assert image is not None
-        assert account is not None
-        if image.has_owners:
-            _hand_over(node.data, account.uid, account.gid)
+class ImageChoice(NamedTuple):
+    """The arguments of `choosing_images`."""
 
-        def place_of(volume: Volume) -> Path:
-            return node.data / "volumes" / volume.target.strip("/").replace("/", "-")
+    directory: Path | None
+    ids: Mapping[str, str]
 
-        instance.prepare_mounts(place_of, self._run / "logs")
-        return instance
+
+_choice: Final[ContextVar[ImageChoice | None]] = ContextVar("choice of images", default=None)
 
 
 @contextmanager
-def open_containers(
-    system: System, images: Mapping[str, Image], nodes: Sequence[Node], run: Path
-) -> Iterator[NodeContainers | None]:
-    """Mount the files of each node, if the adapter has an image. Raises StartError."""
-    if (declared := image_of(system)) is None:
-        yield None
-        return
-    if not (images and is_sandboxed()):
-        raise StartError("an adapter with an image works only with `gong run` and `gong.run`")
-    with ExitStack() as stack:
-        stack.callback(shutil.rmtree, STORAGE, ignore_errors=True)
-        containers = NodeContainers(declared, images, nodes, run)
-        stack.enter_context(mounted([each.create_view() for each in containers.instances.values()]))
-        yield containers
+def choosing_images(*, directory: Path | None, ids: Mapping[str, str]) -> Iterator[None]:
+    """Override the images of the tests that are defined in the block.
+
+    `directory` is the option `--images`. `ids` has the ID that each name stands for.
+    """
+    token = _choice.set(ImageChoice(directory, ids))
+    try:
+        yield
+    finally:
+        _choice.reset(token)
 
 
-def _hand_over(data: Path, uid: int, gid: int) -> None:
-    """Give the server's user the files that the adapter has written as root."""
-    for path in (data, *data.rglob("*")) if uid else ():
-        if path.lstat().st_uid == 0:
-            os.lchown(path, uid, gid)
+def chosen_images() -> ImageChoice | None:
+    """Return the choice of the innermost `choosing_images`, if there is one."""
+    return _choice.get()

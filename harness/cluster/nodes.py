@@ -17,7 +17,7 @@ from functools import partial
 from math import inf
 from pathlib import Path
 from random import Random
-from typing import Any, Final, TypeVar
+from typing import TYPE_CHECKING, Any, Final, TypeVar
 
 import trio
 
@@ -28,7 +28,7 @@ from gong.harness.cluster.disk.mount import Disk
 from gong.harness.cluster.hooks import HookedNetwork, HookedServer, Hooks, missing_hooks
 from gong.harness.cluster.hosts.network import HostNetwork
 from gong.harness.cluster.hosts.server import RemoteServer
-from gong.harness.cluster.in_image import NodeContainers, open_containers
+from gong.harness.cluster.in_image import open_containers
 from gong.harness.cluster.interface import DEFECTS, MAIN, Node, System, listens
 from gong.harness.cluster.leaders import Leaders, Led, led_shards
 from gong.harness.cluster.leadership import Leadership, wait_leaders
@@ -53,12 +53,16 @@ from gong.harness.cluster.sole_writer import SoleWriter
 from gong.harness.cluster.start_advice import describe_launch
 from gong.harness.cluster.terms import terms_of
 from gong.harness.concurrency.waiting import note_disturbance, notify
-from gong.harness.containers.images import Image
-from gong.harness.containers.instance import Instance
 from gong.harness.errors import NeverHealthy, StartError
 from gong.harness.user_code import raised_by
 from gong.harness.virtual.supervisor import is_supervised
 from gong.node.runtime.nursery import bare_errors
+
+if TYPE_CHECKING:
+    from gong.harness.containers.images import Image
+    from gong.harness.containers.instance import Instance
+    from gong.harness.containers.nodes import NodeContainers
+
 
 _T = TypeVar("_T")
 
@@ -255,7 +259,7 @@ class SystemCluster(Supervisor):
             launch, project, logged=server.last_words(), status=server.exit_status()
         )
 
-    def _container(self, node: int) -> Instance | None:
+    def _container(self, node: int) -> "Instance | None":
         server = self._members[node].server
         return server.container if isinstance(server, LocalServer) else None
 
@@ -694,7 +698,7 @@ async def open_system(
     random: Random,
     network: Network | None = None,
     names: Sequence[str] | None = None,
-    images: Mapping[str, Image] = {},
+    images: Mapping[str, "Image"] = {},
 ) -> AsyncIterator[SystemCluster]:
     """Create a cluster whose `data` and `logs` are under `directory`, without starting it.
 

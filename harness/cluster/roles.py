@@ -8,6 +8,11 @@ from typing import Final, TypeAlias
 from gong.harness.cluster.interface import System
 from gong.harness.cluster.network.interface import CLIENTS
 
+MIGRATE: Final = "migrate"
+"""The name of a stack's migrations, and of their log."""
+RECEIVED: Final = "received.jsonl"
+"""The file in which a stand-in records what it has received."""
+
 CLIENTS_ROLE: Final = "clients"
 """The name of gong's own clients as the caller of a link."""
 _REPLICA: Final = "node"

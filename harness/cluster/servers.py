@@ -18,7 +18,7 @@ from dataclasses import dataclass, field, replace
 from inspect import ismethod
 from pathlib import Path
 from signal import SIGCONT, SIGKILL, SIGSTOP, SIGTERM
-from typing import Any, Final, Protocol
+from typing import TYPE_CHECKING, Any, Final, Protocol
 
 import trio
 
@@ -26,18 +26,22 @@ from gong.checker.support.user_code import place_of_definition
 from gong.harness.cluster import assertions, fatal_signals, keeper
 from gong.harness.cluster.calling import ask
 from gong.harness.cluster.clocks.offsets import Clock
-from gong.harness.cluster.in_image import NodeContainers
+from gong.harness.cluster.in_image import OUTPUT
 from gong.harness.cluster.interface import Node, System, search_path
 from gong.harness.cluster.log_excerpt import excerpt
 from gong.harness.cluster.network.interception import interception_prefix
 from gong.harness.cluster.project_files import Project
 from gong.harness.cluster.shutdown import Shutdown, shutdown_of
 from gong.harness.cluster.terms import terms_of
-from gong.harness.containers.instance import OUTPUT, Instance
 from gong.harness.errors import StartError
 from gong.harness.user_code import is_users, raised_by
 from gong.harness.virtual.supervisor import is_supervised
 from gong.native_parts import why_missing
+
+if TYPE_CHECKING:
+    from gong.harness.containers.instance import Instance
+    from gong.harness.containers.nodes import NodeContainers
+
 
 STOP_TIMEOUT_S: Final = 5.0
 _LOOK_AGAIN_S: Final = 0.01
@@ -133,10 +137,10 @@ class Launch:
     streams: tuple[int, ...] = ()
     """The descriptors for the standard input and output, which the launch closes."""
     shutdown: Shutdown = field(default_factory=Shutdown)
-    container: Instance | None = None
+    container: "Instance | None" = None
 
 
-def container_of(system: System, node: Node) -> Instance | None:
+def container_of(system: System, node: Node) -> "Instance | None":
     """Return the container in which a system runs the node's command, if any."""
     # Users' adapters own all names without the prefix.
     declared = getattr(type(system), "_gong_container", None)
@@ -150,7 +154,7 @@ async def launch_of(
     *,
     is_first: bool,
     joins: bool = False,
-    containers: NodeContainers | None = None,
+    containers: "NodeContainers | None" = None,
 ) -> Launch:
     """Ask the adapter how to start the node's server; raises StartError."""
     command = await command_of(system, node, is_first=is_first, joins=joins)
@@ -178,7 +182,7 @@ def under_keeper(
     log: Path,
     *,
     streams: tuple[int, ...] = (),
-    container: Instance | None = None,
+    container: "Instance | None" = None,
 ) -> tuple[list[str], dict[str, str]]:
     """Return the words and the environment of a keeper that runs a command. Raises StartError."""
     program, *arguments = keeper.command_for(str(log), streams, *command)
@@ -202,7 +206,7 @@ def run_once(
     variables: Mapping[str, str],
     log: Path,
     *,
-    container: Instance | None = None,
+    container: "Instance | None" = None,
     timeout_s: float,
 ) -> bool:
     """Run a command under a keeper, and return whether it ended in time. Raises StartError."""
@@ -416,7 +420,7 @@ class LocalServer:
             self._keeper = None
 
 
-def environment_in(container: Instance | None) -> dict[str, str]:
+def environment_in(container: "Instance | None") -> dict[str, str]:
     """Return the variables that a command has unless its own override them."""
     if container is None:
         return inherited_environment()

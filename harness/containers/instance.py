@@ -19,6 +19,7 @@ from pathlib import Path
 from typing import Final, assert_never
 from urllib.parse import quote
 
+from gong.harness.cluster.in_image import OUTPUT, OUTPUT_SUFFIX
 from gong.harness.containers import machine
 from gong.harness.containers.container import (
     Bind,
@@ -39,9 +40,6 @@ from gong.harness.virtual.supervised import is_supervised
 _Record = tuple[str, object, object]
 """An instruction for the keeper; see `harness/cluster/native/container.hpp`."""
 
-OUTPUT: Final = Path("/.gong/output")
-"""Where a container writes its assertions. It is the only part of the run's logs that it sees."""
-OUTPUT_SUFFIX: Final = ".output"
 
 _PATH: Final = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 _FOR_REPLAYS: Final = ("OPENSSL_ia32cap", "LSAN_OPTIONS")

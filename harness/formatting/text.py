@@ -86,3 +86,8 @@ def _shortened(words: str) -> str:
 def quoting(excerpt: str) -> str:
     """Return the end of a message that quotes a log. The message must be complete without it."""
     return f": {excerpt}"
+
+
+def short_id(image_id: str) -> str:
+    """Abbreviate the ID of an image as `docker images` does."""
+    return image_id.removeprefix("sha256:")[:12]

@@ -18,10 +18,9 @@ from rich.live import Live
 from rich.text import Text
 
 from gong.harness.concurrency.interrupts import discard_lost_output
-from gong.harness.containers.images.names import short_id
 from gong.harness.formatting.plurals import count_of, times
 from gong.harness.formatting.terminal import echo, first_that_fits, without_escape_codes
-from gong.harness.formatting.text import visible, visible_lines
+from gong.harness.formatting.text import short_id, visible, visible_lines
 from gong.harness.report.coverage_table import COVERAGE_COLUMNS, columns_for, coverage_row
 from gong.harness.report.remarks import remarks_of
 from gong.harness.report.shard_table import failover_text, shard_rows

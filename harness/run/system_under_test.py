@@ -11,10 +11,9 @@ from contextlib import AbstractAsyncContextManager
 from dataclasses import dataclass, field
 from pathlib import Path
 from random import Random
-from typing import Any, ClassVar, Protocol
+from typing import TYPE_CHECKING, Any, ClassVar, Protocol
 
 from gong.harness.cluster.network.opening import Kind as NetworkKind
-from gong.harness.containers.images import Image
 from gong.harness.faults.cues import Cues
 from gong.harness.faults.fault import Kind, Lacks
 from gong.harness.faults.interface import ClientBarrier, Cluster
@@ -35,6 +34,9 @@ from gong.harness.run.topology import REPLICAS, Topology
 from gong.harness.run.user_tests.definition import Test
 from gong.history import History, Recorder, load
 from gong.history.history import history_of
+
+if TYPE_CHECKING:
+    from gong.harness.containers.images import Image
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -9,7 +9,6 @@ effect, so a retry that is refused does not hide an earlier attempt that timed o
 """
 
 import json as json_module
-import zlib
 from collections.abc import Collection, Iterable, Mapping
 from contextlib import closing
 from dataclasses import dataclass, field
@@ -26,6 +25,7 @@ from urllib.request import Request
 from xxhash import xxh3_128_hexdigest
 
 from gong.harness.adapters import Node, NotExecuted
+from gong.harness.cluster.http_responses import HttpError, HttpResponse
 from gong.harness.cluster.interface import MAIN
 from gong.harness.stack.overdue import OverdueRequests
 
@@ -34,7 +34,6 @@ _UNCERTAIN: Final = (HTTPStatus.REQUEST_TIMEOUT, HTTPStatus.CONFLICT)
 """A conflict often means that an attempt of the same request has already taken effect."""
 _SAFE: Final = ("GET", "HEAD", "OPTIONS")
 _QUOTED_MAX: Final = 100
-_ZLIB_OR_GZIP: Final = zlib.MAX_WBITS | 32
 
 
 @dataclass(slots=True)
@@ -74,42 +73,6 @@ class _Headers(dict[str, str]):
 
     def get(self, name: str, default: Any = None) -> Any:  # noqa: ANN401 - as for any dictionary
         return super().get(name.lower(), default)
-
-
-@dataclass(frozen=True, slots=True)
-class HttpResponse:
-    """A complete HTTP response. The names of its headers ignore case.
-
-    The values of a repeated header are joined with commas.
-    """
-
-    status: int
-    headers: Mapping[str, str]
-    body: bytes
-    cookies: Mapping[str, str] = field(default_factory=dict)
-    """The value of each cookie that the response sets."""
-
-    @property
-    def text(self) -> str:
-        """The body, decompressed and decoded as UTF-8."""
-        return self._decompressed().decode(errors="replace")
-
-    def json(self) -> Any:  # noqa: ANN401 - any JSON value
-        """Return the value of a JSON body."""
-        return json_module.loads(self._decompressed())
-
-    def _decompressed(self) -> bytes:
-        if self.body and self.headers.get("content-encoding", "").lower() in {"gzip", "deflate"}:
-            return zlib.decompress(self.body, _ZLIB_OR_GZIP)
-        return self.body
-
-
-class HttpError(OSError):
-    """A request was not acknowledged. `response` is None if no complete response arrived."""
-
-    def __init__(self, message: str, response: HttpResponse | None = None) -> None:
-        super().__init__(message)
-        self.response = response
 
 
 class Refused(HttpError, NotExecuted):

@@ -13,12 +13,9 @@ from typing import BinaryIO, Final
 
 from gong.harness.containers.views import UNCOUNTED, VIEWS, WRITTEN, unmount_all
 from gong.harness.errors import StartError
+from gong.harness.run.set_up.paths import ARCHIVE, WANTED
 from gong.harness.virtual.supervisor import MOUNT_POINT, is_supervised
 
-ARCHIVE: Final = MOUNT_POINT / "migrated.tar"
-"""A run in virtual time that finds this file does not migrate."""
-WANTED: Final = MOUNT_POINT / "migrate-only"
-"""One that finds this file only goes to the stage that it names, and creates the archive."""
 LOG: Final = Path("logs", "migrate.log")
 _DATA, _ENDED = MOUNT_POINT / "data", WRITTEN / "migrated-at"
 _PREPARED: Final = WRITTEN / "prepared"

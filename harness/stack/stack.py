@@ -17,10 +17,11 @@ from typing import Any, ClassVar, Final, Self
 from gong.harness.adapters import Node, StartError, System
 from gong.harness.adapters.settings import Configurable
 from gong.harness.cluster.async_library import library_of
+from gong.harness.cluster.http_responses import HttpError
 from gong.harness.cluster.interface import MAIN, listens
 from gong.harness.cluster.log_excerpt import excerpt
 from gong.harness.cluster.network.interface import Network
-from gong.harness.cluster.roles import WithRoles
+from gong.harness.cluster.roles import MIGRATE, WithRoles
 from gong.harness.cluster.servers import environment_in, run_once
 from gong.harness.cluster.shutdown import Shutdown, shutdown_of
 from gong.harness.cluster.terms import Terms
@@ -35,14 +36,14 @@ from gong.harness.stack.containers import Containers
 from gong.harness.stack.dependencies import MariaDB, Postgres
 from gong.harness.stack.dependency import Dependency, alone
 from gong.harness.stack.deployment import Deployment, Job, Part
-from gong.harness.stack.handles import Handle, HttpError, HttpHandle, OperationState
+from gong.harness.stack.handles import Handle, HttpHandle, OperationState
 from gong.harness.stack.overdue import OverdueRequests
 from gong.harness.stack.private_files import refused_writes
 from gong.harness.stack.procfile import read_env_file, read_procfile
 from gong.harness.stack.service import Server, Service, names_in, require_variables
 from gong.harness.stack.side_effects import Variables
 from gong.harness.stack.surroundings import Surroundings, open_surroundings
-from gong.harness.stack.wiring import MIGRATE, wire
+from gong.harness.stack.wiring import wire
 from gong.harness.user_code import with_place
 from gong.harness.virtual.supervised import is_sandboxed
 from gong.harness.virtual.supervisor import MOUNT_POINT, is_supervised

@@ -5,7 +5,7 @@ from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Final
 
-from gong.harness.cluster.roles import CLIENTS_ROLE, Layout
+from gong.harness.cluster.roles import CLIENTS_ROLE, MIGRATE, Layout
 from gong.harness.errors import InputError, as_input_error
 from gong.harness.stack.addresses import Addresses, addresses_of
 from gong.harness.stack.dependency import Dependency
@@ -15,7 +15,6 @@ from gong.harness.stack.references import ADDRESSES, OWN, referenced
 from gong.harness.stack.service import Server, Service
 
 NODES_MAX: Final = 30
-MIGRATE: Final = "migrate"
 _ROLE: Final = re.compile(r"[A-Za-z]\w{0,39}", re.ASCII)
 """A hyphen would be ambiguous in the name of a link."""
 RESERVED: Final = (CLIENTS_ROLE, MIGRATE, *OWN)

@@ -55,6 +55,7 @@ if TYPE_CHECKING:
     from gong.harness.adapters.embedded import Embedded as Embedded
     from gong.harness.adapters.program_client import ProgramClient as ProgramClient
     from gong.harness.antithesis.definition import template_test as template_test
+    from gong.harness.cluster.http_responses import HttpError as HttpError
     from gong.harness.errors import InputError as InputError
     from gong.harness.faults.fault import Fault as Fault
     from gong.harness.faults.when import When as When
@@ -70,7 +71,6 @@ if TYPE_CHECKING:
         Postgres as Postgres,
         Redis as Redis,
     )
-    from gong.harness.stack.handles import HttpError as HttpError
     from gong.harness.stack.rabbitmq import RabbitMQ as RabbitMQ
     from gong.harness.stack.s3 import S3 as S3
     from gong.harness.stack.service import Server as Server, Service as Service
@@ -127,7 +127,7 @@ else:
             "harness.workloads.effects": "at_least_once at_most_once exactly_once",
             "harness.stack.client": "StackClient",
             "harness.stack.dependencies": "Etcd MariaDB NATS Postgres Redis",
-            "harness.stack.handles": "HttpError",
+            "harness.cluster.http_responses": "HttpError",
             "harness.stack.rabbitmq": "RabbitMQ",
             "harness.stack.s3": "S3",
             "harness.stack.service": "Server Service",

@@ -92,3 +92,7 @@ def hits_of(network: Network, ability: Ability) -> int:
     """
     separately = getattr(network, "hits_of", None)
     return network.hits if separately is None else int(separately(ability))
+
+
+class WithMessages:
+    """Marks an adapter whose nodes send whole messages through gong, as Maelstrom's do."""

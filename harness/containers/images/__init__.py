@@ -12,7 +12,6 @@ from gong.harness.containers.images.configuration import (
 from gong.harness.containers.images.finding import (
     Wanted as Wanted,
     are_chosen as are_chosen,
-    choosing_images as choosing_images,
     find_images as find_images,
     has_moved as has_moved,
     source_of as source_of,

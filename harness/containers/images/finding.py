@@ -5,17 +5,15 @@ must then get the same images, so `choosing_images` tells it their IDs.
 """
 
 import shlex
-from collections.abc import Iterable, Iterator, Mapping, Sequence
-from contextlib import contextmanager
-from contextvars import ContextVar
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from os import PathLike
 from pathlib import Path
-from typing import Final, NamedTuple
 
+from gong.harness.cluster.in_image import chosen_images
 from gong.harness.containers.images import cache
 from gong.harness.containers.images.image import Image, ImageSource
-from gong.harness.containers.images.names import is_id, parse_name, short_id
+from gong.harness.containers.images.names import is_id, parse_name
 from gong.harness.containers.images.suppliers import (
     ENGINES,
     Directory,
@@ -24,6 +22,7 @@ from gong.harness.containers.images.suppliers import (
     installed_engines,
 )
 from gong.harness.errors import InputError
+from gong.harness.formatting.text import short_id
 from gong.harness.virtual.supervised import is_sandboxed
 
 
@@ -40,30 +39,9 @@ class Wanted:
     """Other names that the image may have."""
 
 
-class _Choice(NamedTuple):
-    directory: Path | None
-    ids: Mapping[str, str]
-
-
-_choice: Final[ContextVar[_Choice | None]] = ContextVar("choice of images", default=None)
-
-
-@contextmanager
-def choosing_images(*, directory: Path | None, ids: Mapping[str, str]) -> Iterator[None]:
-    """Override the images of the tests that are defined in the block.
-
-    `directory` is the option `--images`. `ids` has the ID that each name stands for.
-    """
-    token = _choice.set(_Choice(directory, ids))
-    try:
-        yield
-    finally:
-        _choice.reset(token)
-
-
 def are_chosen(images: Mapping[str, Image]) -> bool:
     """Return whether images that were found earlier agree with the current `choosing_images`."""
-    if (choice := _choice.get()) is None:
+    if (choice := chosen_images()) is None:
         return True
     if choice.directory and not images:
         return False
@@ -74,7 +52,7 @@ def source_of(images: object, base: Path) -> ImageSource | None:
     """Interpret a test's argument `images`, unless `--images` overrides it. Raises InputError."""
     if not isinstance(images, bool | str | PathLike | None) or images == "":
         raise InputError(f"images is {images!r:.60}; expected True, or a directory of archives")
-    if (choice := _choice.get()) and choice.directory:
+    if (choice := chosen_images()) and choice.directory:
         return choice.directory
     if isinstance(images, bool | None):
         return images or None
@@ -90,7 +68,7 @@ def find_images(wanted: Iterable[Wanted], source: ImageSource) -> dict[str, Imag
     for each in wanted:  # one service may build the image that another one names
         if each.sources or each.name not in by_name:
             by_name[each.name] = each
-    ids = choice.ids if (choice := _choice.get()) else {}
+    ids = choice.ids if (choice := chosen_images()) else {}
     if is_sandboxed():
         found = {name: _unpacked_earlier(name, ids.get(name), source) for name in by_name}
     else:

@@ -5,10 +5,10 @@ from pathlib import Path
 from typing import Final, Literal, NamedTuple, TypeAlias
 
 from gong.harness.containers.images.configuration import ImageConfig
-from gong.harness.containers.images.names import short_id
 from gong.harness.containers.images.rooted import resolve_in
 from gong.harness.containers.images.staleness import changed_since
 from gong.harness.errors import InputError, as_input_error
+from gong.harness.formatting.text import short_id
 
 ImageSource: TypeAlias = Literal[True] | Path
 """Docker and Podman, or else a directory of archives and OCI layouts."""

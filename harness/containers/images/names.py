@@ -44,8 +44,3 @@ def is_name(text: str) -> bool:
 def is_id(text: str) -> bool:
     """Return whether a string is the full ID of an image, or another SHA-256 digest."""
     return bool(re.fullmatch(r"sha256:[0-9a-f]{64}", text))
-
-
-def short_id(image_id: str) -> str:
-    """Abbreviate an ID as `docker images` does."""
-    return image_id.removeprefix("sha256:")[:12]

@@ -8,12 +8,12 @@ from pathlib import Path
 
 from gong.harness.cluster.crash_signs import TRACEBACK
 from gong.harness.cluster.log_findings import OF_COMMANDS, LogFinding, scan_logs
+from gong.harness.cluster.roles import MIGRATE
 from gong.harness.files.log_times import read_arrivals
 from gong.harness.formatting.plurals import times
 from gong.harness.run.checks.findings import EndedRun, Finding, Level, findings
 from gong.harness.run.declarations import declarations_in, patterns_in
 from gong.harness.run.result import FindingKind
-from gong.harness.stack.wiring import MIGRATE
 from gong.harness.timeline.faults import Fault
 
 

@@ -8,7 +8,6 @@ from typing import Any, ClassVar, Final
 
 import trio
 
-from gong.harness.adapters.maelstrom.adapter import Program
 from gong.harness.cluster.connections import watching_connections
 from gong.harness.cluster.hooks import NO_NETWORK, missing_hooks
 from gong.harness.cluster.hosts.network import open_hosts
@@ -17,7 +16,7 @@ from gong.harness.cluster.hosts.transport import find_transport, parse_hosts
 from gong.harness.cluster.in_image import image_of
 from gong.harness.cluster.initial_data import Command, init_command_of
 from gong.harness.cluster.interface import System
-from gong.harness.cluster.network.interface import Ability, Network
+from gong.harness.cluster.network.interface import Ability, Network, WithMessages
 from gong.harness.cluster.network.opening import Kind, open_network
 from gong.harness.cluster.nodes import SystemCluster, open_system
 from gong.harness.cluster.sole_writer import SoleWriter
@@ -100,7 +99,7 @@ class Adapted(SystemFactory):
         if image := image_of(adapter):
             self.images = image.find(adapter.versions)
             self.needs_sandbox = True
-        if isinstance(self.adapter, Program):
+        if isinstance(self.adapter, WithMessages):
             excluded = [name for name, kind in KINDS.items() if _NOT_IN_MAELSTROM & {*kind.needs}]
             self.varied_faults = (SWARM, *(f"-{name}" for name in excluded))
         else:
@@ -154,7 +153,7 @@ class Adapted(SystemFactory):
 
     def declared(self) -> Declared | None:
         """Return what the adapter lets a search vary. Maelstrom nodes get Maelstrom's faults."""
-        return None if isinstance(self.adapter, Program) else declared_by(self.adapter)
+        return None if isinstance(self.adapter, WithMessages) else declared_by(self.adapter)
 
     def lacks(self, options: RunOptions, wanted: Kind | None, needs: Collection[object]) -> Lacks:
         """Return what the adapter does not implement, and what its network or hosts cannot do."""
@@ -180,7 +179,7 @@ class Adapted(SystemFactory):
         lacks |= self._lacks_here(options, wanted)
         if self.needs_sandbox and not options.virtual_time:
             lacks[Need.CLOCK] = "gong can set the clocks of containers only in virtual time"
-        return lacks if isinstance(adapter, Program) else lacks | {Need.MESSAGES: NO_MESSAGES}
+        return lacks if isinstance(adapter, WithMessages) else lacks | {Need.MESSAGES: NO_MESSAGES}
 
     def _infers_leader(self, options: RunOptions) -> bool:
         """Return whether the test says that there is a leader, by naming a fault that needs one."""

@@ -5,7 +5,6 @@ from typing import NamedTuple
 from gong.harness.cluster.interface import System
 from gong.harness.cluster.roles import WithRoles
 from gong.harness.run.phases.adapter import AdapterRun
-from gong.harness.run.stacks.application import Application, ApplicationRun
 from gong.harness.run.topology import REPLICAS, Topology
 
 
@@ -20,5 +19,7 @@ class Assembly(NamedTuple):
 def assembly_for(system: System) -> Assembly:
     """Return the parts that suit an adapter."""
     if isinstance(system, WithRoles):
-        return Assembly(Application(system), ApplicationRun)
+        from gong.harness.run.stacks import application  # noqa: PLC0415 - only for stacks
+
+        return Assembly(application.Application(system), application.ApplicationRun)
     return Assembly(REPLICAS, AdapterRun)

@@ -7,11 +7,11 @@ from dataclasses import replace
 from gong.checker import CheckerError, Model
 from gong.checker.input.guarantee_lists import guarantees
 from gong.harness.adapters.database import Database
-from gong.harness.adapters.maelstrom.workloads import WORKLOADS as MAELSTROM_WORKLOADS
 from gong.harness.adapters.settings import Configurable
 from gong.harness.cluster.interface import System
 from gong.harness.errors import InputError, as_input_error
 from gong.harness.planning.options import BUSY_KEYS, TYPES, PartialOptions, RunOptions, validate
+from gong.harness.run.factories.kinds import is_maelstrom_workload
 from gong.harness.run.user_tests.definition import Test
 from gong.harness.run.user_tests.references import UNNAMED, model_name
 from gong.harness.workloads import Workload, WorkloadError, find_workload
@@ -33,7 +33,8 @@ def complete_options(
     options = with_defaults(given, recommended, without_range=exempt)
     if options.nemesis and not options.vary and "time_limit_s" not in given:
         options = replace(options, extends_load=True)
-    if not test.own_workload and options.workload in MAELSTROM_WORKLOADS.keys() - WORKLOADS.keys():
+    is_known = test.own_workload or options.workload in WORKLOADS
+    if not is_known and is_maelstrom_workload(options.workload):
         raise InputError(
             f"--workload: {options.workload} is a workload of Maelstrom; run it with "
             f"`gong maelstrom test -w {options.workload} --bin PROGRAM`"

@@ -6,14 +6,17 @@ from typing import Any
 
 from gong.checker import Model
 from gong.harness.adapters.catalogue import MAELSTROM, MAELSTROM_TEST
-from gong.harness.adapters.maelstrom.workloads import WORKLOADS as MAELSTROM_WORKLOADS
 from gong.harness.errors import InputError
 from gong.harness.faults.fault import Fault
 from gong.harness.planning.options import PartialOptions
 from gong.harness.planning.situation import is_transactional
 from gong.harness.run.factories.configuration import fault_names
 from gong.harness.run.factories.images import images_chosen_by
-from gong.harness.run.factories.kinds import factory_for, test_of_compose_file
+from gong.harness.run.factories.kinds import (
+    factory_for,
+    is_maelstrom_workload,
+    test_of_compose_file,
+)
 from gong.harness.run.job import Job
 from gong.harness.run.stored import secret_settings
 from gong.harness.run.system_under_test import SystemFactory
@@ -121,7 +124,7 @@ def _load_faults(
 def _variant(given: PartialOptions) -> str:
     """Return the name of the system's variant that runs what the options ask for."""
     system = str(given["system"])
-    if system.startswith(f"{MAELSTROM}:") and given.get("workload") in MAELSTROM_WORKLOADS:
+    if system.startswith(f"{MAELSTROM}:") and is_maelstrom_workload(given.get("workload")):
         return MAELSTROM_TEST + system.removeprefix(MAELSTROM)
     if system == "postgres" and _asks_for_transactions(given):
         return "postgres:transactions"

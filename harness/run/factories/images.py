@@ -4,12 +4,16 @@ from collections.abc import Iterator, Mapping
 from contextlib import AbstractContextManager
 from dataclasses import replace
 from pathlib import Path
+from typing import TYPE_CHECKING
 
-from gong.harness.containers.images import Image, choosing_images, has_moved
-from gong.harness.containers.images.names import short_id
+from gong.harness.cluster.in_image import choosing_images
 from gong.harness.errors import InputError
+from gong.harness.formatting.text import short_id
 from gong.harness.planning.options import PartialOptions, RunOptions
 from gong.harness.run.checks.findings import Finding, Level
+
+if TYPE_CHECKING:
+    from gong.harness.containers.images import Image
 
 
 def images_chosen_by(given: PartialOptions) -> AbstractContextManager[None]:
@@ -19,7 +23,7 @@ def images_chosen_by(given: PartialOptions) -> AbstractContextManager[None]:
     return choosing_images(directory=directory, ids=dict(given.get("image_ids", ())))
 
 
-def with_image_ids(options: RunOptions, images: Mapping[str, Image]) -> RunOptions:
+def with_image_ids(options: RunOptions, images: "Mapping[str, Image]") -> RunOptions:
     """Return the options with the images that the system has. Raises InputError."""
     if options.images and not images:
         raise InputError(
@@ -33,8 +37,12 @@ def with_image_ids(options: RunOptions, images: Mapping[str, Image]) -> RunOptio
     )
 
 
-def check_images(images: Mapping[str, Image], *, is_replay: bool) -> Iterator[Finding]:
+def check_images(images: "Mapping[str, Image]", *, is_replay: bool) -> Iterator[Finding]:
     """Warn about images that do not have the current code."""
+    if not images:
+        return
+    from gong.harness.containers.images import has_moved  # noqa: PLC0415 - few runs need it
+
     for image in images.values():
         if is_replay and has_moved(image):
             yield Finding(

@@ -52,3 +52,10 @@ def test_of_compose_file(path: str) -> Test:
     from gong.harness.antithesis.definition import test_of_file
 
     return test_of_file(path)
+
+
+def is_maelstrom_workload(name: str | None) -> bool:
+    """Return whether `gong maelstrom test` has a workload of this name."""
+    from gong.harness.adapters.maelstrom.workloads import WORKLOADS
+
+    return name in WORKLOADS

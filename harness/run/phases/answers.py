@@ -17,7 +17,7 @@ from typing import Final, Literal, TypeAlias
 
 from gong.checker.models.built_in import is_built_in
 from gong.harness.cluster.clients import NO_ANSWER
-from gong.harness.stack.handles import HttpError
+from gong.harness.cluster.http_responses import HttpError
 from gong.harness.workloads import Request, Workload
 from gong.harness.workloads.custom import model_of
 from gong.harness.workloads.steering import is_served

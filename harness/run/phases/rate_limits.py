@@ -15,8 +15,8 @@ from typing import Final, NamedTuple
 import trio
 
 from gong.harness.cluster.clients import Client, closing_all
+from gong.harness.cluster.http_responses import HttpError
 from gong.harness.cluster.interface import RateLimited
-from gong.harness.stack.handles import HttpError
 from gong.harness.workloads import Request, Worker
 from gong.harness.workloads.order import FAILURES_MAX
 from gong.harness.workloads.steering import is_served

@@ -27,12 +27,12 @@ from gong.harness.run.preparation import PreparedRun
 from gong.harness.run.result import FindingKind, RunResult
 from gong.harness.run.set_up import cache
 from gong.harness.run.set_up.installing import supply_initial_data
+from gong.harness.run.set_up.paths import ARCHIVE, WANTED
 from gong.harness.run.set_up.sources import UsedFiles, digest_of, read_used_files, state_of
 from gong.harness.run.stored.directory import RunDirectory
 from gong.harness.run.supervised.child import FOLDER, Inputs
 from gong.harness.run.supervised.parent import REPORT, run_virtually
 from gong.harness.run.verdicts import judge
-from gong.harness.stack.migrations import ARCHIVE, WANTED
 from gong.harness.virtual import listings, supervisor
 from gong.harness.virtual.snapshot import Program
 from gong.history import Outcome, load

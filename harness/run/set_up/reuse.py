@@ -22,6 +22,7 @@ from gong.harness.run.observations import Observed
 from gong.harness.run.preparation import PreparedRun
 from gong.harness.run.set_up import cache
 from gong.harness.run.set_up.installing import supply_initial_data
+from gong.harness.run.set_up.paths import ARCHIVE
 from gong.harness.run.set_up.producing import (
     Description,
     Interrupted,
@@ -31,7 +32,6 @@ from gong.harness.run.set_up.producing import (
 )
 from gong.harness.run.supervised.child import FOLDER, Inputs
 from gong.harness.run.supervised.inputs import inputs_of, surroundings_of
-from gong.harness.stack.migrations import ARCHIVE
 from gong.harness.virtual import listings
 from gong.harness.virtual.snapshot import Program
 

@@ -21,10 +21,10 @@ from typing import Any, Final
 
 import msgspec
 
+from gong.harness.cluster.roles import RECEIVED
 from gong.harness.formatting.secret_values import MARKED, NumberedMasks, Secrets, secrets_among
 from gong.harness.run.result import RunResult
 from gong.harness.run.stored import secret_settings
-from gong.harness.stack.stand_ins.recording import RECEIVED
 
 _WITH_OPTIONS: Final = ("run.json", "inputs.json")
 _READ_BY_REPLAYS: Final = ("plan.json", "changes.json", "shell.json", "fingerprint.json")

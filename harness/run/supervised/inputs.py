@@ -12,7 +12,6 @@ from typing import Final
 
 import msgspec
 
-from gong.harness.containers.images import cache as image_cache
 from gong.harness.files.stored_json import read_json
 from gong.harness.run.preparation import PreparedRun
 from gong.harness.run.stored import secret_settings
@@ -38,6 +37,8 @@ def preloaded_runner(run: PreparedRun) -> AbstractContextManager[Program]:
     """
     parts = (run.system, getattr(run.system, "adapter", None))
     used = {kind.__module__ for part in parts for kind in type(part).__mro__}
+    if run.system.images:
+        used.add("gong.harness.containers.nodes")
     modules = [child.__name__, *sorted(name for name in used if name.startswith("gong."))]
     return preloaded(
         modules,
@@ -101,7 +102,9 @@ def environment_of(run: PreparedRun) -> Restored:
     own = supervisor.environment()
     environment = Restored(own) if shell is None else restored(shell, own)
     if run.options.image_ids:  # a replay may have restored another HOME
-        environment.variables.update(image_cache.variables_to_share(environment.variables))
+        from gong.harness.containers.images import cache  # noqa: PLC0415 - few runs need it
+
+        environment.variables.update(cache.variables_to_share(environment.variables))
     return environment
 
 

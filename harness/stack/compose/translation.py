@@ -19,6 +19,7 @@ from graphlib import CycleError, TopologicalSorter
 from pathlib import Path
 from typing import Final, TypeVar
 
+from gong.harness.cluster.roles import MIGRATE
 from gong.harness.containers.container import Container
 from gong.harness.containers.images import Image, ImageSource, Wanted, find_images
 from gong.harness.errors import InputError
@@ -43,7 +44,7 @@ from gong.harness.stack.deployment import Deployment, Job, Part
 from gong.harness.stack.references import FromFile, from_compose
 from gong.harness.stack.service import Server, Service, require_port
 from gong.harness.stack.stand_ins.mail import Mail
-from gong.harness.stack.wiring import MIGRATE, RESERVED
+from gong.harness.stack.wiring import RESERVED
 
 _ONE_SHOT: Final = re.compile(
     r"(?i)(^|[-_.])(migrat(e|ions?|or)|seed(er|s)?|init(db)?|setup|prestart|bootstrap|fixtures"

@@ -11,11 +11,11 @@ from typing import Any, Final
 
 from gong.extras import install_command
 from gong.harness.adapters import Node
+from gong.harness.cluster.roles import RECEIVED
 from gong.harness.formatting.secret_values import SECRET_HEADER
 from gong.harness.stack.dependency import Dependency, OnlyServer
 from gong.harness.stack.handles import Handle, OperationState
 
-RECEIVED: Final = "received.jsonl"
 _REMARKS: Final = "remarks.txt"
 _REMARKS_SHOWN: Final = 3
 

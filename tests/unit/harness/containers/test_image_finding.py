@@ -12,11 +12,11 @@ from pathlib import Path
 
 import pytest
 
+from gong.harness.cluster.in_image import choosing_images
 from gong.harness.containers.images import (
     HealthCheck,
     Wanted,
     cache,
-    choosing_images,
     find_images,
     layers,
     signal_number,

@@ -8,11 +8,11 @@ import pytest
 import trio
 
 import gong
+from gong.harness.cluster.http_responses import HttpResponse
 from gong.harness.run.checks.recovery import check_recovery
 from gong.harness.run.phases.answers import Answers
 from gong.harness.run.phases.recovery import ApplicationRecovery, Recovery
 from gong.harness.run.stacks.checks import untried_calls
-from gong.harness.stack.handles import HttpResponse
 from gong.harness.workloads import play
 from gong.harness.workloads.load import Answered, load_of
 from gong.history import Info, Ok

@@ -16,18 +16,13 @@ import pytest
 import gong
 from gong.harness.adapters import NotExecuted
 from gong.harness.adapters.postgres_client import _encoded as as_parameter
+from gong.harness.cluster.http_responses import HttpError
+from gong.harness.cluster.roles import RECEIVED
 from gong.harness.run.observations import MissedIds, Observed
 from gong.harness.run.stacks.factory import _check_stand_ins
-from gong.harness.stack.handles import (
-    HttpError,
-    HttpHandle,
-    OperationState,
-    Refused,
-    _encoded,
-    _multipart,
-)
+from gong.harness.stack.handles import HttpHandle, OperationState, Refused, _encoded, _multipart
 from gong.harness.stack.stand_ins.provider_server import Ledger
-from gong.harness.stack.stand_ins.recording import RECEIVED, records_in, remarks_in
+from gong.harness.stack.stand_ins.recording import records_in, remarks_in
 
 ORDER = b'{"a": {"order": "7"}}'
 FORM, FORM_HEADERS = _multipart({"a[order]": b"7", "none": None}, {"file": ("a.png", b"\xff\0")})
