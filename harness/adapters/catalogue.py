@@ -55,7 +55,7 @@ def find_system(name: str) -> System:
     if place == MAELSTROM:
         if not rest.strip():
             raise UnknownSystem("maelstrom: specify the program, such as maelstrom:./node.py")
-        from gong.harness.adapters.maelstrom import adapter as nodes  # noqa: PLC0415 - seldom used
+        from gong.harness.maelstrom.protocol import adapter as nodes  # noqa: PLC0415 - seldom used
 
         return nodes.System(rest)
     if place == MAELSTROM_TEST:

@@ -11,12 +11,12 @@ from typing import Any, Final
 from gong.harness.antithesis.checks import commands_succeed
 from gong.harness.antithesis.commands import DIRECTORY
 from gong.harness.antithesis.stack import TemplateStack
+from gong.harness.applications.stack.dependencies import MariaDB, Postgres
+from gong.harness.applications.stack.stack import Stack
 from gong.harness.containers.images import ImageSource, source_of
 from gong.harness.errors import InputError
 from gong.harness.planning.options import ALIASES
 from gong.harness.run.user_tests.definition import Test
-from gong.harness.stack.dependencies import MariaDB, Postgres
-from gong.harness.stack.stack import Stack
 from gong.harness.workloads import Workload
 from gong.harness.workloads.load import NOTHING
 from gong.harness.workloads.workload import Invariant

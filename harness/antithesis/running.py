@@ -21,6 +21,7 @@ import trio
 from gong.harness.antithesis.commands import Command, Kind, drivers_among, of_kind
 from gong.harness.antithesis.load import Pace, load_of, request_for
 from gong.harness.antithesis.stack import TemplateStack, quiet_requests
+from gong.harness.applications.run.phases import StackRun
 from gong.harness.cluster import assertions
 from gong.harness.cluster.in_image import OUTPUT
 from gong.harness.cluster.log_findings import OF_COMMANDS
@@ -31,7 +32,6 @@ from gong.harness.faults.interface import ClientBarrier
 from gong.harness.files.watching import watching_files
 from gong.harness.run.observations import Probed, Unserved
 from gong.harness.run.result import FindingKind
-from gong.harness.run.stacks.phases import StackRun
 from gong.harness.run.system_under_test import RunContext
 from gong.harness.run.topology import Topology
 from gong.harness.streams import stream

@@ -7,13 +7,13 @@ from typing import Any, ClassVar, Final
 
 from gong.harness.antithesis.commands import Command, Kind
 from gong.harness.antithesis.discovery import discover
+from gong.harness.applications.stack.service import Service
+from gong.harness.applications.stack.stack import Stack
 from gong.harness.cluster import assertions
 from gong.harness.cluster.in_image import OUTPUT
 from gong.harness.cluster.interface import Node
 from gong.harness.containers.container import Bind, File, Mount
 from gong.harness.containers.instance import Instance
-from gong.harness.stack.service import Service
-from gong.harness.stack.stack import Stack
 from gong.harness.virtual.supervisor import MOUNT_POINT
 from gong.native_parts import path_of, why_missing
 

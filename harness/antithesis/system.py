@@ -15,17 +15,17 @@ from gong.harness.antithesis.checks import (
 from gong.harness.antithesis.commands import Kind as CommandKind, of_kind, select
 from gong.harness.antithesis.running import TemplateRun
 from gong.harness.antithesis.stack import TemplateStack
+from gong.harness.applications.recipes import FOR_STACKS
+from gong.harness.applications.run.application import Application
+from gong.harness.applications.run.checks import check_services
+from gong.harness.applications.run.factory import Stacked
 from gong.harness.faults.aimed import aimed
 from gong.harness.faults.fault import Kind, Need, Placement, is_built_in, variant
 from gong.harness.planning.draft import Draft
 from gong.harness.planning.options import PartialOptions, RunOptions
-from gong.harness.planning.recipes.stacks import FOR_STACKS
 from gong.harness.run.checks.evidence import Evidence
 from gong.harness.run.checks.findings import EndedRun, Finding, Level
 from gong.harness.run.result import RunResult
-from gong.harness.run.stacks.application import Application
-from gong.harness.run.stacks.checks import check_services
-from gong.harness.run.stacks.factory import Stacked
 from gong.harness.run.user_tests.definition import Test
 from gong.harness.streams import stream
 

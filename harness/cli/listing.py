@@ -49,7 +49,7 @@ def _systems() -> Iterator[tuple[str, str]]:
     yield OWN, "gong's own replicated key-value store."
     for name, adapter in built_in_adapters().items():
         yield name, _summary(adapter)
-    yield f"{MAELSTROM}:PROGRAM", _summary(import_module("gong.harness.adapters.maelstrom").System)
+    yield f"{MAELSTROM}:PROGRAM", _summary(import_module("gong.harness.maelstrom.protocol").System)
 
 
 def _workloads() -> Iterator[tuple[str, str]]:

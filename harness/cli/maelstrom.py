@@ -8,10 +8,6 @@ from typing import Any, Final, TypeVar
 import click
 from click.core import ParameterSource
 
-from gong.harness.adapters.maelstrom.network import LATENCIES
-from gong.harness.adapters.maelstrom.settings import NODES_MAX
-from gong.harness.adapters.maelstrom.topologies import TOPOLOGIES
-from gong.harness.adapters.maelstrom.workloads import WORKLOADS
 from gong.harness.cli import ExitCode, InputError
 from gong.harness.cli.common_options import list_option, verbose_option
 from gong.harness.cli.maelstrom_options import read_settings
@@ -21,7 +17,11 @@ from gong.harness.cli.run_options import given_in, keep_option, run_options
 from gong.harness.cli.search import is_search, perform_search, search_options
 from gong.harness.faults.plan import Plan
 from gong.harness.formatting.terminal import echo
-from gong.harness.planning.episodes.maelstrom import FAULTS
+from gong.harness.maelstrom.episodes import FAULTS
+from gong.harness.maelstrom.protocol.network import LATENCIES
+from gong.harness.maelstrom.protocol.settings import NODES_MAX
+from gong.harness.maelstrom.protocol.topologies import TOPOLOGIES
+from gong.harness.maelstrom.protocol.workloads import WORKLOADS
 from gong.harness.planning.options import OPTIONS, flags_of
 from gong.harness.run.launch import FinishedRun
 from gong.harness.run.preparation import as_replay, prepare

@@ -7,13 +7,13 @@ from typing import Any, Final
 
 from msgspec.structs import replace
 
-from gong.harness.adapters.maelstrom.adapter import Program
-from gong.harness.adapters.maelstrom.settings import DEFAULT_NODES, Settings
-from gong.harness.adapters.maelstrom.workloads import WORKLOADS, Binding
 from gong.harness.errors import InputError
 from gong.harness.faults.selection import ALL, SWARM
+from gong.harness.maelstrom.episodes import FAULTS, kinds_of
 from gong.harness.maelstrom.options import CLIENTS_PER_NODE, as_options, check_names, levels
-from gong.harness.planning.episodes.maelstrom import FAULTS, kinds_of
+from gong.harness.maelstrom.protocol.adapter import Program
+from gong.harness.maelstrom.protocol.settings import DEFAULT_NODES, Settings
+from gong.harness.maelstrom.protocol.workloads import WORKLOADS, Binding
 
 CLIENTS_MAX: Final = 1000
 _OF_SSH: Final = ("username", "password", "ssh_private_key", "strict_host_key_checking", "no_ssh")

@@ -17,10 +17,10 @@ from typing import Any, Final, Literal, TypeAlias
 
 import msgspec
 
-from gong.harness.adapters.maelstrom.journal import JOURNAL, Entry, is_client, read_journal
 from gong.harness.diagnosis.failure import Failure, end_of
 from gong.harness.diagnosis.logs import LogRow, timed_lines
 from gong.harness.files.log_times import POLL_S
+from gong.harness.files.message_journal import JOURNAL, Entry, is_client, read_journal
 from gong.harness.formatting.operations import process_name, result_text
 from gong.harness.formatting.text import log_text, name_text, value_text, visible
 from gong.harness.timeline.faults import faults_of

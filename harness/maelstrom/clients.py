@@ -12,17 +12,17 @@ import msgspec
 import trio
 from msgspec import UNSET
 
-from gong.harness.adapters.maelstrom.errors import (
+from gong.harness.formatting.text import value_text
+from gong.harness.maelstrom.protocol.errors import (
     KEY_DOES_NOT_EXIST,
     MALFORMED_REQUEST,
     NOT_SUPPORTED,
     PRECONDITION,
     ErrorReply,
 )
-from gong.harness.adapters.maelstrom.network import Messages
-from gong.harness.adapters.maelstrom.services import Body
-from gong.harness.adapters.maelstrom.workloads import Binding, Call
-from gong.harness.formatting.text import value_text
+from gong.harness.maelstrom.protocol.network import Messages
+from gong.harness.maelstrom.protocol.services import Body
+from gong.harness.maelstrom.protocol.workloads import Binding, Call
 from gong.harness.workloads import Request
 from gong.history import MISMATCH, Info, Invocation, Recorder, Response
 

@@ -13,10 +13,10 @@ from typing import Any, Final
 
 import msgspec
 
-from gong.harness.adapters.maelstrom.journal import JOURNAL, Entry, is_client, read_journal
-from gong.harness.adapters.maelstrom.services import SERVICES
-from gong.harness.adapters.maelstrom.settings import Settings
+from gong.harness.files.message_journal import JOURNAL, Entry, is_client, read_journal
 from gong.harness.formatting.text import value_text, visible
+from gong.harness.maelstrom.protocol.services import SERVICES
+from gong.harness.maelstrom.protocol.settings import Settings
 from gong.harness.report.assembly import write_page
 from gong.harness.report.diagram import Dot, event_columns, render_diagram
 from gong.harness.run.display import verdict_and_reason

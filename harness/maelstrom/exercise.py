@@ -12,10 +12,6 @@ import msgspec
 import trio
 
 from gong.checker import find_model
-from gong.harness.adapters.maelstrom.adapter import Program
-from gong.harness.adapters.maelstrom.journal import JOURNAL, Journal
-from gong.harness.adapters.maelstrom.network import Wiring
-from gong.harness.adapters.maelstrom.workloads import WORKLOADS, registers_for
 from gong.harness.cluster.log_excerpt import excerpt
 from gong.harness.cluster.log_findings import scan_logs
 from gong.harness.cluster.nodes import SystemCluster
@@ -25,16 +21,20 @@ from gong.harness.faults.obstacle import advised
 from gong.harness.faults.plan import Plan
 from gong.harness.faults.selection import SWARM
 from gong.harness.faults.when import standing_plan
+from gong.harness.files.message_journal import JOURNAL, Journal
 from gong.harness.files.watching import watching_files
 from gong.harness.formatting.plurals import count_of
 from gong.harness.formatting.terminal import echo
 from gong.harness.formatting.text import visible
 from gong.harness.maelstrom.clients import Reactions
 from gong.harness.maelstrom.diagram import write_message_diagram
+from gong.harness.maelstrom.episodes import BASIC, PARTITIONS, left_out, plan_faults
 from gong.harness.maelstrom.options import as_options, as_settings
+from gong.harness.maelstrom.protocol.adapter import Program
+from gong.harness.maelstrom.protocol.network import Wiring
+from gong.harness.maelstrom.protocol.workloads import WORKLOADS, registers_for
 from gong.harness.maelstrom.repertoire import FOR_MAELSTROM
 from gong.harness.maelstrom.running import Running
-from gong.harness.planning.episodes.maelstrom import BASIC, PARTITIONS, left_out, plan_faults
 from gong.harness.planning.options import PartialOptions, RunOptions, validate
 from gong.harness.run.checks.coverage import why_faults_proved_nothing
 from gong.harness.run.checks.findings import EndedRun, Finding, Level, findings

@@ -14,13 +14,13 @@ from msgspec.structs import replace
 from gong.checker import CheckerError, find_model
 from gong.checker.models.maelstrom import PROMISES
 from gong.harness.adapters.catalogue import MAELSTROM_TEST
-from gong.harness.adapters.maelstrom.journal import is_client
-from gong.harness.adapters.maelstrom.network import LATENCIES
-from gong.harness.adapters.maelstrom.services import SERVICES
-from gong.harness.adapters.maelstrom.settings import NODES_MAX, Settings
-from gong.harness.adapters.maelstrom.topologies import TOPOLOGIES
-from gong.harness.adapters.maelstrom.workloads import WORKLOADS
 from gong.harness.errors import InputError, as_input_error
+from gong.harness.files.message_journal import is_client
+from gong.harness.maelstrom.protocol.network import LATENCIES
+from gong.harness.maelstrom.protocol.services import SERVICES
+from gong.harness.maelstrom.protocol.settings import NODES_MAX, Settings
+from gong.harness.maelstrom.protocol.topologies import TOPOLOGIES
+from gong.harness.maelstrom.protocol.workloads import WORKLOADS
 from gong.harness.planning.options import PartialOptions, partial_options
 from gong.harness.run.factories.configuration import fault_names
 

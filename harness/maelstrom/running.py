@@ -9,10 +9,6 @@ from typing import Final
 
 import trio
 
-from gong.harness.adapters.maelstrom.network import Messages
-from gong.harness.adapters.maelstrom.services import Body
-from gong.harness.adapters.maelstrom.settings import Settings
-from gong.harness.adapters.maelstrom.workloads import Binding
 from gong.harness.cluster.network.interface import Ability
 from gong.harness.cluster.nodes import SystemCluster
 from gong.harness.concurrency.waiting import until
@@ -22,6 +18,10 @@ from gong.harness.faults.traits import Need
 from gong.harness.formatting.text import value_text
 from gong.harness.maelstrom.clients import Client, Reactions, Shared, rejected_field
 from gong.harness.maelstrom.final_progress import FinalProgress, bound_for
+from gong.harness.maelstrom.protocol.network import Messages
+from gong.harness.maelstrom.protocol.services import Body
+from gong.harness.maelstrom.protocol.settings import Settings
+from gong.harness.maelstrom.protocol.workloads import Binding
 from gong.harness.run.phases.adapter import AdapterRun
 from gong.harness.run.phases.replica_recovery import rotating
 from gong.harness.run.system_under_test import RunContext

@@ -1,6 +1,6 @@
 """What follows from how the nodes of a system relate to each other.
 
-The default is a group of replicas. `gong.harness.run.stacks.application` has the topology of a stack.
+The default is a group of replicas. `gong.harness.applications.run.application` has the topology of a stack.
 """
 
 from collections.abc import Mapping, Sequence

@@ -9,6 +9,7 @@ from typing import Any, Final
 
 from msgspec.structs import replace
 
+from gong.harness.applications.run.checks import untried_calls
 from gong.harness.cluster.log_excerpt import LastWords
 from gong.harness.formatting.plurals import count_of
 from gong.harness.formatting.terminal import first_that_fits
@@ -38,7 +39,6 @@ from gong.harness.run.result import (
 )
 from gong.harness.run.round_lines import percent, rough_cost
 from gong.harness.run.set_up.producing import SET_UP_PREFIX
-from gong.harness.run.stacks.checks import untried_calls
 from gong.harness.run.stored.directory import RunDirectory
 from gong.harness.run.supervised.child import read_progress
 from gong.harness.run.untested import skipped_in_search

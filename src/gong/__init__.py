@@ -55,6 +55,20 @@ if TYPE_CHECKING:
     from gong.harness.adapters.embedded import Embedded as Embedded
     from gong.harness.adapters.program_client import ProgramClient as ProgramClient
     from gong.harness.antithesis.definition import template_test as template_test
+    from gong.harness.applications.stack.client import StackClient as StackClient
+    from gong.harness.applications.stack.dependencies import (
+        NATS as NATS,
+        Etcd as Etcd,
+        MariaDB as MariaDB,
+        Postgres as Postgres,
+        Redis as Redis,
+    )
+    from gong.harness.applications.stack.rabbitmq import RabbitMQ as RabbitMQ
+    from gong.harness.applications.stack.s3 import S3 as S3
+    from gong.harness.applications.stack.service import Server as Server, Service as Service
+    from gong.harness.applications.stack.stack import Stack as Stack
+    from gong.harness.applications.stack.stand_ins.mail import Mail as Mail
+    from gong.harness.applications.stack.stand_ins.provider import Provider as Provider
     from gong.harness.cluster.http_responses import HttpError as HttpError
     from gong.harness.errors import InputError as InputError
     from gong.harness.faults.fault import Fault as Fault
@@ -63,20 +77,6 @@ if TYPE_CHECKING:
     from gong.harness.run.user_tests.definition import Test as Test
     from gong.harness.search.from_python import search as search
     from gong.harness.simulation.programs import Simulation as Simulation, simulate as simulate
-    from gong.harness.stack.client import StackClient as StackClient
-    from gong.harness.stack.dependencies import (
-        NATS as NATS,
-        Etcd as Etcd,
-        MariaDB as MariaDB,
-        Postgres as Postgres,
-        Redis as Redis,
-    )
-    from gong.harness.stack.rabbitmq import RabbitMQ as RabbitMQ
-    from gong.harness.stack.s3 import S3 as S3
-    from gong.harness.stack.service import Server as Server, Service as Service
-    from gong.harness.stack.stack import Stack as Stack
-    from gong.harness.stack.stand_ins.mail import Mail as Mail
-    from gong.harness.stack.stand_ins.provider import Provider as Provider
     from gong.harness.stats.frames import (
         fault_columns as fault_columns,
         operation_columns as operation_columns,
@@ -125,15 +125,15 @@ else:
             "harness.search.from_python": "search",
             "harness.workloads": "Workload Request",
             "harness.workloads.effects": "at_least_once at_most_once exactly_once",
-            "harness.stack.client": "StackClient",
-            "harness.stack.dependencies": "Etcd MariaDB NATS Postgres Redis",
+            "harness.applications.stack.client": "StackClient",
+            "harness.applications.stack.dependencies": "Etcd MariaDB NATS Postgres Redis",
             "harness.cluster.http_responses": "HttpError",
-            "harness.stack.rabbitmq": "RabbitMQ",
-            "harness.stack.s3": "S3",
-            "harness.stack.service": "Server Service",
-            "harness.stack.stand_ins.mail": "Mail",
-            "harness.stack.stand_ins.provider": "Provider",
-            "harness.stack.stack": "Stack",
+            "harness.applications.stack.rabbitmq": "RabbitMQ",
+            "harness.applications.stack.s3": "S3",
+            "harness.applications.stack.service": "Server Service",
+            "harness.applications.stack.stand_ins.mail": "Mail",
+            "harness.applications.stack.stand_ins.provider": "Provider",
+            "harness.applications.stack.stack": "Stack",
             "harness.stats.frames": "fault_columns operation_columns",
             "harness.antithesis.definition": "template_test",
             "harness.errors": "InputError",

@@ -76,7 +76,7 @@ _BY_CASE = {
     },
     "kind=source start=python bug=True bug_in=set-up": {
         "set-up-is-reused": _wrong(
-            "run.stacks.factory", 'start_from="migrations"', 'start_from="set-up"'
+            "applications.run.factory", 'start_from="migrations"', 'start_from="set-up"'
         ),
     },
     "kind=stack cache=full bug=True bug_in=migration": {

@@ -58,7 +58,7 @@ def test_every_module_is_imported_without_the_names_that_only_linux_has() -> Non
         [sys.executable, "-c", IMPORT_EVERYTHING], capture_output=True, text=True, check=False
     )
     assert done.returncode == 0, done.stderr
-    assert {"gong.node.readers", "gong.harness.adapters.maelstrom.network"} <= set(
+    assert {"gong.node.readers", "gong.harness.maelstrom.protocol.network"} <= set(
         done.stdout.split()
     )
 

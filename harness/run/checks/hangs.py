@@ -1,7 +1,7 @@
 """Check for requests that got no response, although no fault explains that.
 
 The outcome of such a request is unknown, so no model and no invariant objects to it. It fails a
-run only if gong has kept its connection open and waited on; see `gong.harness.stack.overdue`.
+run only if gong has kept its connection open and waited on; see `gong.harness.applications.stack.overdue`.
 """
 
 import re

@@ -19,7 +19,7 @@ class Assembly(NamedTuple):
 def assembly_for(system: System) -> Assembly:
     """Return the parts that suit an adapter."""
     if isinstance(system, WithRoles):
-        from gong.harness.run.stacks import application  # noqa: PLC0415 - only for stacks
+        from gong.harness.applications.run import application  # noqa: PLC0415 - only for stacks
 
         return Assembly(application.Application(system), application.ApplicationRun)
     return Assembly(REPLICAS, AdapterRun)

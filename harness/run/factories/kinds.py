@@ -36,8 +36,8 @@ def factory_for(system_name: str, test: Test) -> SystemFactory:
 
 def _factory_for_stack(test: Test, adapter: System) -> SystemFactory:
     from gong.harness.antithesis.stack import TemplateStack
-    from gong.harness.run.stacks.factory import Stacked
-    from gong.harness.stack.stack import Stack
+    from gong.harness.applications.run.factory import Stacked
+    from gong.harness.applications.stack.stack import Stack
 
     if isinstance(adapter, TemplateStack):
         from gong.harness.antithesis.system import Templated
@@ -56,6 +56,6 @@ def test_of_compose_file(path: str) -> Test:
 
 def is_maelstrom_workload(name: str | None) -> bool:
     """Return whether `gong maelstrom test` has a workload of this name."""
-    from gong.harness.adapters.maelstrom.workloads import WORKLOADS
+    from gong.harness.maelstrom.protocol.workloads import WORKLOADS
 
     return name in WORKLOADS

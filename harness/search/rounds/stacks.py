@@ -2,7 +2,7 @@
 
 from collections.abc import Iterator
 
-from gong.harness.planning.recipes.stacks import MIDNIGHTS, has_midnight_variants
+from gong.harness.applications.recipes import MIDNIGHTS, has_midnight_variants
 from gong.harness.search.rounds.obligation import Measure, Obligation
 from gong.harness.search.rounds.possibilities import Possibilities, in_turns
 

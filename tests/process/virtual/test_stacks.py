@@ -8,8 +8,8 @@ from itertools import pairwise
 import pytest
 
 import gong
+from gong.harness.applications.recipes import FOR_STACKS
 from gong.harness.cluster.calls.journal import read_calls
-from gong.harness.planning.recipes.stacks import FOR_STACKS
 from gong.harness.timeline.faults import faults_of
 from gong.harness.virtual.supervisor import why_not
 from gong.history import load
@@ -76,7 +76,7 @@ def test_a_correct_shop_survives_its_faults_and_its_workers_are_restarted(run):
 
 def test_a_repeated_outage_waits_until_a_slow_worker_is_back(run, monkeypatch):
     only = replace(FOR_STACKS, table=[r for r in FOR_STACKS.table if r.name == "repeated outage"])
-    monkeypatch.setattr("gong.harness.run.stacks.factory.FOR_STACKS", only)
+    monkeypatch.setattr("gong.harness.applications.run.factory.FOR_STACKS", only)
     worker = gong.Service(["sh", "-c", 'sleep 5; exec "$@"', "sh", *SHOP, "worker"])
     stack = shop(worker=worker, env={"LEASE_S": "2"}, settle_s=20)
     finished = run(stack, ["all"], vary=True, time_limit_s=None)

@@ -1,4 +1,4 @@
-// The addresses that an application already has, such as db:5432; see gong.harness.stack.addresses.
+// The addresses that an application already has, such as db:5432; see gong.harness.applications.stack.addresses.
 //
 // The name of a role resolves to 127.0.1.N. All nodes really listen on 127.0.0.1, so a fixed port that a node binds is
 // moved to one of its own, and each `connect` is translated.

@@ -11,9 +11,9 @@ from typing import Any
 import pytest
 import trio
 
-from gong.harness.adapters.maelstrom import System
 from gong.harness.cluster.nodes import open_system
 from gong.harness.errors import StartError
+from gong.harness.maelstrom.protocol import System
 from gong.harness.planning.options import RunOptions
 from gong.harness.run.observations import Progress
 from gong.harness.run.runner import run_cluster

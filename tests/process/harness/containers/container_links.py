@@ -13,13 +13,13 @@ from random import Random
 
 import trio
 
+from gong.harness.applications.stack.attachment import Attachment
+from gong.harness.applications.stack.deployment import Deployment
+from gong.harness.applications.stack.service import Service
+from gong.harness.applications.stack.surroundings import open_surroundings
+from gong.harness.applications.stack.wiring import wire
 from gong.harness.cluster.interface import Node
 from gong.harness.cluster.network.interface import CLIENTS, Ability
-from gong.harness.stack.attachment import Attachment
-from gong.harness.stack.deployment import Deployment
-from gong.harness.stack.service import Service
-from gong.harness.stack.surroundings import open_surroundings
-from gong.harness.stack.wiring import wire
 
 API, DB, WORKER, OTHER_WORKER, PROXY, SIDECAR, OUTSIDER = range(1, 8)
 PARTS = {

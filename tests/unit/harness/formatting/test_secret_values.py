@@ -10,6 +10,7 @@ import pytest
 from msgspec.structs import replace
 
 import gong
+from gong.harness.applications.stack.given_values import variables_of
 from gong.harness.cluster.calls.journal import CALLS_FILE, Journal
 from gong.harness.cluster.calls.tracking import Calls, Conversation
 from gong.harness.faults.moments.logs import new_lines
@@ -20,7 +21,6 @@ from gong.harness.formatting.text import log_text
 from gong.harness.run.result import Found, RunResult
 from gong.harness.run.stored import secret_settings
 from gong.harness.run.stored.masking import mask_files, masked_result
-from gong.harness.stack.given_values import variables_of
 from tests.support.command_line import caller
 
 MYSQL_LOGIN = b"\x40\0\0\1" + b"\1" * 9 + bytes(23) + b"ann\0"

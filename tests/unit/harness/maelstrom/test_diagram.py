@@ -6,10 +6,10 @@ import re
 import pytest
 from msgspec import Raw
 
-from gong.harness.adapters.maelstrom import journal
-from gong.harness.adapters.maelstrom.journal import JOURNAL, Journal, Message, read_journal
-from gong.harness.adapters.maelstrom.settings import Settings
+from gong.harness.files import message_journal as journal
+from gong.harness.files.message_journal import JOURNAL, Journal, Message, read_journal
 from gong.harness.maelstrom import diagram
+from gong.harness.maelstrom.protocol.settings import Settings
 from gong.harness.run.result import RunResult
 from gong.harness.run.stored.directory import RunDirectory
 from gong.history import Recorder, load

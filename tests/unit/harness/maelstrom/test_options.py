@@ -7,11 +7,11 @@ from random import Random
 import pytest
 from msgspec.structs import replace
 
-from gong.harness.adapters.maelstrom.settings import Settings
-from gong.harness.adapters.maelstrom.topologies import TOPOLOGIES, topology
 from gong.harness.cli import maelstrom
 from gong.harness.errors import InputError
-from gong.harness.planning.episodes.maelstrom import plan_faults
+from gong.harness.maelstrom.episodes import plan_faults
+from gong.harness.maelstrom.protocol.settings import Settings
+from gong.harness.maelstrom.protocol.topologies import TOPOLOGIES, topology
 from gong.harness.run.preparation import prepare_replay
 from gong.harness.run.stored.directory import RunDirectory
 from tests.support.command_line import caller

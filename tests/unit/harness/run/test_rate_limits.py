@@ -6,8 +6,8 @@ import pytest
 import trio
 
 from gong.harness.adapters import RateLimited
+from gong.harness.applications.stack.handles import Refused
 from gong.harness.cluster.http_responses import HttpResponse
-from gong.harness.stack.handles import Refused
 from tests.support.harness.sharded_cluster import Client, NoLeader, Sharded, Truth
 from tests.support.harness.sharded_runs import runner
 

@@ -4,9 +4,9 @@ import re
 from types import SimpleNamespace
 
 import gong
+from gong.harness.applications.run.factory import Stacked
 from gong.harness.run.factories.assembly import assembly_for
 from gong.harness.run.preparation import prepare
-from gong.harness.run.stacks.factory import Stacked
 from gong.harness.run.topology import REPLICAS, Topology
 from gong.harness.timeline.fault_context import faults_in_words
 from gong.harness.timeline.faults import faults_of

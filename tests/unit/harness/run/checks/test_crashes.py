@@ -5,9 +5,9 @@ from itertools import count, product
 
 import pytest
 
+from gong.harness.applications.run.checks import _crash_of
 from gong.harness.cluster.lifetimes import Lifetimes, Suspect
 from gong.harness.cluster.log_excerpt import Exit
-from gong.harness.run.stacks.checks import _crash_of
 from gong.harness.run.stored.directory import RunDirectory
 from gong.harness.timeline.faults import faults_of
 from gong.history import Recorder, load

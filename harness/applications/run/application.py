@@ -1,0 +1,164 @@
+"""How the services of a stack differ from replicas, both in a run and in a pytest test."""
+
+from collections.abc import Mapping, Sequence
+from dataclasses import replace
+from typing import Final
+
+from gong.harness.applications.episodes import LEASE_S, plan_for_stack
+from gong.harness.cluster.clients import Client
+from gong.harness.cluster.interface import Node
+from gong.harness.cluster.lifetimes import Suspect
+from gong.harness.cluster.log_excerpt import excerpt
+from gong.harness.cluster.network.proxies import Proxies
+from gong.harness.cluster.network.socket_tables import receivers_of
+from gong.harness.cluster.roles import Layout, WithRoles, stated_settle_s
+from gong.harness.cluster.terms import terms_of
+from gong.harness.faults.aimed import kinds_of_stack
+from gong.harness.faults.fault import Kind
+from gong.harness.faults.plan import Plan
+from gong.harness.formatting.text import quoting
+from gong.harness.planning.episodes.plans import Settings
+from gong.harness.planning.options import RunOptions
+from gong.harness.run.phases.adapter import HEAL_TIMEOUT_S, AdapterRun
+from gong.harness.run.topology import Topology
+from gong.harness.workloads import Workload
+from gong.history import Operation, Outcome
+
+_TRACED_MAX: Final = 3
+
+
+class Application(Topology):
+    """Services with different roles, each of which is needed."""
+
+    errors_spread = advances_clocks = True
+    is_resizable = False
+    slow_recovery = "If the application needs longer to recover, raise the stack's `settle_s`."
+
+    def __init__(self, system: WithRoles) -> None:
+        self._system = system
+        self.drain_limit_s, self.terms = system.drain_limit_s, terms_of(system)
+
+    def layout(self, nodes: int) -> Layout:
+        """Return the layout that the stack declares."""
+        del nodes
+        return self._system.layout
+
+    def spare_nodes(self, nodes: int) -> int:
+        """Return 0, because no node has to take over from another."""
+        del nodes
+        return 0
+
+    def may_serve_without(self, out: int, nodes: int | None) -> bool:
+        """Return False, because a request may need every role and every link."""
+        del out, nodes
+        return False
+
+    def kinds(self, kinds: dict[str, Kind], options: RunOptions) -> dict[str, Kind]:
+        """Aim the faults at roles and links."""
+        return kinds_of_stack(self._system.layout, kinds, options.nemesis)
+
+    def plan(self, names: Sequence[str], settings: Settings, kinds: Mapping[str, Kind]) -> Plan:
+        """Return faults that take turns, some of which outlast the leases."""
+        settings = replace(settings, may_end_early=False)
+        return plan_for_stack(names, settings, kinds, stated_settle_s(self._system) or LEASE_S)
+
+    def restart_guess_s(self, startup_s: float) -> float:
+        """Return 0, because stages and migrations say nothing about the restart of one service."""
+        del startup_s
+        return 0.0
+
+    def waits_for_quiet(self, workload: Workload | None) -> bool:
+        """Return whether there are invariants, any of which may depend on a worker."""
+        return workload is not None and bool(workload.invariants)
+
+    def suspects(self, faults: Plan, traced: Plan) -> Plan:
+        """Return the likeliest faults and the last one. A run is costly, and one often suffices."""
+        return (*traced[:_TRACED_MAX], *faults[-1:])
+
+    def prerequisites(
+        self, operations: Sequence[Operation], keys: Sequence[object]
+    ) -> list[Operation]:
+        """Return the first success of each kind, which may have created what later requests use."""
+        first: dict[tuple[str, int], Operation] = {}
+        for each in operations:
+            if each.outcome is Outcome.OK:
+                first.setdefault((each.f, keys.index(each.key) if each.key in keys else -1), each)
+        return [*first.values()]
+
+
+class ApplicationRun(AdapterRun):
+    """The services of one run, and the clients of one load. Each client reaches every role."""
+
+    def end(self) -> None:
+        """Also note the services that may never have worked."""
+        super().end()
+        cluster, layout = self.cluster, self.cluster.layout
+        callers = {caller for caller, _ in layout.calls}
+        for node, name in enumerate(layout.names, start=1):
+            role, lifetimes = layout.role_of(node), cluster.lifetimes_of(node)
+            should_call = (role in callers or layout.learns_links) and not layout.has_port(node)
+            is_idle = cluster.has_connected(node) is False and not cluster.has_finished(node)
+            is_silent = should_call and is_idle and not self._may_serve(node)
+            if is_silent or lifetimes.exits:
+                words = excerpt(cluster.log_of(node))
+                self._context.observed.suspects.append(
+                    Suspect(
+                        name=name,
+                        role=role,
+                        lifetimes=lifetimes,
+                        is_silent=is_silent,
+                        last_words=words,
+                        serves=self._may_serve(node),
+                    )
+                )
+
+    def _may_serve(self, node: int) -> bool:
+        """Return whether a node has accepted a connection, or uses UDP, which gong does not count."""
+        network = self.cluster.network
+        if isinstance(network, Proxies) and any(target == node for _, target in network.connected):
+            return True
+        return any(any(receivers_of([each], "udp")) for each in self.cluster.processes(node))
+
+    def _standbys(self) -> int:
+        return 0
+
+    def _has_secondaries(self) -> bool:
+        return False
+
+    def _blamed(self, client: Client) -> str:
+        """Return the node that the client called last, which need not be its own."""
+        return (client.last_failure and client.last_failure.node) or client.node.name
+
+    def _program(self) -> str:
+        return ""
+
+    def _judge_initial_reads(self, client: Client, error: str) -> str | None:
+        self._early_error = error
+        return f"the client has a bug: {client.defects[0]}" if client.defects else None
+
+    def _heal_limits_s(self) -> tuple[float, float]:
+        # A service may have to wait for a lease of its previous process, but it elects no leader.
+        return self._system.start_timeout_s + self._system.settle_s, HEAL_TIMEOUT_S
+
+    def _not_back(self, healthy: Sequence[int], limit_s: float) -> str:
+        """Name a node that has not recovered. A dependency is no fault of the application."""
+        layout = self.cluster.layout
+        late = [node for node in self.cluster.nodes if node not in healthy]
+        trusted = [node for node in late if layout.role_of(node) in layout.dependencies]
+        node = (trusted or late)[0]
+        said = (
+            f"{layout.names[node - 1]} was not healthy within {limit_s:.0f} s of healing"
+            f"{quoting(self.cluster.last_words(node))}"
+        )
+        if trusted:
+            self._context.observed.add_problems([f"the dependency {said}"])
+        return said
+
+    def _final_places(self) -> Sequence[Node]:
+        """Return the nodes of the largest role, whose clients reach every server between them."""
+        layout = self.cluster.layout
+        roles = sorted(layout.roles, key=lambda role: role in layout.dependencies)
+        widest = max(
+            roles, key=lambda role: len(layout.roles[role]) if role in layout.listening else 0
+        )
+        return [self.cluster.client_places[node - 1] for node in layout.roles[widest]]
