@@ -38,6 +38,8 @@ OWN: Final = "gong"
 MAELSTROM: Final = "maelstrom"
 MAELSTROM_TEST: Final = "maelstrom-test"
 """Followed by a colon and a program, this names the system that `gong maelstrom test` runs."""
+CLIENTS_PER_NODE: Final = "clients-per-node"
+"""A setting for a varied Maelstrom test, whose number of nodes is not known in advance."""
 _PACKAGE: Final = "gong.harness.adapters"
 
 

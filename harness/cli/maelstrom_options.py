@@ -7,10 +7,11 @@ from typing import Any, Final
 
 from msgspec.structs import replace
 
+from gong.harness.adapters.catalogue import CLIENTS_PER_NODE
 from gong.harness.errors import InputError
 from gong.harness.faults.selection import ALL, SWARM
 from gong.harness.maelstrom.episodes import FAULTS, kinds_of
-from gong.harness.maelstrom.options import CLIENTS_PER_NODE, as_options, check_names, levels
+from gong.harness.maelstrom.options import as_options, check_names, levels
 from gong.harness.maelstrom.protocol.adapter import Program
 from gong.harness.maelstrom.protocol.settings import DEFAULT_NODES, Settings
 from gong.harness.maelstrom.protocol.workloads import WORKLOADS, Binding

@@ -47,8 +47,6 @@ _SETTINGS: Final = {
     "log-net-recv": "log_net_recv",
 }
 """The field of `Settings` for each option of a run, and for each name of a `--setting`."""
-CLIENTS_PER_NODE: Final = "clients-per-node"
-"""A setting for a varied run, whose number of nodes is not known in advance."""
 _CHOICES: Final = {"workload": WORKLOADS, "latency_distribution": LATENCIES, "topology": TOPOLOGIES}
 
 

@@ -3,8 +3,8 @@
 from dataclasses import replace
 from typing import Final
 
+from gong.harness.adapters.catalogue import CLIENTS_PER_NODE
 from gong.harness.errors import as_input_error
-from gong.harness.maelstrom.options import CLIENTS_PER_NODE
 from gong.harness.planning.draft import Draft, draw_mix, draw_size, fit_size
 from gong.harness.planning.options import PartialOptions, RunOptions
 from gong.harness.planning.recipes.servers import FOR_PROTOCOLS

@@ -7,12 +7,11 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from gong.harness.adapters.catalogue import MAELSTROM
+from gong.harness.adapters.catalogue import CLIENTS_PER_NODE, MAELSTROM
 from gong.harness.errors import InputError, as_input_error
 from gong.harness.faults.exclusions import effects_of
 from gong.harness.faults.selection import needs_virtual_time, requested
 from gong.harness.formatting.terminal import echo
-from gong.harness.maelstrom.options import CLIENTS_PER_NODE
 from gong.harness.planning.constraints import omitted_faults, ruled_out, situations_of
 from gong.harness.planning.faults import registry_for
 from gong.harness.planning.options import OPTIONS, PartialOptions, RunOptions, flags_of, without

@@ -9,7 +9,6 @@ from typing import Any, Final
 
 from msgspec.structs import replace
 
-from gong.harness.applications.run.checks import untried_calls
 from gong.harness.cluster.log_excerpt import LastWords
 from gong.harness.formatting.plurals import count_of
 from gong.harness.formatting.terminal import first_that_fits
@@ -25,6 +24,7 @@ from gong.harness.planning.memory import (
     with_injected,
 )
 from gong.harness.planning.named_faults import NamedFaults
+from gong.harness.run.checks.calls import untried_calls
 from gong.harness.run.checks.coverage import SPECIAL_FAULTS
 from gong.harness.run.checks.history import NOTHING_TO_CHECK
 from gong.harness.run.job import Allowance

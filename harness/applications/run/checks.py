@@ -1,14 +1,14 @@
 """Check that an application has not crashed, and that a pass rests on work that it has done."""
 
 from collections import Counter
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Iterator, Sequence
 from math import inf
 from signal import Signals
-from typing import Any, Final
+from typing import Final
 
 from gong.harness.cluster.fatal_signals import CRASHES
 from gong.harness.cluster.lifetimes import Suspect
-from gong.harness.formatting.plurals import count_of, times
+from gong.harness.formatting.plurals import times
 from gong.harness.run.checks.findings import UNLESS_FAILED, EndedRun, Finding, Level
 from gong.harness.run.checks.hangs import calm_since
 from gong.harness.run.result import FindingKind
@@ -20,7 +20,7 @@ from gong.history.analysis import NS_PER_S
 _REQUESTS_MIN: Final = 10
 _SUCCESSES_MIN: Final = 0.2
 """The share of successes below which a run warns."""
-_CALLS_SHOWN: Final = 5
+
 _START_S: Final = 10.0
 """A process that runs for longer has probably started to work."""
 _CRASHES: Final = {
@@ -133,44 +133,3 @@ def why_suspect(
     if any(calm_since(others, each.ended) <= each.ended < until for each in crashes):
         return Level.WARNING, f"{name} exited with an error that no fault explains: {words}"
     return None
-
-
-def check_calls(run: EndedRun) -> Iterator[Finding]:
-    """Name the calls that may change something, but that no fault has hit."""
-    if found := untried_calls([run.observed.fault_stats.calls.as_json()]):
-        yield found
-
-
-def untried_calls(of_runs: Iterable[Mapping[str, Any] | None]) -> Finding | None:
-    """Return a warning about the calls that no fault has hit, given the field `calls` of results."""
-    was_hit: dict[str, bool] = {}
-    polls: set[str] = set()
-    calls = (call for each in of_runs if each for call in each["calls"] if call["may_write"])
-    for call in sorted(calls, key=lambda call: -call["seen"]):
-        name = f"{call['caller']} → {call['callee']}: {call['request']}"
-        is_hit = bool(call["tried"])
-        if is_hit and "polls" in call:
-            polls.add(name)
-            is_hit = call["polls"]["lost"] > 0
-        was_hit[name] = was_hit.get(name) or is_hit
-    untried = [
-        f"{name} (no fault lost a response in which this poll found work)"
-        if name in polls
-        else name
-        for name, is_hit in was_hit.items()
-        if not is_hit
-    ]
-    if not untried:
-        return None
-    total, more = count_of(len(was_hit), "call"), len(untried) - _CALLS_SHOWN
-    heading = f"no fault hit {len(untried)} of the {total} that may change something:"
-    lines = [heading, *untried[:_CALLS_SHOWN]]
-    if more > 0:
-        lines.append(f"and {more} more")
-    return Finding(
-        Level.WARNING,
-        "\n    ".join(lines),
-        ["passed"],
-        kind=FindingKind.UNTRIED_CALLS,
-        untested=f"faults at {len(untried)} of {total}",
-    )

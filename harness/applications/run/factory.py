@@ -7,12 +7,7 @@ from typing import Any, Final
 from msgspec.structs import replace
 
 from gong.harness.applications.recipes import FOR_STACKS
-from gong.harness.applications.run.checks import (
-    check_calls,
-    check_refusals,
-    check_roles,
-    check_services,
-)
+from gong.harness.applications.run.checks import check_refusals, check_roles, check_services
 from gong.harness.applications.run.phases import StackRun
 from gong.harness.applications.stack.given_values import variables_of
 from gong.harness.applications.stack.stack import Stack
@@ -23,6 +18,7 @@ from gong.harness.faults.fault import Lacks, Need
 from gong.harness.formatting.secret_values import Variable
 from gong.harness.planning.faults import OF_PACKETS
 from gong.harness.planning.options import PartialOptions, RunOptions, Stage
+from gong.harness.run.checks.calls import check_calls
 from gong.harness.run.checks.findings import EndedRun, Finding, Level
 from gong.harness.run.factories.adapter import Adapted
 from gong.harness.run.result import FindingKind, RunResult

@@ -2,7 +2,6 @@
 
 from collections.abc import Iterator
 
-from gong.harness.applications.recipes import MIDNIGHTS, has_midnight_variants
 from gong.harness.search.rounds.obligation import Measure, Obligation
 from gong.harness.search.rounds.possibilities import Possibilities, in_turns
 
@@ -38,8 +37,10 @@ def _of_commands(test: Possibilities) -> Iterator[Obligation]:
 
 
 def _of_midnight(test: Possibilities) -> Iterator[Obligation]:
-    if not has_midnight_variants(test.usual):
+    from gong.harness.applications import recipes  # noqa: PLC0415 - only stacks need it
+
+    if not recipes.has_midnight_variants(test.usual):
         yield from test.owe("midnight")
         return
-    for variant, faults in enumerate(MIDNIGHTS):
+    for variant, faults in enumerate(recipes.MIDNIGHTS):
         yield from test.owe("midnight", name=f"midnight with {faults}", variant=variant)

@@ -8,8 +8,8 @@ import pytest
 import trio
 
 import gong
-from gong.harness.applications.run.checks import untried_calls
 from gong.harness.cluster.http_responses import HttpResponse
+from gong.harness.run.checks.calls import untried_calls
 from gong.harness.run.checks.recovery import check_recovery
 from gong.harness.run.phases.answers import Answers
 from gong.harness.run.phases.recovery import ApplicationRecovery, Recovery

@@ -2,12 +2,12 @@
 
 import pytest
 
-from gong.harness.applications.run.checks import untried_calls
 from gong.harness.cluster.calls.responses import Content, Polls
 from gong.harness.cluster.calls.tracking import Calls, Conversation
 from gong.harness.faults.coverage.calls import CallCoverage, at_empty_poll, point_of
 from gong.harness.faults.moments.watch import Event
 from gong.harness.faults.plan import Moment
+from gong.harness.run.checks.calls import untried_calls
 from tests.support.harness.wire_messages import postgres, resp
 
 SECOND = 10**9
