@@ -54,6 +54,18 @@ def test_checking_a_small_register_imports_no_engines_or_heavy_modules(tmp_path:
 
 
 @pytest.mark.slow
+def test_a_run_of_replicas_imports_no_optional_area(tmp_path: Path) -> None:
+    arguments = ["run", "--faults", "none", "--time-limit", "2", "--out", str(tmp_path)]
+    loaded = imported_by(
+        "import gong.harness.run.factories.adapter, gong.harness.adapters.etcd\n"
+        f"from gong.harness.cli import main; main({arguments})"
+    )
+    assert "gong.harness.report.page" in loaded
+    areas = ("antithesis", "applications", "containers", "maelstrom")
+    assert loaded & {f"gong.harness.{area}" for area in areas} == set()
+
+
+@pytest.mark.slow
 def test_gong_itself_and_its_pytest_plugin_import_nothing_of_its_parts() -> None:
     loaded = imported_by("import gong, gong.harness.simulation.pytest_plugin")
     ours = {name for name in loaded if name.startswith("gong.")}

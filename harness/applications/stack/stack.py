@@ -44,6 +44,7 @@ from gong.harness.containers.container import Mount, Tmpfs, Volume
 from gong.harness.containers.images import Image, source_of
 from gong.harness.containers.instance import Instance
 from gong.harness.errors import InputError, as_input_error
+from gong.harness.run.set_up.paths import ARCHIVE
 from gong.harness.user_code import with_place
 from gong.harness.virtual.supervised import is_sandboxed
 from gong.harness.virtual.supervisor import MOUNT_POINT, is_supervised
@@ -500,7 +501,7 @@ class Stack(WithRoles, Configurable):
 
     def _gong_restore(self) -> None:
         """Unpack the files of an earlier set-up, if the run has received any. Raises StartError."""
-        if (around := self._surroundings) and migrations.ARCHIVE.exists():
+        if (around := self._surroundings) and ARCHIVE.exists():
             around.migrated_at = migrations.restore()
             around.is_set_up = migrations.has_prepared()
             if around.is_set_up:  # no timestamp may lie in the future
