@@ -206,8 +206,9 @@ class Examination:
     async def health(self) -> None:
         """Check that a paused or dead server is not reported as healthy."""
         cluster, place = self._cluster, self._cluster.places[0]
+        is_own = self._system.implements("is_healthy")
         is_paused_healthy = False
-        if not missing_hooks(self._system, "pause"):
+        if is_own and not missing_hooks(self._system, "pause"):
             cluster.pause(place.number)
             await cluster.settle()
             is_paused_healthy = await cluster.is_healthy(place.number)
@@ -221,12 +222,13 @@ class Examination:
                 "itself"
             )
         if is_paused_healthy:
-            said = (
+            raise Wrong(
                 f"is_healthy returned true for {place.name} while it was paused: the kernel "
                 "accepts connections for a paused server, so send a request and wait for the "
                 "response"
             )
-            raise (Wrong if self._system.implements("is_healthy") else Advice)(said)
+        if not is_own:
+            raise NotTried("the adapter uses the default, which need not notice a pause")
 
     async def kill(self) -> None:
         """Check that no part of a server survives a kill."""

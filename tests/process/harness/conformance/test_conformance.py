@@ -165,7 +165,10 @@ class ClosesAsynchronously:
 
 @pytest.mark.parametrize(
     ("rule", "result"),
-    [("is_healthy is false for a paused or dead node", "advice"), ("a kill leaves nothing", "ok")],
+    [
+        ("is_healthy is false for a paused or dead node", "not tried"),
+        ("a kill leaves nothing", "ok"),
+    ],
 )
 async def test_a_relay_into_a_namespace_is_not_taken_for_the_server(tmp_path, rule, result):
     if reason := why_not():
