@@ -1,4 +1,4 @@
-"""A store with a leader, for `gong init`. It is correct unless its style is "late".
+"""A store with a leader, for `gong init`. It is correct unless its style is "late" or "corrupt".
 
 The nodes share a directory in place of a replicated log, and the one that holds its lock leads.
 """
@@ -82,6 +82,8 @@ class Http(BaseHTTPRequestHandler):
         if OPTIONS.style == "silent" and body:
             raise ConnectionError
         value = access(key, body)
+        if OPTIONS.style == "corrupt" and next(INDICES) % 5 == 0:
+            value = "garbage"
         if OPTIONS.style == "json":
             fields = {"key": key, "value": value, "index": next(INDICES), "leader": OPTIONS.id}
             return 200, json.dumps(fields)

@@ -67,6 +67,15 @@ def test_a_correct_server_passes(init, style, options):
     assert run("--rate", "100", "--time-limit", "2")["ok"]
 
 
+@pytest.mark.parametrize("style", ["plain", "corrupt"])
+def test_a_pass_shows_the_replies_that_may_be_corrupt_values(init, style):
+    init("plain", *HTTP, "--nodes", "1")
+    Path("t.py").write_text(Path("t.py").read_text().replace("plain", style))
+    findings = run("--rate", "100", "--time-limit", "2")["findings"]
+    gaps = [each["text"] for each in findings if each.get("untested")]
+    assert any("such as '200 garbage'" in gap for gap in gaps) == (style == "corrupt")
+
+
 def test_an_empty_body_without_a_length_does_not_prove_that_a_key_is_absent(init):
     assert "cannot be told apart" in init("unsized", *HTTP)
 
