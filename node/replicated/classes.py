@@ -28,6 +28,7 @@ from typing import Any, Final, NoReturn, get_args, get_origin
 from uuid import UUID
 from zoneinfo import ZoneInfo
 
+from gong.introspection.ownership import is_standard_module
 from gong.node.errors import ClassMismatch
 from gong.node.replicated import generics
 from gong.node.replicated.caches import outside_caches
@@ -464,7 +465,7 @@ def _name_of(kind: type) -> str:
 
 def _is_own(kind: type) -> bool:
     """Whether a class is not from the standard library, whose attributes change between versions."""
-    return str(kind.__module__).partition(".")[0] not in sys.stdlib_module_names
+    return not is_standard_module(kind.__module__)
 
 
 def _classes_in(spaces: Iterable[type | ModuleType]) -> Iterator[type]:

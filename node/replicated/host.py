@@ -121,7 +121,6 @@ class Host:
         self.machine.is_recent = self._core.is_recent
         self.machine.on_executed = partial(self._on_executed, files)
         self.machine.on_digest = files.digest.save
-        replica.why_not_serving = self.obstacle
         assert replica.comparison is not None
         replica.comparison.on_compared = self._starting.on_compared
         self._starting.check_release()

@@ -241,6 +241,8 @@ class _Running:
         return host.make_core(**named)
 
     def _save_last(self) -> None:
+        if self._host.replica is None:  # it was cancelled while it opened its ports
+            return
         if self._owner == os.getpid():  # a forked child inherits the handlers of `atexit`
             self._owner = None
             self._host.save_last(self._files)
@@ -279,9 +281,10 @@ class _Running:
             identity=identity,
             joins=joins,
             remembered=await load_remembered(config, me),
+            why_not_serving=self._host.obstacle,
+            on_stopped=self._save_last,
         ) as replica:
             self._host.begin(replica, self._files)
-            replica.on_stopped = self._save_last
             # If a signal handler calls `sys.exit` while Trio waits, Trio abandons all tasks.
             atexit.register(self._save_last)
             if self._start.contact is not None and identity is None:

@@ -9,6 +9,7 @@ from copy import copy
 from types import ModuleType
 from typing import Final
 
+from gong.introspection.parts import attributes_of
 from gong.outside_state import OutsideState
 
 
@@ -52,6 +53,4 @@ def _is_only_a_label(value: object) -> bool:
         object.__new__(kind)
     except TypeError:  # it is written in C
         return False
-    state = object.__getstate__(value)
-    parts = state if type(state) is tuple else (state,)  # the second one has the slots
-    return all(type(it) is str for part in parts if part for it in part.values())
+    return all(type(it) is str for it in attributes_of(value).values())

@@ -45,6 +45,8 @@ class Comparison:
         machine: SessionedStateMachine,
         members: Callable[[], Sequence[ReplicaId]],
         *,
+        tell: Callable[[StateDigest], None],
+        on_doubt: Callable[[str], None],
         every: int = POINTS_EVERY,
     ) -> None:
         """`members` returns the replicas whose majority decides."""
@@ -53,9 +55,9 @@ class Comparison:
         self._kind = machine.point_unit
         self._members = members
         self._every = every
-        self.tell: Callable[[StateDigest], None] = lambda _: None
+        self._tell = tell
         """Sends this replica's digest to all other replicas of its shard."""
-        self.on_doubt: Callable[[str], None] = lambda _: None
+        self._on_doubt = on_doubt
         """Called when states differ and no majority agrees on one of them."""
         self.on_compared: Callable[[int, Mapping[ReplicaId, bool]], None] | None = None
         """Called with a point, and whether each other replica so far had this state there."""
@@ -104,7 +106,7 @@ class Comparison:
         self._ticks += 1
         if self._unsaid and self._ticks >= self._unsaid_since + REST_TICKS:
             self.doubt, self._unsaid = self._unsaid, ""
-            self.on_doubt(self.doubt)
+            self._on_doubt(self.doubt)
         if self._ticks % REST_TICKS == 0:
             point = self._machine.point(1)
             if point and point == self._rested_at:
@@ -123,7 +125,7 @@ class Comparison:
         """Record and send the digest of the current state, which is at `point`. Raises Diverged."""
         told = StateDigest(point, self._machine.digest(), self._is_copy)
         _keep(self._told[self._replica], told)
-        self.tell(told)
+        self._tell(told)
         self._judge(point)
 
     # ── Deciding which state is correct ────────────────────────────────────────────────────

@@ -90,10 +90,16 @@ class Driver:
         snapshots: Snapshotter,
         turn_to: Callable[[tuple[ReplicaInfo, ...]], None],
         ticker: Ticker,
+        filling: Filling,
+        comparison: Comparison | None,
+        on_own: Callable[[object], None],
+        on_said: Callable[[object], None] | None,
     ) -> None:
         """`codec` encodes the core's messages to peers.
 
-        `turn_to` opens and closes `outboxes` when the set of peers changes.
+        `turn_to` opens and closes `outboxes` when the set of peers changes. `filling` lists the kinds
+        of message that are dropped while the disk is full. `on_said` is called with every message
+        that this replica sends, and `on_own` with those that it sends to itself.
         """
         self._replica = replica
         self._core = core
@@ -107,6 +113,10 @@ class Driver:
         self._snapshots = snapshots
         self._turn_to = turn_to
         self._ticker = ticker
+        self._filling = filling
+        self._comparison = comparison
+        self._on_own = on_own
+        self._on_said = on_said
         self._may_be_idle = False
         """Whether to ask the core for its idle ticks. Under load, this saves time in each turn."""
         self._hint: LeaderHint | None = None
@@ -118,14 +128,6 @@ class Driver:
         self._proposals = 0
         """The number of proposals at the end of the last round of reading."""
         self._waits_until = math.inf
-        self.filling = Filling()
-        """The kinds of message that are dropped while the disk is full."""
-        self.comparison: Comparison | None = None
-        """Notified of state changes, if the protocol's replicas compare their states."""
-        self.on_own: Callable[[object], None] = lambda _: None
-        """Called with each message that this replica sends to itself."""
-        self.on_said: Callable[[object], None] | None = None
-        """Called with every message that this replica sends."""
 
     async def replay(self) -> None:
         """Execute the slots that the journal has after the snapshot. Call this before `run`.
@@ -226,13 +228,13 @@ class Driver:
         self._waiting.clear()
 
     def _is_filling(self, event: Event) -> bool:
-        return isinstance(event, Received) and isinstance(event.message, self.filling.lost)
+        return isinstance(event, Received) and isinstance(event.message, self._filling.lost)
 
     def _wanted(self, envelopes: Sequence[Envelope[Any]]) -> Sequence[Envelope[Any]]:
         """If the disk is full, drop requests whose responses need space. The core repeats them."""
         if self.storage.may_grow:
             return envelopes
-        return [each for each in envelopes if not isinstance(each.message, self.filling.asking)]
+        return [each for each in envelopes if not isinstance(each.message, self._filling.asking)]
 
     def take_batch(self, may_wait: bool) -> bool:
         """Run a turn for the reader that holds the inbox, once it has posted all available events.
@@ -260,10 +262,10 @@ class Driver:
         failpoint("before-send")
         written: dict[ReplicaId, PeerOutbox] = {}
         for envelope in envelopes:
-            if self.on_said is not None:
-                self.on_said(envelope.message)
+            if self._on_said is not None:
+                self._on_said(envelope.message)
             if envelope.to == self._replica:
-                self.on_own(envelope.message)
+                self._on_own(envelope.message)
                 self._inbox.post(Received(self._replica, envelope.message))
             else:
                 outbox = self._outboxes.get(envelope.to)
@@ -325,8 +327,8 @@ class Driver:
         # The snapshot may contain a waiting request, and may have evicted its session since. An
         # `Evicted` would then make the client believe that the request had no effect.
         self._replies.interrupt_all(self._leader(None))
-        if self.comparison is not None:
-            self.comparison.on_replaced()
+        if self._comparison is not None:
+            self._comparison.on_replaced()
 
     def _execute(self, slots: Sequence[Chosen]) -> None:
         for chosen in slots:
@@ -339,8 +341,8 @@ class Driver:
                 chosen.name,
             )
             failpoint("after-execute")
-            if self.comparison is not None:
-                self.comparison.on_executed()
+            if self._comparison is not None:
+                self._comparison.on_executed()
             self._counters.slots += 1
             self._counters.commands += len(chosen.commands)
 

@@ -29,13 +29,13 @@ class Ticker:
     If missed ticks arrived in a burst, a follower would mistake its own pause for a silent leader.
     """
 
-    def __init__(self, interval_s: float) -> None:
+    def __init__(self, interval_s: float, on_tick: Callable[[], None] = lambda: None) -> None:
         self._interval_s = interval_s
         self._next_at = math.inf
         self._alarm = trio.CancelScope()
         self.idle_ticks = 0
         """How many of the next ticks need no alarm."""
-        self.on_tick: Callable[[], None] = lambda: None
+        self._on_tick = on_tick
         """Called for every tick, regardless of which task delivers it."""
 
     def sleep_through(self, ticks: int) -> None:
@@ -51,7 +51,7 @@ class Ticker:
         while self.idle_ticks and now >= self._next_at - _ROUNDING_S:
             self.idle_ticks -= 1
             self._next_at += self._interval_s
-            self.on_tick()
+            self._on_tick()
             ticks.append(Tick(clock_ns()))
         return ticks
 
@@ -62,7 +62,7 @@ class Ticker:
             return None
         self._next_at = max(self._next_at, now - self._interval_s) + self._interval_s
         self._set_alarm()
-        self.on_tick()
+        self._on_tick()
         return Tick(clock_ns())
 
     @property

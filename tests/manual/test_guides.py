@@ -27,7 +27,7 @@ def need_redis():
         ("running/run-results.md", "docs/examples/durability.py", 0),
         ("applications/stand-ins.md", "docs/examples/checkout/checkout_test.py", 0),
         ("applications/stacks.md", "docs/examples/checkout/checkout_test.py", 0),
-        ("internals/runtime.md", "node/runtime/replica.py", 8),
+        ("internals/runtime.md", "node/runtime/replica.py", 4),
     ],
 )
 def test_the_first_code_of_a_page_is_that_of_its_file(name, file, indent):

@@ -99,6 +99,11 @@ class ClientPort:
         change_members: Callable[[Add | Remove], str],
         counters: Counters,
         readers: Readers,
+        inquiries: Inquiries | None = None,
+        guard: ClusterGuard | None = None,
+        screen: Screen | None = None,
+        credentials: Credentials | None = None,
+        has_space: Callable[[], bool] = lambda: True,
     ) -> None:
         self._readers = readers
         self._cluster = cluster
@@ -108,15 +113,15 @@ class ClientPort:
         self._status = status
         self._change_members = change_members
         self._counters = counters
-        self.inquiries: Inquiries | None = None
+        self.inquiries = inquiries
         """Answers operators' requests other than the status request."""
-        self.guard: ClusterGuard | None = None
+        self.guard = guard
         """Tells clients the cluster id, and refuses those that expect another one."""
-        self.screen: Screen | None = None
+        self.screen = screen
         """Finds keys of other shards, and estimates the size of responses."""
-        self.credentials: Credentials | None = None
+        self.credentials = credentials
         """The credentials that this replica presents to the leader when it forwards a client."""
-        self.has_space: Callable[[], bool] = lambda: True
+        self.has_space = has_space
         """Whether the disk has room for what is proposed."""
         self._transfers_at = -math.inf
         self.connections = Connections(limits, limits.connections_max, reserved=RESERVED)

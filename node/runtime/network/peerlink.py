@@ -32,6 +32,7 @@ from gong.node.marks import sometimes
 from gong.node.nonblocking import send_now
 from gong.node.protocols.parts import ReplicaParts
 from gong.node.readers import Readers
+from gong.node.runtime.comparison import Comparison
 from gong.node.runtime.counters import Counters
 from gong.node.runtime.descriptors import links_below
 from gong.node.runtime.inbox import Inbox
@@ -125,6 +126,8 @@ class PeerLink:
         introduce: Callable[[PeerHello], Introduction] | None = None,
         way_back: str = "",
         guard: ClusterGuard | None = None,
+        secured: Secured | None = None,
+        slowed: Slowed | None = None,
     ) -> None:
         """`introduce` builds the introduction. Without it, only the hello is sent.
 
@@ -139,9 +142,9 @@ class PeerLink:
         self._way_back = way_back
         self.meets_older = False
         """Whether the peer runs a version without introductions and digests."""
-        self.secured: Secured = _without_tls
+        self._secured = secured or _without_tls
         """Applied to each new connection first."""
-        self.slowed: Slowed = _without_delay
+        self._slowed = slowed or _without_delay
         """Applied next, to add any artificial delay."""
         self._hello = hello
         self._peer = hello.to
@@ -206,7 +209,7 @@ class PeerLink:
         """Send until the connection breaks. The peer sends only affiliations and refusals."""
         self._outbox.clear()
         keep_alive(stream)
-        secure = await self.secured(stream)
+        secure = await self._secured(stream)
         try:
             await self._send_hello_and_frames(stream, secure)
         finally:
@@ -218,7 +221,7 @@ class PeerLink:
         is_checked = trio.Event()
         with bare_errors(trio.BrokenResourceError, WireError, Removed, StorageError):
             async with (
-                self.slowed(secure) as link,
+                self._slowed(secure) as link,
                 trio.open_nursery() as link_nursery,
             ):
                 hello = await self._greeting(is_checked)
@@ -345,6 +348,8 @@ class PeerPort:
         settings: tuple[SharedSetting, ...] = (),
         identify: Callable[[IdentityRequest], IdentityReply] | None = None,
         guard: ClusterGuard | None = None,
+        comparison: Comparison | None = None,
+        on_left: Callable[[ReplicaId], None] = lambda _replica: None,
     ) -> None:
         """`protocol` defines the messages of a link, and peers must agree on `settings`.
 
@@ -359,10 +364,9 @@ class PeerPort:
         self._is_dismissed = is_dismissed
         self._codec = protocol.peer_codec
         self._carries = tuple(protocol.messages.values())
-        self.on_left: Callable[[ReplicaId], None] = lambda _replica: None
+        self._on_left = on_left
         """Called when the last connection from an admitted replica has closed."""
-        self.on_digest: Callable[[ReplicaId, StateDigest], None] = lambda _sender, _digest: None
-        """Called with each state digest from a peer."""
+        self._comparison = comparison
         self._limits = limits
         self._inbox = inbox
         self._counters = counters
@@ -412,7 +416,7 @@ class PeerPort:
             if links.get(sender) is connection:
                 del links[sender]
         if sender not in self.links and sender not in self._newcomers:
-            self.on_left(sender)
+            self._on_left(sender)
 
     async def _expect_first(self, connection: Connection) -> tuple[First, Affiliation | None]:
         """Receive the opening message and any affiliation before it. Raises WireError."""
@@ -488,7 +492,7 @@ class PeerPort:
                 self._check(first, connection)
             except WrongPeer:
                 if hello.sender not in self.links and hello.sender not in self._newcomers:
-                    self.on_left(hello.sender)
+                    self._on_left(hello.sender)
                 raise
         known = self._incarnations.get(hello.sender, hello.incarnation)
         if known != hello.incarnation:
@@ -541,7 +545,8 @@ class PeerPort:
         for message in connection.received():
             if not isinstance(message, self._carries):
                 if isinstance(message, StateDigest):
-                    self.on_digest(sender, message)
+                    if self._comparison is not None:
+                        self._comparison.on_told(sender, message)
                 elif not isinstance(message, Vouched):
                     raise WireError(f"a peer may not send {type(message).__name__} on a link")
                 elif is_of_this_incarnation:

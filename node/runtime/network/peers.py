@@ -72,6 +72,7 @@ class Peers:
         random: Random,
         removed: Callable[[], tuple[ReplicaId, ...]] = tuple,
         *,
+        on_gone: Callable[[ReplicaId, WrongPeer], None],
         hard_state: HardState | None = None,
         way_back: str = "",
         credentials: Credentials | None = None,
@@ -107,7 +108,7 @@ class Peers:
         """The client addresses of this shard's replicas, including this one, for redirects."""
         self._own = self._named[replica]
         self.client_addresses[replica] = self._own.client_address
-        self.on_gone: Callable[[ReplicaId, WrongPeer], None] = lambda _replica, _why: None
+        self._on_gone = on_gone
         """Called when a replica ceases to be a peer."""
 
     def __iter__(self) -> Iterator[Peer]:
@@ -180,6 +181,11 @@ class Peers:
             _COMES.hit()
             _log.info("replica %s is now a peer, at %s", info.replica, info.peer_address)
         outbox = PeerOutbox(self._config.limits.peer_outbox_bytes_max)
+        secured = None
+        if self._credentials is not None:
+            server = replica_name(info.replica)
+            secured = partial(self._credentials.call, cluster=self._config.cluster, server=server)
+        delay_s = self._config.delay_s(self._replica, info.replica)
         link = PeerLink(
             hello=PeerHello(
                 self._config.cluster,
@@ -195,16 +201,9 @@ class Peers:
             introduce=lambda hello: Introduction(hello, self._settings, self.hard_state),
             way_back=self.way_back,
             guard=self._guard,
+            secured=secured,
+            slowed=partial(sent_late, delay_s=delay_s, later=self.later) if delay_s else None,
         )
-        if self._credentials is not None:
-            link.secured = partial(
-                self._credentials.call,
-                cluster=self._config.cluster,
-                server=replica_name(info.replica),
-            )
-        delay_s = self._config.delay_s(self._replica, info.replica)
-        if delay_s:
-            link.slowed = partial(sent_late, delay_s=delay_s, later=self.later)
         peer = Peer(info, outbox, link, trio.CancelScope(), is_guest)
         self._all[info.replica] = peer
         self.outboxes[info.replica] = outbox
@@ -220,7 +219,9 @@ class Peers:
         del self.outboxes[replica]
         self.client_addresses.pop(replica, None)
         peer.life.cancel()
-        self.on_gone(replica, WrongPeer(f"replica {replica} is no longer a member of this cluster"))
+        self._on_gone(
+            replica, WrongPeer(f"replica {replica} is no longer a member of this cluster")
+        )
 
     async def _keep(self, peer: Peer) -> None:
         with peer.life:

@@ -192,10 +192,10 @@ class Replica:
         self._guard(self, self._run)
 
     def _compare(self, machine: SessionedStateMachine) -> Comparison:
-        comparison = Comparison(self.number, machine, self._members, every=POINTS_EVERY)
-        comparison.tell = partial(self._send_digest, self.number)
-        comparison.on_doubt = _complain
-        return comparison
+        tell = partial(self._send_digest, self.number)
+        return Comparison(
+            self.number, machine, self._members, tell=tell, on_doubt=_complain, every=POINTS_EVERY
+        )
 
     def _members(self) -> Sequence[ReplicaId]:
         assert self.core is not None

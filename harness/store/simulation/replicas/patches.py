@@ -8,7 +8,7 @@ from typing import Final
 from gong.clients import client
 from gong.harness.simulation.programs.hosts import CURRENT
 from gong.harness.store.mutants import Mutant
-from gong.node.runtime import replica
+from gong.node.runtime import wiring
 from gong.node.runtime.bootstrap import founding, recovery
 from gong.node.runtime.network import clientport, cluster_guard, peerlink
 
@@ -38,7 +38,7 @@ def with_mutant(mutant: Mutant) -> AbstractContextManager[None]:
         (peerlink, "wait_unheard", mutant.wait_unheard),
         (cluster_guard, "may_link", mutant.may_link),
         (clientport, "forward", mutant.forward),
-        (replica, "Screen", mutant.screen),
+        (wiring, "Screen", mutant.screen),
         (client, "ShardClient", mutant.shard_client),
     )
 

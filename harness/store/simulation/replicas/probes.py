@@ -19,7 +19,6 @@ from functools import partial
 from typing import Any, Final, cast
 
 import gong.node.runtime.protocol as protocol_choice
-import gong.node.runtime.replica as runtime
 from gong.harness.simulation.programs.hosts import CURRENT
 from gong.harness.store.simulation.group import Group
 from gong.harness.store.simulation.judging.old_copies import WatchedStates
@@ -41,6 +40,7 @@ from gong.harness.store.simulation.worlds.world import World
 from gong.node.core.interface import Core, Envelope, Ready, Status
 from gong.node.core.settings import Settings
 from gong.node.protocols.parts import CoreFactory, parts_of
+from gong.node.runtime import wiring
 from gong.node.runtime.comparison import Comparison
 from gong.node.runtime.driver import Driver
 from gong.node.runtime.network.clientport import ClientPort
@@ -116,10 +116,10 @@ class Probes:
         """Install probes in replicas that start within the block with cores from `make_core`."""
         watched = replace(self._parts, machine=cast("Any", self._make_machine))
         return patched(
-            (runtime, "Driver", _WatchedDriver),
-            (runtime, "ClientPort", _WatchedPort),
-            (runtime, "PeerPort", partial(_WatchedPeerPort, self)),
-            (runtime, "Comparison", partial(_WatchedComparison, self)),
+            (wiring, "Driver", _WatchedDriver),
+            (wiring, "ClientPort", _WatchedPort),
+            (wiring, "PeerPort", partial(_WatchedPeerPort, self)),
+            (wiring, "Comparison", partial(_WatchedComparison, self)),
             (protocol_choice, "parts_of", lambda _: watched),
         )
 
@@ -306,8 +306,8 @@ class _WatchedPeerPort(PeerPort):
 
 
 class _WatchedComparison(Comparison):
-    def __init__(self, probes: Probes, *arguments: Any) -> None:  # noqa: ANN401 - as `Comparison` takes them
-        super().__init__(*arguments, every=POINTS_EVERY)
+    def __init__(self, probes: Probes, *arguments: Any, **named: Any) -> None:  # noqa: ANN401 - as `Comparison` takes them
+        super().__init__(*arguments, **named, every=POINTS_EVERY)
         self._probes = probes
 
     def on_tick(self) -> None:

@@ -23,16 +23,19 @@ class Group:
         self.replicas = {each: self._replica(each) for each in self.members}
 
     def _replica(self, number: ReplicaId) -> Comparison:
-        made = Comparison(number, self.machines[number], lambda: self.members, every=EVERY)
-        made.on_doubt = self.doubts.append
-
         def tell(told: StateDigest) -> None:
             for other, replica in self.replicas.items():
                 if number != other and not {number, other} & self.silent:
                     replica.on_told(number, told)
 
-        made.tell = tell
-        return made
+        return Comparison(
+            number,
+            self.machines[number],
+            lambda: self.members,
+            tell=tell,
+            on_doubt=self.doubts.append,
+            every=EVERY,
+        )
 
     def execute(self, upto: int, *replicas: int) -> None:
         """By these, one after the other; by default all."""

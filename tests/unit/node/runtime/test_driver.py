@@ -219,6 +219,10 @@ class Stage:
             counters=self.counters,
             snapshots=NoSnapshots(),
             ticker=ticker,
+            filling=MULTIPAXOS.filling,
+            comparison=None,
+            on_own=lambda _: None,
+            on_said=None,
         )
 
     async def run(self, *events: object) -> None:
@@ -240,7 +244,6 @@ async def test_a_full_disk_drops_and_stops_requesting_messages_that_would_fill_i
     asks = ready(messages=(Envelope(TWO, Fetch(4)), Envelope(TWO, Accepted(BALLOT, 2))))
     for has_space in (False, True):
         stage = Stage(asks)
-        stage.driver.filling = MULTIPAXOS.filling
         stage.storage.may_grow = has_space
         learn = Received(TWO, Learn((), 3))
         events = [Tick(), learn, Received(TWO, Fetch(3)), Received(TWO, Accepted(BALLOT, 1))]

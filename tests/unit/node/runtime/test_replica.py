@@ -127,7 +127,7 @@ async def test_an_idle_replica_gets_every_tick_in_few_turns(
 ):
     async with running(config(tmp_path, replicas=1), FakeDisk(), ONE) as (replica,):
         await wait(lambda: replica.status().leader == ONE)
-        core = replica._core
+        core = replica.core
         turns = []
         take_ready = core.take_ready
 

@@ -42,8 +42,7 @@ class Stage:
         )
         self.removed: tuple[ReplicaId, ...] = ()
         self.gone: list[ReplicaId] = []
-        self.it = Peers(config, ONE, 7, Random(1), lambda: self.removed)
-        self.it.on_gone = self.on_gone
+        self.it = Peers(config, ONE, 7, Random(1), lambda: self.removed, on_gone=self.on_gone)
         self.it.turn_to([info(1), info(2), info(3)])
 
     def on_gone(self, replica: ReplicaId, why: WrongPeer) -> None:
