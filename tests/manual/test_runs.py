@@ -69,7 +69,7 @@ def test_redis_survives_a_power_cut_only_if_it_always_syncs(page):
 @follows(
     "running/ci.md",
     Step("gong doctor", prints="native parts +(yes|no)"),
-    Step("--network namespaces", add=LIGHT, seconds=10),
+    Step("--network namespaces", seconds=None, prints=r"faults .*power-cut \d"),
 )
 def test_a_job_can_require_namespaces_and_power_cuts(page):
     need_disks()
