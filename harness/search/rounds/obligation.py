@@ -5,7 +5,7 @@ from enum import Enum, auto
 from math import ceil
 from typing import Final, NamedTuple, assert_never
 
-from gong.harness.planning.memory import NAMED, Assignment, by_subject
+from gong.harness.planning.memory import NAMED, Assignment, by_subject, recipe_of
 from gong.harness.run.checks.evidence import operation_check
 from gong.harness.run.result import RunResult
 
@@ -88,11 +88,19 @@ class Obligation:
         """A guess at the number of runs that it needs."""
         return ceil(self.amount / _UNITS[self.measure][1])
 
+    def is_continued_by(self, recipe: str | None) -> bool:
+        """Return whether all runs of a recipe work through its points, whatever they are for.
+
+        That holds if it owes all points of its `kinds`, and not just those of one method or size.
+        """
+        is_whole_drill = self.measure is Measure.POINTS and bool(self.kinds)
+        return is_whole_drill and recipe == self.assignment.recipe
+
     def met_by_any(self, result: RunResult) -> dict[str, int]:
         """Return what a run that was for another obligation has done for each target of this one."""
         if self.measure is Measure.WORKLOAD and result.maintained:
             return {}  # under an adapter's own compactions, etcd refuses most watches
-        if self.measure in _OF_OWN_RUNS:
+        if self.measure in _OF_OWN_RUNS and not self.is_continued_by(recipe_of(result.choices)):
             return {}
         return self.met_by_own(result)
 

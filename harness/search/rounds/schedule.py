@@ -11,6 +11,7 @@ from typing import Final
 
 from msgspec import structs
 
+from gong.harness.faults.coverage.handover import Focus
 from gong.harness.planning.memory import Assignment
 from gong.harness.run.result import Owed, RunResult, Searched
 from gong.harness.search.rounds.account import Account
@@ -113,6 +114,9 @@ class Rounds:
         account.running += 1
         self._running[seed] = round_, account
         assignment = _assignment(account, _shape(account.obligation, round_, seed))
+        for other in round_.accounts:
+            if other.is_open and other.obligation.is_continued_by(assignment.recipe):
+                assignment = replace(assignment, focus=_focus(other))
         return replace(assignment, earlier_rounds=round_.number - 1, excluded=self._excluded)
 
     def follows_miss(self, seed: int) -> bool:
@@ -174,10 +178,19 @@ def _shape(obligation: Obligation, round_: Round, seed: int) -> Shape:
     return best
 
 
+def _focus(account: Account) -> Focus | None:
+    """Tell a drill which of an account's targets need no further trial."""
+    focus, missing = account.obligation.assignment.focus, account.missing
+    if focus is None:
+        return None
+    met = tuple(target for target in account.hits if target not in missing)
+    return structs.replace(focus, met=met)
+
+
 def _assignment(account: Account, shape: Shape) -> Assignment:
     """Aim a run at the targets that an account still lacks."""
     obligation, missing = account.obligation, account.missing
-    faults, focus = obligation.kinds, obligation.assignment.focus
+    faults = obligation.kinds
     settings = obligation.assignment.settings
     if account.misses:  # a target that cannot be met must not keep the others from their turns
         missing.reverse()
@@ -185,9 +198,6 @@ def _assignment(account: Account, shape: Shape) -> Assignment:
         faults = tuple(missing)
     elif obligation.measure is Measure.SETTINGS:
         settings = tuple(missing)
-    if focus is not None:
-        met = tuple(target for target in account.hits if target not in missing)
-        focus = structs.replace(focus, met=met)
     stretch, trials_max = 1, None
     # The first run has the usual size, so that a short search stays broad. Later ones fit the rest.
     if account.runs and obligation.measure in {Measure.REQUESTS, Measure.WORKLOAD}:
@@ -202,5 +212,5 @@ def _assignment(account: Account, shape: Shape) -> Assignment:
         workload=shape.workload,
         settings=settings,
         faults=faults,
-        focus=focus,
+        focus=_focus(account),
     )

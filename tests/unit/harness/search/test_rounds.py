@@ -105,6 +105,15 @@ def test_a_drill_owes_the_targets_that_it_has_observed():
     assert rounds.is_finished
 
 
+def test_the_runs_of_a_named_drill_do_not_each_begin_at_its_first_point():
+    points = obligation("crashes", 1, Measure.POINTS, focus=Focus())
+    rounds = Rounds([obligation("crashes", 9), points], wanted=1)
+    fields = {"faults": {"kill": 1}, "choices": {"focus: crashes": True}}
+    for number, point in enumerate("abc"):
+        assignment = perform(rounds, handover=Handover(hits={point: 1, "rest": 0}), **fields)
+        assert assignment.focus.met == tuple("abc"[:number])
+
+
 def test_a_target_that_later_surveys_do_not_see_is_reported():
     rounds = Rounds([obligation("crashes", 1, Measure.POINTS, focus=Focus())], wanted=1)
     perform(rounds, handover=Handover(hits={"write log": 1, "rename table": 0}))
