@@ -22,7 +22,8 @@ from gong.harness.report.diagram import Dot, event_columns, render_diagram
 from gong.harness.run.display import verdict_and_reason
 from gong.harness.run.result import RunResult
 from gong.harness.run.stored.directory import RunDirectory
-from gong.harness.timeline.bands import Band, read_faults
+from gong.harness.timeline.bands import Band
+from gong.harness.timeline.faults import annotations_of
 from gong.history import History
 from gong.history.analysis import Timings
 
@@ -49,7 +50,7 @@ def write_message_diagram(
     hosts = [_CLIENTS, *settings.nodes, *(name for name in SERVICES if name in used)]
     dots = sorted((dot for e in entries for dot in _dots(e, hosts, origin)), key=lambda d: d.at)
     begin, end = (dots[0].at, dots[-1].at) if dots else (0, 0)
-    bands = read_faults(history.annotations).bands
+    bands = annotations_of(history).bands
     zero = round(min(Timings(history.operations).calls, default=origin)) - origin
 
     def clock(at: int) -> str:

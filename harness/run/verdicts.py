@@ -42,9 +42,9 @@ from gong.harness.run.signatures import signature_of
 from gong.harness.run.stored.directory import RunDirectory
 from gong.harness.run.stored.replay import why_no_fix
 from gong.harness.run.user_tests.references import UNNAMED
-from gong.harness.timeline.bands import read_faults
 from gong.harness.timeline.client_errors import error_groups, write_tracebacks
 from gong.harness.timeline.fault_context import with_faults
+from gong.harness.timeline.faults import annotations_of
 from gong.harness.timeline.figures import Figures
 from gong.harness.timeline.shard_summaries import shard_summaries
 from gong.harness.timeline.timeline import Timeline
@@ -287,7 +287,7 @@ def _faults_in_place(history: History) -> list[str]:
     """Describe the faults that nothing has ended."""
     return [
         f"{band.fault} on {band.target}" + (f" ({band.detail})" if band.detail else "")
-        for band in read_faults(history.annotations).bands
+        for band in annotations_of(history).bands
         if band.end is None
     ]
 

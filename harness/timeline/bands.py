@@ -3,51 +3,24 @@
 An annotation whose value has `"starts": ID` opens a band, and one with `"ends": ID` closes it,
 whatever their names are. Faults can therefore overlap, and a new kind needs no change here.
 
-The user can name further pairs, and `actions` interprets the remaining annotations by their results
-and their names. An annotation without a target closes every matching band, except that a general heal
-leaves a killed replica down until its own restart, if it has one. Any other annotation is a single
-event, and `leader` annotations mark the start of a leadership. An action that did not happen is a
-single event too: it opens no band, and closes none. The restart of a killed program also ends its pause.
-
-Jepsen names the faults of a system with several roles `[role fault]`, which gong reads as `db kill`.
-The faults of one role never close those of another, and the role becomes part of the target.
+`read_run` reads the annotations of gong's own runs, and guesses nothing. `foreign_faults` translates
+those of all other histories.
 """
 
 import re
-from collections import Counter, defaultdict
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from math import inf
 from typing import Any, Final
 
-from msgspec import UNSET, structs
+from msgspec import UNSET
 
 from gong.harness.formatting.text import detail_text, name_text
-from gong.harness.timeline.actions import (
-    Closing,
-    Opening,
-    Vocabulary,
-    is_fault,
-    meanings_of,
-    needs_nodes,
-    opening_of,
-)
-from gong.harness.timeline.declared import declared_by, family_of, is_crash, label_of, words_of
+from gong.harness.timeline.declared import declared_by, family_of, is_crash, label_of
 from gong.harness.timeline.results import (
     Miss,
-    by_node,
-    is_node,
-    keywords_in,
-    lacks_result,
-    listed_nodes,
-    miss_of,
-    modernized,
-    victims_in,
 )
-from gong.history import Event, Invocation
-
-Pairs = Mapping[str, str | None]
-"""The name of the annotation that ends each fault, or None if the fault is a single action."""
+from gong.history import Event
 
 LEADERS: Final = frozenset({"leader", "leader-change", "new-leader", "elected"})
 NO_LEADERS: Final = "no-leaders"
@@ -57,8 +30,6 @@ NUMBERED_SHARD: Final = "#"
 """The prefix of a shard that gong has numbered, because the adapter does not name it."""
 KEY_SHARDS: Final = "key-shards"
 """The annotation whose value lists the keys of each shard."""
-_ALL: Final = ":all"
-"""Jepsen's name for all nodes."""
 TARGETS: Final = ("replica", "node", "target", "id", "replicas", "nodes", "targets")
 _BOOKKEEPING: Final = ("starts", "ends", "nemesis", "declares", "brief_event")
 """The fields of a value that pair, name, classify or abridge faults, and are not shown as details."""
@@ -162,15 +133,113 @@ class Faults:
     leaders: list[Leader] = field(default_factory=list)
 
 
-def read_faults(annotations: Iterable[Event], pairs: Pairs | None = None) -> Faults:
-    """Sort annotations into bands, events and leaders; those without a time are left out."""
-    actions = [*_actions(annotations)]
-    reader = _Reader(pairs or {}, actions)
-    for event, completion in actions:
-        assert event.f is not None
-        assert event.time is not None
-        reader.read(event, completion, name=event.f, time=event.time)
+class Collector:
+    """What both readers share: the bands so far, and the leaders that they have not killed."""
+
+    def __init__(self) -> None:
+        self._faults = Faults()
+        self._leading: dict[str, int] = {}
+        """The position of each shard's leader among all leaders, until it is killed."""
+
+    def finish(self) -> Faults:
+        """Return what the annotations have said."""
+        for band in self._faults.bands:
+            if band.end is None:
+                band.end = band.heal
+        return self._faults
+
+    def _add_band(self, band: Band) -> None:
+        self._faults.bands.append(band)
+        if band.effect == "crash" or is_crash(band.kind, band.value):
+            for shard, place in [*self._leading.items()]:
+                leader = self._faults.leaders[place]
+                if node_number(leader.name) in nodes_of(band):
+                    self._faults.leaders[place] = replace(leader, killed=band.start)
+                    del self._leading[shard]
+
+    def _read_leader(self, band: Band, target: str | None) -> None:
+        if band.kind == NO_LEADERS:
+            self._faults.leaders.clear()
+            self._leading.clear()
+        elif target is not None:
+            shard = detail_text(band.value.get("shard"))
+            self._add_leader(Leader(name=target, time=band.start, detail=band.detail, shard=shard))
+
+    def _add_leader(self, leader: Leader) -> None:
+        leaders, place = self._faults.leaders, self._leading.get(leader.shard)
+        if place is None or leaders[place].name != leader.name:
+            self._leading[leader.shard] = len(leaders)
+            leaders.append(leader)
+
+
+def read_run(annotations: Iterable[Event]) -> Faults:
+    """Sort the annotations of one of gong's runs into bands, events and leaders."""
+    reader = _RunReader()
+    for event in annotations:
+        if event.time is not None and event.f is not None and event.f != KEY_SHARDS:
+            reader.read(event, event.f, event.time)
     return reader.finish()
+
+
+class _RunReader(Collector):
+    """Only an ID begins a fault. The same ID ends it, and so do gong's `heal` and `restart`."""
+
+    def __init__(self) -> None:
+        super().__init__()
+        self._open: list[tuple[Band, set[str]]] = []
+        """Each band that nothing has ended, with its nodes that have not been restarted."""
+
+    def read(self, event: Event, f: str, time: int) -> None:
+        """Interpret the next annotation."""
+        target, detail = target_of(event), detail_of(event)
+        value = event.value if isinstance(event.value, Mapping) else {}
+        band = Band(kind=f, target=target or CLUSTER, start=time, detail=detail, value=value)
+        mark = Mark(f=f, target=band.target, time=time, detail=detail)
+        if "starts" in value:
+            self._add_band(band)
+            self._open.append((band, nodes_of(band)))
+        elif f in LEADERS or f == NO_LEADERS:
+            self._read_leader(band, target)
+        elif "ends" in value or f in ("heal", "restart"):
+            has_ended = self._end(value, target, time) if "ends" in value else self._heal(mark)
+            if not has_ended:
+                self._faults.marks.append(replace(mark, is_healing=True))
+            self._open = [(each, nodes) for each, nodes in self._open if each.end is None]
+        else:
+            self._faults.marks.append(mark)
+
+    def _end(self, value: Mapping[str, Any], target: str | None, time: int) -> bool:
+        """End the fault's band on this target, or else all its bands. Return whether it had any."""
+        bands = [band for band, _ in self._open if band.value["starts"] == value["ends"]]
+        on_target = [band for band in bands if band.target == target]
+        for band in on_target or bands:
+            band.end = band.healed = time
+            band.results = value
+        return bool(bands)
+
+    def _heal(self, mark: Mark) -> bool:
+        """Read a `heal` or a `restart` that belongs to no fault. Return whether it concerned any."""
+        has_found = False
+        for band, down in self._open:
+            is_kill = is_crash(band.kind, band.value)
+            if mark.f == "heal" and is_kill:
+                band.heal = band.healed = mark.time
+            elif mark.f == "heal":
+                band.end = band.healed = mark.time
+            elif is_kill and down & nodes_of(mark):
+                down.difference_update(nodes_of(mark))
+                if not down:
+                    band.end = band.healed = mark.time
+            else:
+                continue
+            has_found = True
+        return has_found
+
+
+def nodes_of(band: Band | Mark) -> set[str]:
+    """Return the `node_number` of each target. A keyword such as `:majority` names no node."""
+    names = () if band.target == CLUSTER else band.target.split(", ")
+    return {node_number(name) for name in names if not name.startswith(":") or name[-1].isdigit()}
 
 
 def nodes_text(nodes: Sequence[str]) -> str:
@@ -185,337 +254,7 @@ def node_number(node: str) -> str:
     return numbered[1] if numbered else node
 
 
-def _actions(annotations: Iterable[Event]) -> Iterator[tuple[Event, Event | None]]:
-    """Yield each annotation that is no completion, with its completion if it has one."""
-    events: list[Event] = []
-    completions: dict[int, Event] = {}
-    invoked: dict[tuple[object, str], int] = {}
-    for event in annotations:
-        if event.time is None or event.f is None or event.f == KEY_SHARDS:
-            continue
-        if isinstance(event, Invocation):
-            invoked[event.process, event.f] = len(events)
-        elif (place := invoked.pop((event.process, event.f), None)) is not None:
-            completions[place] = structs.replace(event, value=modernized(event.value))
-            continue
-        events.append(event)
-    return ((event, completions.get(place)) for place, event in enumerate(events))
-
-
-@dataclass(slots=True, eq=False)
-class _Open:
-    """A band that nothing has ended yet."""
-
-    band: Band
-    opening: Opening
-    nodes: set[str]
-    """The nodes on which it is still in place. There are none if it concerns the whole cluster."""
-
-
-class _Reader:
-    """Reads the annotations of one history, in their order."""
-
-    def __init__(self, pairs: Pairs, actions: Sequence[tuple[Event, Event | None]]) -> None:
-        self._pairs = pairs
-        self._vocabularies = defaultdict[str, Vocabulary](Vocabulary)
-        actions_by_word = defaultdict[str, set[str]](set)
-        for event, completion in actions:
-            role, f = _role_and_fault(str(event.f))
-            self._vocabularies[role].learn(f, result := _result_of(completion))
-            if isinstance(result, str) and len(result.split()) == 1:
-                actions_by_word[result].add(f)
-        self._nodes = {word for word, names in actions_by_word.items() if len(names) > 1}
-        """The words that several actions return, as a kill and a restart return their node."""
-        counts = Counter(event.process for event, _ in actions)
-        completing = {event.process for event, completion in actions if completion is not None}
-        self._only_invoking = {process for process in counts if counts[process] > 1} - completing
-        """The processes that never record a completion, so that a missing one means nothing."""
-        self._faults = Faults()
-        self._open_by_role = defaultdict[str, list[_Open]](list)
-        self._possible = defaultdict[str, dict[int, Opening]](dict)
-        """For each role, the faults that may be in place, by the position of their mark."""
-        self._roles: list[tuple[Band, str]] = []
-        """The bands that belong to a role."""
-        self._leading: dict[str, int] = {}
-        """The position of each shard's leader among all leaders, until it is killed."""
-        self._closing: set[str] = set()
-        """The names that have closed a band. A `start` that restarts nodes never opens one."""
-        self._completed = 0
-        """When the action that is being read completed."""
-
-    def read(self, event: Event, completion: Event | None, *, name: str, time: int) -> None:
-        """Interpret the next annotation."""
-        role, f = _role_and_fault(name)
-        target, detail = _target_and_detail(event, completion, self._nodes)
-        value = event.value if isinstance(event.value, Mapping) else {}
-        band = Band(kind=f, target=target or CLUSTER, start=time, detail=detail, value=value)
-        band.in_place = None if completion is None else completion.time
-        self._completed = band.in_place or time
-        mark = Mark(f=name, target=band.target, time=time, detail=detail)
-        if "starts" in value:
-            self._open(band, opening_of(f), role)
-        elif f in LEADERS:
-            if target is not None:
-                shard = detail_text(value.get("shard"))
-                self._add_leader(Leader(name=target, time=time, detail=detail, shard=shard))
-        elif f == NO_LEADERS:
-            self._faults.leaders.clear()
-            self._leading.clear()
-        elif "ends" in value:
-            ended = _with_id(value["ends"], target, self._open_by_role[role])
-            for each in ended:
-                each.band.results = value
-                self._close(each, role, time)
-            self._faults.marks += [] if ended else [replace(mark, is_healing=True)]
-        elif missed := self._missed(mark, event, completion):
-            self._add_missed(missed, _result_of(completion))
-        elif name in self._pairs or name in self._pairs.values():
-            self._follow_pairs(band, mark, role)
-        else:
-            result = _result_of(completion)
-            band.is_unconfirmed = lacks_result(event, completion) and not _nodes_of(band)
-            self._interpret(band, mark, role, result, is_for_all=_target(event) == _ALL)
-
-    def finish(self) -> Faults:
-        """Return what the annotations have said."""
-        for band, role in self._roles:
-            band.target = role if band.target == CLUSTER else f"{role} {band.target}"
-        for band in self._faults.bands:
-            if band.end is None:
-                band.end = band.heal
-        return self._faults
-
-    def _missed(self, mark: Mark, event: Event, completion: Event | None) -> Mark | None:
-        """Return the mark of an action that did not happen, and None for any other."""
-        role, f = _role_and_fault(mark.f)
-        meanings = [*meanings_of(f, _result_of(completion), self._vocabularies[role])]
-        # Without a completion, the value is an argument, which says nothing about the outcome.
-        last = completion or structs.replace(event, value=UNSET)
-        miss = miss_of(last)
-        if isinstance(last, Invocation) and event.process not in self._only_invoking:
-            miss = Miss.UNFINISHED
-        if miss is None and last.value in ({}, []) and meanings and needs_nodes(meanings[-1]):
-            miss = Miss.NO_NODE
-        if miss is None:
-            return None
-        is_healing = bool(meanings) and isinstance(meanings[-1], Closing)
-        is_healing = mark.f not in self._pairs and (is_healing or mark.f in self._pairs.values())
-        cause = mark.detail if last.error is None else detail_text(last.error)
-        return replace(mark, detail=cause, is_healing=is_healing, miss=miss)
-
-    def _add_missed(self, mark: Mark, result: object) -> None:
-        """List an action that does not count. If it may be a fault, it lasts until its healing."""
-        role, f = _role_and_fault(mark.f)
-        if mark.may_be_fault:
-            meanings = meanings_of(f, result, self._vocabularies[role])
-            opening = next((each for each in meanings if isinstance(each, Opening)), None)
-            if mark.f in self._pairs:
-                opening = opening_of(mark.f) if self._pairs[mark.f] else None
-            is_single_action = mark.f in self._pairs and not opening
-            mark = replace(mark, until=self._completed if is_single_action else inf)
-            if opening:
-                self._possible[role][len(self._faults.marks)] = opening
-        self._faults.marks.append(mark)
-
-    def _end_possible(self, role: str, ends: Callable[[Mark, Opening], bool]) -> None:
-        marks, possible = self._faults.marks, self._possible[role]
-        for place in [place for place in possible if ends(marks[place], possible[place])]:
-            marks[place] = replace(marks[place], until=self._completed)
-            del possible[place]
-
-    def _follow_pairs(self, band: Band, mark: Mark, role: str) -> None:
-        """Read an annotation that the user has named. It may end one fault and begin another."""
-        self._end_possible(role, lambda other, _: self._pairs.get(other.f) == mark.f)
-        ended = [
-            (each, its_role)
-            for its_role, opened in self._open_by_role.items()
-            for each in opened
-            if self._pairs.get(each.opening.subject) == mark.f
-        ]
-        for each, its_role in ended:
-            self._close(each, its_role, mark.time)
-            self._end_pauses(each, each.nodes, set(), its_role, mark.time)
-        if mark.f in self._pairs:
-            opened = self._open(band, opening_of(band.kind)._replace(subject=mark.f), role)
-            if self._pairs[mark.f] is None:
-                self._close(opened, role, self._completed)
-                self._end_pauses(opened, opened.nodes, set(), role, self._completed)
-        elif not ended:
-            self._faults.marks.append(replace(mark, is_healing=True))
-
-    def _interpret(
-        self, band: Band, mark: Mark, role: str, result: object, *, is_for_all: bool
-    ) -> None:
-        """Read an annotation by its result and its name."""
-        for meaning in meanings_of(band.kind, result, self._vocabularies[role]):
-            if isinstance(meaning, Closing):
-                if self._heal(meaning, _nodes_of(band), result, role, mark.time):
-                    self._closing.add(mark.f)
-                    return
-                mark = replace(mark, is_healing=True)
-            elif not (mark.is_healing and (is_for_all or mark.f in self._closing)):
-                band.kind, band.effect = meaning.kind, meaning.effect
-                self._open_unless_repeated(band, meaning, role)
-                return
-        self._faults.marks.append(mark)
-
-    def _heal(
-        self, closing: Closing, nodes: set[str], result: object, role: str, time: int
-    ) -> bool:
-        """End the matching faults on these nodes, or on all. Return whether there were any."""
-
-        def ends(opening: Opening, hit: set[str]) -> bool:
-            return (
-                self._vocabularies[role].ends(closing, opening)
-                and opening.subject not in self._pairs
-                and (not nodes or not hit or bool(nodes & hit))
-            )
-
-        self._end_possible(role, lambda mark, opening: ends(opening, _nodes_of(mark)))
-        found = [each for each in self._open_by_role[role] if ends(each.opening, each.nodes)]
-        healed = [(each, each.nodes & nodes or each.nodes or nodes) for each in found]
-        for each in found:
-            if closing.subject == "" and not nodes and each.opening.effect == "crash":
-                each.band.heal, each.band.healed = time, self._completed
-            else:
-                self._close_on(each, nodes, role, time)
-        for each, its_nodes in healed:
-            replaced = _replaced(each, its_nodes, result) if closing.effect == "crash" else set()
-            self._end_pauses(each, its_nodes, replaced, role, time)
-        return bool(found)
-
-    def _end_pauses(
-        self, fault: _Open, nodes: set[str], replaced: set[str], role: str, time: int
-    ) -> None:
-        """If a crash has ended on these nodes, end their pauses, because a new process is not paused.
-
-        That is certain only for the same program on the `replaced` nodes. Any other pause that the
-        crash may have hit stays open, but is no longer certain.
-        """
-        if fault.opening.effect != "crash":
-            return
-        for each in [*self._open_by_role[role]]:
-            if each.opening.effect != "pause" or "starts" in each.band.value:
-                continue
-            is_same = self._vocabularies[role].is_same_program(fault.opening, each.opening)
-            hit = nodes & each.nodes
-            if is_same is False or (nodes and each.nodes and not hit):
-                continue
-            if is_same and hit and hit <= replaced and each.opening.subject not in self._pairs:
-                self._close_on(each, hit, role, time)
-            else:
-                each.band.certain_until = min(each.band.certain_until, time)
-
-    def _add_leader(self, leader: Leader) -> None:
-        leaders, place = self._faults.leaders, self._leading.get(leader.shard)
-        if place is None or leaders[place].name != leader.name:
-            self._leading[leader.shard] = len(leaders)
-            leaders.append(leader)
-
-    def _open(self, band: Band, opening: Opening, role: str) -> _Open:
-        opened = _Open(band, opening, _nodes_of(band))
-        self._open_by_role[role].append(opened)
-        self._faults.bands.append(band)
-        if role:
-            self._roles.append((band, role))
-        if band.effect == "crash" or is_crash(band.kind, band.value):
-            for shard, place in [*self._leading.items()]:
-                leader = self._faults.leaders[place]
-                if node_number(leader.name) in opened.nodes:
-                    self._faults.leaders[place] = replace(leader, killed=band.start)
-                    del self._leading[shard]
-        return opened
-
-    def _open_unless_repeated(self, band: Band, opening: Opening, role: str) -> None:
-        """Open a band, unless the same fault is already in place on the same target."""
-        opened = self._open_by_role[role]
-        for each in opened:
-            if (each.band.kind, each.band.target) == (band.kind, band.target):
-                if each.band.heal is not None:  # no restart followed, so the general heal ended it
-                    opened.remove(each)
-                    break
-                if each.nodes != _nodes_of(band) or each.opening.processes != opening.processes:
-                    continue
-                # A nemesis may cut other links, bump a clock again, or kill a node that has
-                # restarted by itself.
-                is_down = needs_nodes(opening) and self._vocabularies[role].can_heal(band.effect)
-                if band.in_place is None or (each.nodes and is_down):
-                    return
-        self._open(band, opening, role)
-
-    def _close_on(self, opened: _Open, nodes: set[str], role: str, time: int) -> None:
-        """End a fault on these nodes, or on all. Its band lasts until no node is left."""
-        if nodes and opened.nodes - nodes:
-            opened.nodes = opened.nodes - nodes
-        else:
-            self._close(opened, role, time)
-
-    def _close(self, opened: _Open, role: str, time: int) -> None:
-        opened.band.end, opened.band.healed = time, self._completed
-        self._open_by_role[role].remove(opened)
-
-
-def _replaced(crash: _Open, nodes: set[str], result: object) -> set[str]:
-    """Return the nodes on which a restart with this result has certainly started a new process."""
-    if "kill" not in words_of(crash.band.kind):  # a paused process cannot shut down on request
-        return set()
-    parts = {node_number(node): part for node, part in by_node(result).items()}
-    killed = nodes & _nodes_of(crash.band)
-    return {n for n in killed if ":already-running" not in keywords_in(parts.get(n, result))}
-
-
-def _result_of(completion: Event | None) -> object:
-    """A completion without a value still shows that a nemesis has recorded the action."""
-    return None if completion is None else completion.value or ""
-
-
-def _role_and_fault(name: str) -> tuple[str, str]:
-    """Split `db kill` or `kill db` into `db` and `kill`. Any other name has the role ""."""
-    parts = name.split(" ")
-    if len(parts) == 2:
-        for role, f in parts, parts[::-1]:
-            if is_fault(f) and not is_fault(role):
-                return role, f
-    return "", name
-
-
-def _nodes_of(band: Band | Mark) -> set[str]:
-    """Return the `node_number` of each target. A keyword such as `:majority` names no node."""
-    names = () if band.target == CLUSTER else band.target.split(", ")
-    return {node_number(name) for name in names if not name.startswith(":") or name[-1].isdigit()}
-
-
-def _with_id(fault: object, target: str | None, opened: list[_Open]) -> list[_Open]:
-    """Return the bands of the fault with this ID: that of the target, or else all of them."""
-    found = [each for each in opened if each.band.value.get("starts") == fault]
-    return [each for each in found if each.band.target == target] or found
-
-
-def _target_and_detail(
-    event: Event, completion: Event | None, known: set[str]
-) -> tuple[str | None, str]:
-    """Take the target of an action from its completion, if the invocation did not name a node.
-
-    Jepsen invokes a kill or a pause with a choice such as `:one`, and returns a result for each node.
-    A string as the result may also be a remark, so it must be a `known` node, or look like one.
-    """
-    target, detail = _target(event), _detail(event)
-    if completion is None or not (target is None or target.startswith(":")):
-        return target, detail
-    if isinstance(completion.value, Mapping) and (named := _target(completion)) is not None:
-        return named, _detail(completion)
-    if nodes := victims_in(completion.value):
-        return ", ".join(nodes), detail or _detail(completion)
-    if nodes := listed_nodes(completion.value) or listed_nodes(event.value):
-        return ", ".join(nodes), ""
-    if target is None and (named := _target(completion)) and not named.startswith(":"):
-        if completion.node or named in known or is_node(node_number(named)):
-            return named, _detail(completion)
-        return None, detail or named
-    return target, detail or _detail(completion)
-
-
-def _detail(event: Event) -> str:
+def detail_of(event: Event) -> str:
     """Describe the annotation's value, without the target."""
     value = event.value
     if isinstance(value, Mapping):
@@ -527,10 +266,10 @@ def _detail(event: Event) -> str:
         if event_text and (ids := value.pop("ids", None)):
             value["the call mentioned"] = ids
         return "; ".join(filter(None, (event_text, detail_text(value))))
-    return "" if event.node is None and _target(event) is not None else detail_text(value)
+    return "" if event.node is None and target_of(event) is not None else detail_text(value)
 
 
-def _target(event: Event) -> str | None:
+def target_of(event: Event) -> str | None:
     """Return the target of a fault: the annotation's node, or the node that its value names."""
     if event.node is not None:
         return name_text(event.node)

@@ -12,8 +12,10 @@ from msgspec import Struct, ValidationError, convert
 from msgspec.structs import asdict, replace
 
 from gong.harness.formatting.text import name_text, visible
-from gong.harness.timeline.bands import CLUSTER, Band, Faults, node_number, read_faults
+from gong.harness.timeline.bands import CLUSTER, Band, Faults, node_number, read_run
 from gong.harness.timeline.declared import Declared, declared_by, family_of, is_crash, is_pause
+from gong.harness.timeline.foreign_faults import read_faults
+from gong.harness.timeline.load import LOAD_ENDS
 from gong.history import Event, History, Invocation
 
 CLIENTS: Final = "clients"
@@ -146,7 +148,15 @@ class Fault:
 def annotations_of(history: History) -> Faults:
     """Return what the annotations of a history say."""
     pairs = history.header.get(PAIRS)
-    return read_faults(timed_annotations(history), pairs if isinstance(pairs, Mapping) else None)
+    annotations = [*timed_annotations(history)]
+    if "nemesis" in history.header and not pairs and any(map(_implies_ids, annotations)):
+        return read_run(annotations)
+    return read_faults(annotations, pairs if isinstance(pairs, Mapping) else None)
+
+
+def _implies_ids(event: Event) -> bool:
+    """Return whether an annotation shows that each fault of its run has an ID, unlike in early runs."""
+    return event.f == LOAD_ENDS or (isinstance(event.value, Mapping) and "declares" in event.value)
 
 
 def faults_of(history: History) -> list[Fault]:

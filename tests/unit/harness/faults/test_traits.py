@@ -21,9 +21,9 @@ from gong.harness.faults.selection import requested
 from gong.harness.faults.traits import Family, Traits
 from gong.harness.planning.episodes.plans import Settings
 from gong.harness.planning.episodes.replicas import make_plan
-from gong.harness.timeline.bands import read_faults
 from gong.harness.timeline.declared import FAMILIES, declared_by, is_crash, is_pause
 from gong.harness.timeline.faults import faults_of
+from gong.harness.timeline.foreign_faults import read_faults
 from gong.history import Recorder, load
 from tests.support.harness.fault_schedule import Cluster, Run, fault
 from tests.support.pages import read

@@ -9,7 +9,8 @@ import pytest
 from gong.harness.formatting.text import LENGTH_MAX, detail_text, name_text, value_text
 from gong.harness.report.assembly import data_block
 from gong.harness.report.columns import Strings, columns, processes
-from gong.harness.timeline.bands import Band, Mark, read_faults
+from gong.harness.timeline.bands import Band, Mark
+from gong.harness.timeline.foreign_faults import read_faults
 from gong.history import Event, Info, Invocation, Operation, Outcome
 
 

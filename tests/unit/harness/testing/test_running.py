@@ -15,7 +15,7 @@ from gong.harness.cluster.nodes import SystemCluster, open_system
 from gong.harness.testing.errors import Misuse, NoAnswer, NotJudged
 from gong.harness.testing.recording import SharedRecording
 from gong.harness.testing.running import numbered_from
-from gong.harness.timeline.bands import read_faults
+from gong.harness.timeline.foreign_faults import read_faults
 from gong.harness.workloads import WORKLOADS, Workload, find_workload, simulate
 from gong.history import Ok, Outcome
 from tests.support.harness.manual_runs import running_system
