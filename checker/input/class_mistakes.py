@@ -6,6 +6,7 @@ and does so each time. This module compares the copies with one object that is n
 
 from collections.abc import Callable, Hashable, Iterator, Sequence
 from contextlib import suppress
+from itertools import product
 from typing import Final, NoReturn
 
 from msgspec.structs import replace
@@ -19,13 +20,16 @@ from gong.checker.model import ILLEGAL, UNKNOWN, Action, Model
 from gong.checker.models.classes.model import ClassModel, class_model, is_match
 from gong.checker.models.classes.orders import Ascending, Descending
 from gong.checker.models.classes.results import Raised, readable
-from gong.checker.models.classes.snapshots import Snapshot, restored, snapshot
+from gong.checker.models.classes.snapshots import Snapshot, UncopyableError, restored, snapshot
 from gong.checker.models.watching.purity import changes_nothing
 from gong.checker.values import Value, show, token
 from gong.history import Operation
 
 _REPEATED_MAX: Final = 20
 """The number of calls of each method that are repeated in other ways."""
+
+_RECENT: Final = 30
+"""The number of states before a violation in which the reads with unknown outcome are tried."""
 
 
 def reject_class_mistakes(operations: Sequence[Operation], model: Model) -> None:
@@ -103,6 +107,35 @@ def reject_false_copies(operations: Sequence[Operation], model: Model) -> None:
     )
 
 
+def reject_false_marks(operations: Sequence[Operation], own: ClassModel) -> None:
+    """Try the `read_only` calls with unknown outcome among the operations that lead to a violation.
+
+    The searches leave these calls out, so they would not notice that one explains the violation. Each is
+    tried at its own place in this order, and in the last states.
+
+    Raises:
+        ModelError: such a call changes the object.
+    """
+    actions = [own.action(one) for one in watched(operations)]
+    if not any(action.output is UNKNOWN and own.is_observer(action) for action in actions):
+        return
+    value = restored(own.created)
+    reads: dict[Hashable, Action] = {}
+    recent: dict[Snapshot, None] = {}
+    for number, action in enumerate(watched(actions)):
+        with suppress(StepError, UncopyableError):  # the method need not expect this order
+            if not own.is_observer(action):
+                own.returned(value, action)
+            elif action.output is UNKNOWN:
+                reads[action.f, token(action.value)] = action
+                own.step(snapshot(value), action)
+            if number >= len(actions) - _RECENT:
+                recent[snapshot(value)] = None
+    for state, read in product(reversed(recent), reads.values()):
+        with suppress(StepError):
+            own.step(state, read)
+
+
 def class_advice(operations: Sequence[Operation], model: ClassModel) -> Iterator[str]:
     """Yield the changes to a class that would shorten a search which was undecided."""
     states: dict[Hashable, Snapshot] = {}
@@ -156,6 +189,8 @@ def doubt_of_class(operations: Sequence[Operation], model: Model, culprit: int) 
             f"({own.place(action.f)}), and the recorded result has the same elements in another "
             "order. If the order does not matter, return a set."
         )
+    if action.f == "__enter__":  # the model of a lock raises an exception where the lock waits
+        return None
     if type(result) is not Raised or any(one.output == result.name for one in watched(operations)):
         return None
     return (

@@ -15,7 +15,11 @@ from msgspec.structs import replace
 from gong.checker.budget import Budget, Meter
 from gong.checker.errors import CheckerError, ModelError
 from gong.checker.input.beginning import place_of
-from gong.checker.input.class_mistakes import reject_class_mistakes, reject_false_copies
+from gong.checker.input.class_mistakes import (
+    reject_class_mistakes,
+    reject_false_copies,
+    reject_false_marks,
+)
 from gong.checker.input.representations import (
     HABIT_MIN,
     SCALAR_FORMS,
@@ -88,7 +92,8 @@ def _examine(
     name, end = model.partition(culprit), culprit.return_ or culprit.call
     ordered = in_likely_order(operations, model)
     part = [one for one in ordered if model.partition(one) == name]
-    before = sample([one for one in part if one.call <= end])
+    earlier = [one for one in part if one.call <= end]
+    before = sample(earlier)
     tried = before + sample([one for one in part if one.call > end], 0)
     if class_model(model) is not None:
         reject_class_mistakes(tried, model)
@@ -105,6 +110,8 @@ def _examine(
         examination.reject_wrapped_results(rejected)
     examination.reject_other_forms(rejected, [one.state for one in spread(trials, _TRIED_MAX)])
     examination.reject_lost_effects(trials, len(before))
+    if (own := class_model(model)) is not None:
+        reject_false_marks(earlier, own)
 
 
 class _Examination:

@@ -6,6 +6,9 @@ The read must consist of one `return` with one of these expressions, in which `d
   there is only one result if all are strings or all are integers.
 - A dictionary with keys of `d`. A result matches a recorded dictionary in any order.
 - `sum(d.values())` of integers, or `sum(1 for …)`.
+
+The source does not show what the items do. The proof therefore holds only for a call that was seen to iterate once,
+and to return without an exception.
 """
 
 import ast

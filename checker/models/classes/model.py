@@ -427,11 +427,16 @@ class ClassModel(Model):
         iterated: list[str] = []
         outer = observed.set(iterated)
         try:
-            return self._call(value, action)
+            result = self._call(value, action)
+            # The proof covers one complete iteration. A second one comes from other code, such as a
+            # property of an item, and an exception shows which item was the first to raise one.
+            is_covered = len(iterated) == 1 and type(result) is not Raised
+            is_read = action.f in self._observers
+            if is_covered and is_read and hides_order(value, action.f, iterated[0]):
+                iterated.clear()
+            return result
         finally:
             observed.reset(outer)
-            if iterated and action.f in self._observers:
-                iterated = [name for name in iterated if not hides_order(value, action.f, name)]
             seen += iterated
 
     def _call(self, value: object, action: Action) -> Value:

@@ -85,11 +85,21 @@ class Names:
         return sorted(self.d)
 
     @gong.read_only
+    def copied(self):
+        return dict(self.d)
+
+    @gong.read_only
+    def cloned(self):
+        return self.d.copy()
+
+    @gong.read_only
     def listed(self):
         return list(self.d)
 
 
-@pytest.mark.parametrize(("f", "states"), [("ordered", 1), ("listed", 2)])
+@pytest.mark.parametrize(
+    ("f", "states"), [("ordered", 1), ("copied", 1), ("cloned", 1), ("listed", 2)]
+)
 def test_two_orders_of_insertion_are_one_state_unless_a_read_can_tell(f, states):
     read = Operation(
         index=0,
@@ -105,3 +115,47 @@ def test_two_orders_of_insertion_are_one_state_unless_a_read_can_tell(f, states)
     model = gong.model_of(Names).reading([read])
     orders = permutations([gong.Action("add", "a"), gong.Action("add", "b")])
     assert len({model.step(model.step(model.initial, a), b) for a, b in orders}) == states
+
+
+class Job:
+    def __init__(self, owner, name):
+        self.owner, self.name = owner, name
+        self.fields = {"tags": []} if name == "a" else {}
+
+    @property
+    def place(self):
+        return list(self.owner.d).index(self.name)
+
+
+class Jobs:
+    """The source of each read hides the order, but the items reveal it."""
+
+    def __init__(self):
+        self.d = {}
+
+    def add(self, name):
+        self.d[name] = Job(self, name)
+
+    @gong.read_only
+    def places(self):
+        return {name: job.place for name, job in self.d.items()}
+
+    @gong.read_only
+    def first_tags(self):
+        return {name: job.fields["tags"][0] for name, job in self.d.items()}
+
+
+@pytest.mark.parametrize("engine", ["auto", "reference"])
+@pytest.mark.parametrize(("names", "kind"), [("ba", "linearizable"), ("ab", "not-linearizable")])
+@pytest.mark.parametrize("read", [("places", {"b": 0, "a": 1}), ("first_tags", "KeyError")])
+def test_an_order_that_the_items_reveal_decides_the_verdict(tmp_path, read, names, kind, engine):
+    f, output = read
+    with gong.Recorder(tmp_path / "jobs.jsonl") as recorder:
+        client = recorder.client()
+        for name in names:
+            with client.operation("add", name) as operation:
+                operation.ok()
+        with client.operation(f) as operation:
+            operation.ok(output)
+    history = gong.load(tmp_path / "jobs.jsonl")
+    assert gong.check(history, gong.model_of(Jobs), engine=engine).kind == kind
