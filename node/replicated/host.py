@@ -151,7 +151,8 @@ class Host:
                 _log.warning("no final snapshot was saved, so the log keeps the calls: %s", error)
         if not is_saved:
             self.machine.record_digest()
-        elif releases.own <= releases.in_force:
+        elif releases.own <= releases.in_force and not self.machine.is_replaying:
+            # Until the member has caught up, an earlier process may have executed more than this.
             files.stopped.save(releases.own, self.machine.executed_upto)
         files.close()
 

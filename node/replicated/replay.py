@@ -17,6 +17,8 @@ from pathlib import Path
 from typing import Final
 from zlib import crc32
 
+import trio
+
 from gong.node.errors import ClassMismatch, StorageError
 from gong.node.runtime.logs import Sparingly, logger
 from gong.node.runtime.persistence.disk import Disk, DiskFile
@@ -57,6 +59,8 @@ class PairFile:
         except OSError as error:
             raise StorageError(f"{self._path}: cannot be used: {error.strerror}") from error
 
+    # Ctrl-C while the file is being opened would leak the descriptor, and with it the lock.
+    @trio.lowlevel.enable_ki_protection
     def save(self, position: int, value: int) -> None:
         """Record the numbers, if `position` has risen."""
         if position <= self._position:

@@ -14,6 +14,8 @@ import trio
 import gong
 from gong.harness.cluster.network.ports import free_ports
 from gong.node.errors import ConfigError
+from gong.node.replicated.replay import PairFile
+from gong.node.runtime.persistence.disk import OsDisk
 from tests.support.node.objects import open_group, until
 from tests.support.paths import ROOT
 from tests.support.processes import TIMEOUT_S, started
@@ -140,6 +142,33 @@ async def test_a_call_that_no_member_has_executed_does_not_block_the_new_release
             await group.start(me, shop(2), release=2)
         for member in group.values():
             assert await member.object.all() == [("a", 11)] * 2
+
+
+async def test_a_member_that_stops_before_it_has_caught_up_does_not_vouch_for_the_log(tmp_path):
+    stopped = tmp_path / "replica-1" / "stopped"
+    async with open_group(shop(1), tmp_path, count=2, release=1) as group:
+        await group[1].object.order("a", 10)
+        await group.stop(1, 2)
+        assert stopped.read_bytes()
+        await group.start(1)
+        await group.stop(1)
+        assert not stopped.read_bytes()
+
+
+async def test_ctrl_c_is_deferred_while_a_file_is_opened(tmp_path):
+    class CheckingDisk(OsDisk):
+        def open(self, path):
+            assert trio.lowlevel.currently_ki_protected()
+            return super().open(path)
+
+    @trio.lowlevel.disable_ki_protection
+    def save():
+        file = PairFile(CheckingDisk(), tmp_path / "outcomes")
+        file.save(1, 2)
+        file.close()
+
+    save()
+    assert PairFile(OsDisk(), tmp_path / "outcomes").load(is_valid=True) == (1, 2)
 
 
 @pytest.mark.parametrize("release", [None, 1])

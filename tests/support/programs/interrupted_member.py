@@ -11,6 +11,9 @@ import gong
 from gong.clients import KvClient
 from tests.support.node.loops import nothing_left
 
+CONNECTING = 4
+"""The client's turn. Ctrl-C inside `trio.open_tcp_stream` can leave a socket to the garbage collector."""
+
 
 class Counter:
     def __init__(self):
@@ -67,7 +70,12 @@ def main(library, *places):
                 if library == "blocking":
                     blocking(turn, *openings(*places))
                 elif library == "trio":
-                    import_module(library).run(awaiting, turn, *openings(*places))
+                    import_module(library).run(
+                        awaiting,
+                        turn,
+                        *openings(*places),
+                        restrict_keyboard_interrupt_to_checkpoints=turn == CONNECTING,
+                    )
                 else:
                     import_module(library).run(awaiting(turn, *openings(*places)))
             except* KeyboardInterrupt:
