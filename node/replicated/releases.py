@@ -92,7 +92,8 @@ class Releases:
             return (
                 f"the log has calls of release {self.needed}, which release {self.own} must not"
                 " execute, and this member has no snapshot with them. If no other member has one,"
-                f" run release {self.needed} on one member until it is ready, and stop it cleanly"
+                f" run release {self.needed} on one member until it is ready and has no alarm, and"
+                " stop it cleanly"
             )
         if self._record.release in (0, self.own):
             return ""
