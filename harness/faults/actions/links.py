@@ -106,7 +106,12 @@ class Partition(Links):
             cuts += apart(hit, [*{*cluster.nodes} - {*nodes}])
         elif target in hit and len(nodes) == 2 < len(cluster.nodes):
             hit = [node for node in hit if node == target]  # a primary and its standby
-        if shape in {"one", "half"} and 2 * len(hit) < len(cluster.nodes):
+        elif shape == "half" and 2 * len(hit) < len(nodes):
+            # The minority may lead other shards too, which fail over only if they lose it as well.
+            spared = {*hit, *cluster.stats.replica_sets.routers}
+            cuts = apart(hit, {*cluster.nodes} - spared)
+        is_minority = len(hit) < len(nodes) and 2 * len(hit) < len(cluster.nodes)
+        if shape in {"one", "half"} and is_minority:
             cluster.expect_failover(*hit)
         await cluster.set_links(partial(cut_links, cuts), counts=self.ability)
         if isinstance(cluster.network, HookedNetwork):
