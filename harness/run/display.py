@@ -465,9 +465,8 @@ def _measurements(result: RunResult) -> Iterator[tuple[str, str]]:
     ms = result.latency_ms or Latency()
     yield "latency", f"p50 {ms.p50:.1f} ms, p99 {ms.p99:.1f} ms, max {ms.max:.{ms.max < 10:d}f} ms"
     if result.kills:
-        fewest, slowest_s = min(kill.in_flight for kill in result.kills), result.slowest_election_s
-        election = "" if slowest_s is None else f"; new leader within {slowest_s:.2f} s"
-        yield "each kill", f"hit {fewest} or more operations in flight{election}"
+        fewest = min(kill.in_flight for kill in result.kills)
+        yield "each kill", f"hit {fewest} or more operations in flight"
     longest = f"longest outage {result.longest_unavailable_s:.1f} s"
     outages = f"{result.unavailable_s:.1f} s in total, {longest}"
     if result.faults and result.served_share:

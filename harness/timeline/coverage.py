@@ -53,7 +53,7 @@ def coverage_of(
     origin: float,
 ) -> list[Coverage]:
     """Return the coverage of each fault, with times that count from `origin`."""
-    leaderless = _start_without_leader(faults, leaders, writes)
+    leaderless = [_starts_without_leader(fault, leaders, writes) for fault in faults]
     starts = [
         fault.start
         for fault, is_leaderless in zip(faults, leaderless, strict=True)
@@ -104,27 +104,15 @@ def _last_seen(leaders: Sequence[Leader], time: float) -> dict[str, Leader]:
     return {leader.shard: leader for leader in leaders if leader.time <= time}
 
 
-def _start_without_leader(
-    faults: Sequence[Fault], leaders: Sequence[Leader], writes: Successes
-) -> list[bool]:
-    """Return for each fault whether it started after the leader's crash, with no successor yet.
+def _starts_without_leader(fault: Fault, leaders: Sequence[Leader], writes: Successes) -> bool:
+    """Return whether a fault started after the leader's crash, with no successor yet.
 
     A history may lack the annotation of the successor, but a successful write reveals it.
     """
-    leaderless = []
-    crash: Fault | None = None
-    for fault in faults:
-        seen = _last_seen(leaders, fault.start)
-        if crash is not None and (
-            fault.value.get("leader") is True
-            or seen != _last_seen(leaders, crash.start)
-            or writes.between(crash.start, fault.start)
-        ):
-            crash = None
-        leaderless.append(crash is not None)
-        if fault.is_crash and _hit_leader(fault, seen, is_leaderless=leaderless[-1]):
-            crash = fault
-    return leaderless
+    if fault.value.get("leader") is True:
+        return False
+    crashes = (leader.killed for leader in _last_seen(leaders, fault.start).values())
+    return any(time < fault.start and not writes.between(time, fault.start) for time in crashes)
 
 
 def _hit_leader(fault: Fault, leaders: Mapping[str, Leader], *, is_leaderless: bool) -> bool | None:

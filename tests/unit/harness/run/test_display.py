@@ -94,7 +94,7 @@ def test_a_summary_begins_with_the_verdict_and_ends_with_the_report() -> None:
     assert "p50 3.2 ms, p99 12.3 ms, max 480 ms" in lines[4]
     assert "kill-leader 6; the leader changed 6 times" in lines[2]
     assert "hit 11 or more operations in flight" in lines[5]
-    assert "within 0.61 s" in lines[5]
+    assert lines[5].endswith("or more operations in flight")
     assert lines[-1].endswith("runs/kv-1/report.html")
 
 
