@@ -243,6 +243,8 @@ class Observed:
     streaming: Streaming = field(default_factory=Streaming)
     faults_skipped: dict[str, str] = field(default_factory=dict)
     """The kinds of fault that were left out, each with the reason and the remedy."""
+    failed_maintenance: dict[str, str] = field(default_factory=dict)
+    """The methods that never succeeded during the load, each with an error."""
     coverage_notes: list[str] = field(default_factory=list)
     """The notes that only say how much the run has tested."""
     notes: list[str] = field(default_factory=list)

@@ -25,7 +25,7 @@ from gong.harness.planning.memory import (
 )
 from gong.harness.planning.named_faults import NamedFaults
 from gong.harness.run.checks.calls import untried_calls
-from gong.harness.run.checks.coverage import SPECIAL_FAULTS
+from gong.harness.run.checks.coverage import SPECIAL_FAULTS, maintenance_subject
 from gong.harness.run.checks.history import NOTHING_TO_CHECK
 from gong.harness.run.job import Allowance
 from gong.harness.run.result import (
@@ -131,7 +131,7 @@ class Tally:
     _points: set[str] = field(default_factory=set)
     _choices: dict[str, bool] = field(default_factory=dict)
     _fully_tested: set[str] = field(default_factory=set)
-    """The kinds of fault that some run has injected without leaving anything untested."""
+    """The faults and the maintenance that some run has had without leaving anything untested."""
     _calls: list[Any] = field(default_factory=list)
     _never_used: set[str] | None = None
     """The roles that every run which passed has called unused."""
@@ -303,6 +303,7 @@ class Tally:
             return [each.subject for each in result.findings if each.kind == kind]
 
         self._fully_tested |= result.faults.keys() - subjects(FindingKind.FAULT_GAP)
+        self._fully_tested.update(map(maintenance_subject, result.maintained))
         self._calls += filter(None, [result.calls])
         roles = {*subjects(FindingKind.UNUSED_ROLE)}
         self._never_used = roles if self._never_used is None else self._never_used & roles

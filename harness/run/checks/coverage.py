@@ -71,6 +71,9 @@ def check_coverage(run: EndedRun) -> Iterator[Finding]:
     without_failover = {each.subject for each in check_failovers(run)}  # that explains their gaps
     gaps = [each for each in gaps if each.subject not in without_failover or not each.untested]
     yield from drill_warnings(options, stats)
+    for name, why in run.observed.failed_maintenance.items():
+        text = f"the maintenance {name} never succeeded: {why}"
+        yield _gap_in(maintenance_subject(name), text, "")
     yield from (*gaps, *effect_warnings(options, stats, run.more_time))
     for at, why in stats.missed.items():
         text = advised(why, run.more_time)
@@ -198,7 +201,7 @@ def drill_warnings(options: RunOptions, stats: FaultStats) -> Iterator[Finding]:
         # A drill that aims at crash points makes the maintenance fail on purpose.
         if name not in survey.maintained and not survey.points.get(name):
             text = f"the maintenance {name} never succeeded in the drill: {why}"
-            yield Finding(Level.WARNING, text, UNLESS_FAILED)
+            yield _gap_in(maintenance_subject(name), text, "")
     if not survey.presumes_snapshots:
         return
     text = "gong cannot see whether a follower was sent a snapshot or only the log"
@@ -211,6 +214,11 @@ def drill_warnings(options: RunOptions, stats: FaultStats) -> Iterator[Finding]:
             "and make the server keep a short log"
         )
         yield _gap_in("snapshots", text, "snapshots, unless the server took them by itself")
+
+
+def maintenance_subject(name: str) -> str:
+    """Name the gap that a failing method leaves. In a search, any run may close it."""
+    return f"the maintenance {name}"
 
 
 def _gap_in(fault: str, text: str, untested: str) -> Finding:

@@ -57,6 +57,4 @@ async def maintaining(
     stats.survey.maintained.update(done)
     if any(Need.MAINTENANCE in stats.traits[n].needs for n in stats.traits if stats.effects.get(n)):
         return  # a fault has called it with success, and has kept the nodes down for these calls
-    observed.warnings += [
-        f"the maintenance {n} never succeeded: {why}" for n, why in errors.items() if not done[n]
-    ]
+    observed.failed_maintenance = {name: str(why) for name, why in errors.items() if not done[name]}

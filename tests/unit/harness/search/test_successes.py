@@ -32,6 +32,15 @@ def test_each_kind_of_operation_must_succeed_in_some_run(runs, gong, kinds, outc
     assert (result["outcome"], "no delete" in str(result["warnings"])) == (outcome, warns)
 
 
+@pytest.mark.parametrize(("maintained", "warns"), [("transfer", False), ("snapshot", True)])
+def test_maintenance_must_succeed_in_some_run(runs, gong, maintained, warns):
+    gap = LACKING | {"kind": "gap in a fault", "subject": "the maintenance transfer"}
+    fields = [{"maintained": [maintained]}, {"findings": [gap | {"text": "no transfer"}]}]
+    runs.fields, runs.last = lambda seed: fields[seed - 1], len(fields)
+    result = json.loads(gong(*SEARCH, "--no-virtual-time").out)
+    assert ("no transfer" in str(result["warnings"])) == warns
+
+
 @pytest.mark.parametrize(
     ("has_busy_loop", "ok_in_real_time", "outcome", "has_changed"),
     [(True, 200, "passed", True), (True, 40, "undecided", False), (False, 200, "passed", False)],
