@@ -185,7 +185,13 @@ def test_other_names_in_shard_of_get_a_warning(run):
 def test_a_recovery_is_no_shorter_than_the_election_although_requests_are_rare(run, seed):
     system = WithShardOf(Truth(replicas=PAIRS, names_shards=True, election_s=1.5))
     result = run(system, time_limit_s=28, rate=1.5 + seed / 2)
-    recoveries = [each for shard in result.shards.values() for each in shard.recoveries]
+    # The kill of another shard's leader may overlap only the last moment of an outage.
+    recoveries = [
+        each
+        for failover in result.failovers
+        for each in result.shards[failover.shard].recoveries
+        if each.start_s == failover.start_s
+    ]
     times = [s for each in recoveries if (s := each.recovery_s.get("writes")) is not None]
     assert min(times) >= 1.5
 
