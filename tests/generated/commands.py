@@ -171,7 +171,7 @@ def try_out(project, case, *more, stop=None):
     if case.behaviour in BUSY and case.mode != "long-search":
         options.append("--busy-limit=3")
     if declared := case.change("known"):
-        options.append(f"--known-failure={declared}")
+        options += [f"--known-failure={each}" for each in declared.split("+")]
     if case.change("defaults"):
         options += ["--disk-model=ext4", "--no-fail-fast"]
     options.append("--no-virtual-time" if case.mode == "real-time" else "--virtual-time")

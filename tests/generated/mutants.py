@@ -116,7 +116,7 @@ _BY_CASE = {
             "search.retries", ":= self.scenario.missing_checks(result)", ":= []"
         ),
     },
-    f"{_ALONE} faults=kill:back bug=True 'changes=known:lost write after pause'": {
+    f"{_ALONE} faults=kill:back bug=True 'changes=known:lost write after pause+violation after pause'": {
         "known-after-any-fault": _wrong(
             "run.known_failures", "if faults or not each.faults:", "if True:"
         ),

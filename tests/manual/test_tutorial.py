@@ -65,7 +65,7 @@ def test_a_failing_run_stops_early_and_is_shrunk(page):
 def test_a_failing_run_is_replayed(page):
     save_server(page, cache_s=5)
     page.shell("gong run --system adapter.py --clients 2 --rate 100 --time-limit 1")
-    (page.folder / re.search(r"gong replay (runs/\S+)", page.text)[1]).symlink_to("latest")
+    (page.folder / re.search(r"(?m)^gong replay (runs/\S+)", page.text)[1]).symlink_to("latest")
     page.follow()
 
 

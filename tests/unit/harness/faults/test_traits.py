@@ -51,7 +51,6 @@ MAY_NAME_FAULTS = (
     "search/rounds/servers.py",  # it lists how many faults a round owes to each of those recipes
     "faults/strategies/old_plans.py",  # it converts stored plans
     "report/declared.py",  # it interprets histories that have only names
-    "planning/episodes/maelstrom.py",  # Maelstrom's options have names of their own
     "testing/manual_faults.py",  # its methods are recorded as the faults that they resemble
 )
 OBEY_DECLARATIONS = {"Declared", "declared_by", "is_crash", "is_pause"}
@@ -72,7 +71,7 @@ HOMONYMS = {
     "faults/coverage/calls.py": {"pause-caller", "calls"},
     "report/page.py": {"calls"},
     "report/run.py": {"calls"},
-    "run/stacks/checks.py": {"calls"},
+    "run/checks/calls.py": {"calls"},
     "search/record/contents.py": {"calls"},
     "search/record/page.py": {"calls"},
     "search/record/reached.py": {"calls"},
