@@ -27,6 +27,7 @@ from gong.harness.planning.named_faults import NamedFaults
 from gong.harness.run.checks.calls import untried_calls
 from gong.harness.run.checks.coverage import SPECIAL_FAULTS, maintenance_subject
 from gong.harness.run.checks.history import NOTHING_TO_CHECK
+from gong.harness.run.checks.progress import PROMISE
 from gong.harness.run.job import Allowance
 from gong.harness.run.result import (
     CheckState,
@@ -131,7 +132,7 @@ class Tally:
     _points: set[str] = field(default_factory=set)
     _choices: dict[str, bool] = field(default_factory=dict)
     _fully_tested: set[str] = field(default_factory=set)
-    """The faults and the maintenance that some run has had without leaving anything untested."""
+    """The faults, maintenance and promises that some run has tested without leaving a gap."""
     _calls: list[Any] = field(default_factory=list)
     _never_used: set[str] | None = None
     """The roles that every run which passed has called unused."""
@@ -304,6 +305,8 @@ class Tally:
 
         self._fully_tested |= result.faults.keys() - subjects(FindingKind.FAULT_GAP)
         self._fully_tested.update(map(maintenance_subject, result.maintained))
+        if PROMISE in subjects(FindingKind.REMARK):
+            self._fully_tested.add(PROMISE)
         self._calls += filter(None, [result.calls])
         roles = {*subjects(FindingKind.UNUSED_ROLE)}
         self._never_used = roles if self._never_used is None else self._never_used & roles
@@ -318,7 +321,7 @@ class Tally:
 
     def _is_disproved(self, warning: Found) -> bool:
         match warning.kind:
-            case FindingKind.FAULT_GAP:
+            case FindingKind.FAULT_GAP | FindingKind.NO_PROGRESS:
                 return warning.subject in self._fully_tested
             case FindingKind.UNUSED_ROLE:
                 return warning.subject not in (self._never_used or ())

@@ -26,6 +26,8 @@ from gong.harness.timeline.successes import operations_at
 from gong.history.analysis import NS_PER_MS, NS_PER_S
 
 _KIND: Final = FindingKind.NO_PROGRESS
+PROMISE: Final = "the promise of progress"
+"""The subject of the note that a run has tested the promise, and of the warning that no fault could."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -110,7 +112,7 @@ def _evidence(run: EndedRun, periods: Sequence[_Period], bound_s: float) -> Find
             f"Progress: the majority served writes during {len(served)} of the {total} that broke "
             f"a minority. No stall of more than {bound_s:g} s was confirmed."
         )
-        return Finding(Level.NOTE, note, ["passed"])
+        return Finding(Level.NOTE, note, ["passed"], subject=PROMISE)
     elif periods:
         why = (
             "no write succeeded while a minority was broken, but too few were sent after the bound "
@@ -122,7 +124,8 @@ def _evidence(run: EndedRun, periods: Sequence[_Period], bound_s: float) -> Find
             "the nodes"
         )
     text = f"the promise of progress was not tested: {why}"
-    return Finding(Level.WARNING, text, UNLESS_FAILED, kind=_KIND)
+    subject = "" if periods else PROMISE
+    return Finding(Level.WARNING, text, UNLESS_FAILED, kind=_KIND, subject=subject)
 
 
 def _periods(run: EndedRun) -> Iterator[_Period]:

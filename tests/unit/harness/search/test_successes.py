@@ -4,6 +4,7 @@ import json
 
 import pytest
 
+from gong.harness.run.checks.progress import PROMISE
 from gong.harness.run.result import RunResult
 from tests.support.programs import small_store
 
@@ -30,6 +31,16 @@ def test_each_kind_of_operation_must_succeed_in_some_run(runs, gong, kinds, outc
     runs.fields, runs.last = lambda seed: fields[seed - 1], len(fields)
     result = json.loads(gong(*SEARCH, "--no-virtual-time").out)
     assert (result["outcome"], "no delete" in str(result["warnings"])) == (outcome, warns)
+
+
+@pytest.mark.parametrize("is_tested", [True, False])
+def test_the_promise_of_progress_must_be_tested_in_some_run(runs, gong, is_tested):
+    gap = LACKING | {"kind": "no progress", "subject": PROMISE, "text": "no minority"}
+    note = gap | {"level": "note", "kind": "remark", "text": "served"}
+    fields = [{"findings": [gap]}, {"findings": [note if is_tested else gap]}]
+    runs.fields, runs.last = lambda seed: fields[seed - 1], len(fields)
+    result = json.loads(gong(*SEARCH, "--no-virtual-time").out)
+    assert ("no minority" in str(result["warnings"])) != is_tested
 
 
 @pytest.mark.parametrize(("maintained", "warns"), [("transfer", False), ("snapshot", True)])
