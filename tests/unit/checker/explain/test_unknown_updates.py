@@ -29,7 +29,9 @@ def history_with(result):
     return history
 
 
-@pytest.mark.parametrize("model", [gong.model_of(Counter), gong.find_model("counter")], ids=repr)
+@pytest.mark.parametrize(
+    "model", [gong.model_of(Counter), gong.find_model("counter")], ids=["class", "built-in"]
+)
 @pytest.mark.parametrize("result", [109, 555])
 def test_a_sum_comes_with_its_unknown_update(model, result):
     found = gong.check(history_with(result), model).counterexample
