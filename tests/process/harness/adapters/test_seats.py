@@ -29,7 +29,9 @@ def test_leader_kills_lose_bookings_in_redis_but_not_in_etcd(tmp_path, capsys, n
     if missing := test.system().missing():
         is_missing(missing)
     # The run needs time for several kills, because one of them may meet no request.
-    finished = gong.run(replace(test, time_limit_s=12, nemesis_interval_s=2), out=tmp_path)
+    # A kill must interrupt ten, and on a busy machine, ten clients seldom all have one in flight.
+    test = replace(test, clients=20, time_limit_s=12, nemesis_interval_s=2)
+    finished = gong.run(test, out=tmp_path)
     assert finished.outcome == outcome, finished
     assert finished.result["faults"]["kill-leader"]
     assert finished.result["assumptions"]["trust_stamps"]
