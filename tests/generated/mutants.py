@@ -41,6 +41,7 @@ _ALONE = "kind=adapter workload=kv nodes=1"
 _NO_WRITES = "victim=back step=write behaviour=fail onset=restart"
 _IDLE = "victim=fault step=idle behaviour=nothing"
 _UNCHECKED = "victim=test step=invariant behaviour=removed"
+_KNOWN = "known:lost write after pause+violation after pause"
 _MASKING = "run.stored.masking"
 
 _BY_CASE = {
@@ -116,7 +117,7 @@ _BY_CASE = {
             "search.retries", ":= self.scenario.missing_checks(result)", ":= []"
         ),
     },
-    f"{_ALONE} faults=kill:back bug=True 'changes=known:lost write after pause+violation after pause'": {
+    f"{_ALONE} faults=kill:back bug=True 'changes={_KNOWN}'": {
         "known-after-any-fault": _wrong(
             "run.known_failures", "if faults or not each.faults:", "if True:"
         ),

@@ -15,9 +15,8 @@ from tests.support.paths import ROOT
 
 HARNESS = ROOT / "harness"
 OF_STACKS = (
-    "stack/",
+    "applications/",
     "antithesis/",
-    "run/stacks/",
     "run/factories/assembly.py",
     "run/factories/kinds.py",
     "run/stored/masking.py",  # it lists the names of all stored fields
