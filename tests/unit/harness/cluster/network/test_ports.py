@@ -62,7 +62,9 @@ def test_the_same_process_gives_a_port_again_as_late_as_it_can() -> None:
     assert len({port for ports in found for port in ports}) == 100
 
 
-def test_a_server_may_use_the_ports_near_its_own() -> None:
+def test_a_server_may_use_the_ports_near_its_own(monkeypatch) -> None:
+    # A port that another program holds counts towards the fifteen.
+    monkeypatch.setattr(ports, "_bind", lambda _port, **_: True)
     found = ports._Ports(10_000, 30_000).take(15, Random(1))
     distances = {first - second for first in found for second in found}
     assert distances.isdisjoint([*range(1, 11), 100])
