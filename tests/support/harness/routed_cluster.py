@@ -28,6 +28,8 @@ class RoutedTruth(Truth):
     """How many of the last shards have no keys."""
     restart_s: float = 0.0
     """For how long a node that has restarted serves before it is healthy."""
+    sticks: bool = False
+    """Whether a node that has restarted is healthy, but refuses all requests."""
 
     @property
     def nodes(self):
@@ -71,7 +73,7 @@ class Client:
             await trio.sleep_forever()
         is_reached = truth.clients != "pinned" and entry not in system.cut.get(leader, ())
         is_dead = entry in system.down and entry not in system.isolated
-        if is_dead or not (entry == leader or is_reached):
+        if is_dead or entry in system.stuck or not (entry == leader or is_reached):
             raise NoLeader
         return system.values_at(leader, shard)
 
@@ -82,6 +84,7 @@ class Routed(WithShardOf):
     def __init__(self, truth):
         super().__init__(truth)
         self.paused, self.cut, self.requests = set(), {}, []
+        self.stuck = set()
         self.isolated = {}
         """The shards that each isolated node still claims to lead."""
 
@@ -103,6 +106,8 @@ class Routed(WithShardOf):
 
     async def start(self, node):
         await super().start(node)
+        if self.truth.sticks:
+            self.stuck.add(node.number)
         await trio.sleep(self.truth.restart_s)
 
     async def pause(self, node):

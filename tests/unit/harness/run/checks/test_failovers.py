@@ -111,6 +111,12 @@ def test_leaders_that_serve_only_their_own_keys_are_not_called_stuck(run, has_se
     assert "each node refused keys that another one served" in result.reason
 
 
+def test_a_node_of_a_sharded_cluster_that_serves_nothing_after_its_restart_is_stuck(run):
+    result = run(RoutedTruth(replicas=TWO, clients="forwarded", sticks=True), "kill-leader")
+    assert result.outcome == "failed"
+    assert result.reason.startswith("stuck:")
+
+
 def test_gong_sends_the_writes_that_a_slow_load_lacks(run):
     result = run(RoutedTruth(replicas=TWO), "kill-leader", rate=1)
     assert [2 <= each.seconds < 3 for each in result.failovers] == [True, True]
