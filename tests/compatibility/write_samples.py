@@ -2,7 +2,7 @@
 
     python -m tests.compatibility.write_samples VERSION ENVIRONMENT [SAMPLE]...
 
-ENVIRONMENT is a virtual environment in which that release is installed. Never rewrite a released sample.
+ENVIRONMENT is a virtual environment with that release, redis and pydantic. Never rewrite a released sample.
 Those of 0.1.0 are from its first build. Write a format that no release has yet with the VERSION `unreleased`.
 """
 
