@@ -22,7 +22,7 @@ from gong.harness.workloads.load import TXN, Answered
 from gong.harness.workloads.steering import is_served
 from gong.history import MISMATCH, Fail, Ok, Response
 
-_UNCONDITIONAL: Final = OVERWRITES | {"append", TXN}
+_UNCONDITIONAL: Final = OVERWRITES | {"append"}
 """The writes of the built-in models that succeed in any state, even if they are sent twice."""
 
 
@@ -119,7 +119,7 @@ class ReplicaRecovery(Recovery):
     def _write_of(self, answered: Answered) -> Write:
         request, response = answered.request, answered.response
         answer = self._answer_of(request, response)
-        is_due = request.f in _UNCONDITIONAL if self._is_built_in else self._has_model
+        is_due = _is_unconditional(request) if self._is_built_in else self._has_model
         # A cas that finds another value has a response of its own, so its errors are no refusals.
         is_cas = self._is_built_in and request.f == "cas"
         if answer == "error" and isinstance(response, Fail) and not (is_due or is_cas):
@@ -132,6 +132,13 @@ class ReplicaRecovery(Recovery):
         if is_mismatch and not self._has_other_writes:
             return "refused"  # a store that has become read-only still compares
         return self._answers.of(request, response, self.errors.get(request.client))
+
+
+def _is_unconditional(request: Request) -> bool:
+    """A transaction may be refused if it deletes a row that is gone, or inserts one that exists."""
+    if request.f == TXN:
+        return not any(f in ("delete", "insert") for f, _, _ in request.value)
+    return request.f in _UNCONDITIONAL
 
 
 def rotating(workers: Sequence[Worker]) -> Worker:

@@ -105,3 +105,22 @@ def test_a_key_that_keeps_failing_is_probed_although_another_was_served(errors, 
         recovery.follow(Answered(PUT, Fail(process=0, f="put", error="read-only")))
     recovery.follow(Answered(Request("put", "other", 1), Ok(process=0, f="put")))
     assert recovery.has_failures == is_probed
+
+
+@pytest.mark.parametrize(
+    ("step", "states"), [("delete", []), ("insert", []), ("w", ["broken"]), ("append", ["broken"])]
+)
+async def test_a_repeated_transaction_may_be_refused_only_if_it_depends_on_a_row(
+    autojump_clock, step, states
+):
+    repeated = Request("txn", value=[["r", 7, None], [step, 7, 1]])
+    workload = gong.Workload(lambda _: WRITE, model="kv")
+    recovery = ReplicaRecovery(
+        workload, nodes=1, is_pure=False, has_faults=lambda: True, predictions=lambda: None
+    )
+    recovery.follow(Answered(repeated, Ok(process=0, f="txn")))
+    recovery.follow(Answered(repeated, Fail(process=0, f="txn", error="conflict")))
+    recovery.rest = load_of(workload.load)
+    database = node([repeated])
+    await play(recovery.probes(trio.current_time(), 30), [database], random=Random(0))
+    assert [each.state for each in await recovery.retry([database], {})] == states
