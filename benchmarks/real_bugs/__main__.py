@@ -17,6 +17,7 @@ from benchmarks.real_bugs.catalogue import BUGS, ONLY_BY_NAME, TESTS, Bug
 from benchmarks.real_bugs.releases import NotInstalled, Release
 from benchmarks.real_bugs.searching import Failure, Record, search
 from benchmarks.tables import add_write_option, write_table
+from gong.harness.formatting.plurals import count_of
 
 _SEEDS_APART: Final = 10_000
 HEADING: Final = (
@@ -54,7 +55,8 @@ def row(bug: Bug, buggy: Sequence[Record], fixed: Sequence[Record]) -> str:
         control = "has the symptom too"
     elif passed:
         how = "other failures in" if any(each.failures for each in fixed) else "passed"
-        control = f"{how} {passed} runs, {sum(each.cpu_s for each in fixed):.0f} CPU s"
+        spent_s = sum(each.cpu_s for each in fixed)
+        control = f"{how} {count_of(passed, 'run')}, {spent_s:.0f} CPU s"
     versions = ", ".join(each[0].version for each in (buggy, fixed) if each) or "-"
     return (
         f"| `{bug.name}` | {bug.description} | {versions} | {count} | {runs} | {cpu} | {control} |"
