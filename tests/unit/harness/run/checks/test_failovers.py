@@ -112,7 +112,9 @@ def test_leaders_that_serve_only_their_own_keys_are_not_called_stuck(run, has_se
 
 
 def test_a_node_of_a_sharded_cluster_that_serves_nothing_after_its_restart_is_stuck(run):
-    result = run(RoutedTruth(replicas=TWO, clients="forwarded", sticks=True), "kill-leader")
+    # n1 is never killed, so some final reads succeed, as they do if the nodes divide the keys.
+    truth = RoutedTruth(replicas=((2, 1, 3), (5, 4, 6)), clients="forwarded", sticks=True)
+    result = run(truth, "kill-leader")
     assert result.outcome == "failed"
     assert result.reason.startswith("stuck:")
 
