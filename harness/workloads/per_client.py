@@ -5,7 +5,7 @@ the timing of the others. `with_standbys` keeps requests flowing to a node whose
 """
 
 from collections.abc import Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from math import inf
 from random import Random
 from typing import Final
@@ -101,7 +101,7 @@ class _WithStandbys(Around):
             if standby is not None and (due := self._due(standby)) > context.time:
                 until = min(until, due)
                 continue
-            own = replace(context, free=(client,))
+            own = Context(context.time, context.random, (client,), context.clients, context.serial)
             match self._draw(own, only_reads=standby is not None and standby.only_reads):
                 case None:
                     return None
@@ -109,12 +109,13 @@ class _WithStandbys(Around):
                     continue
                 case (request, after):
                     sent_at = {**self.sent_at, client: context.time}
-                    return request, replace(self, load=after, sent_at=sent_at)
+                    return request, _WithStandbys(after, self.standbys, sent_at, self.accesses)
         return NotYet(until)
 
     def update(self, answered: Answered, context: Context) -> Load:
         sent_at = {c: at for c, at in self.sent_at.items() if c != answered.request.client}
-        return replace(self, load=self.load.update(answered, context), sent_at=sent_at)
+        after = self.load.update(answered, context)
+        return _WithStandbys(after, self.standbys, sent_at, self.accesses)
 
     def _due(self, standby: _Standby) -> float:
         """Return the time from which the standby is needed, unless a response arrives."""

@@ -204,13 +204,11 @@ class _Steered(Around):
     def next(self, context: Context) -> Step:
         steering = self.steering
         for burst in steering.bursts:
+            if not burst.unsent:
+                continue
             # The client that was used last is the most likely to have a working connection.
             free = tuple(client for client in context.free if client in burst.clients)[-1:]
-            if (
-                burst.unsent
-                and free
-                and isinstance(step := self._draw(burst, replace(context, free=free)), tuple)
-            ):
+            if free and isinstance(step := self._draw(burst, replace(context, free=free)), tuple):
                 request, after = step
                 if burst.is_read and burst.keys and not burst.suits(request, steering.accesses):
                     burst.unsent = 0  # every key has been read
@@ -218,7 +216,7 @@ class _Steered(Around):
                 burst.unsent -= 1
                 burst.keys.append(request.key)
                 steering.in_flight[request.client] = burst
-                return request, replace(self, load=replace(self.load, load=after))
+                return request, _Steered(replace(self.load, load=after), steering, self.draws)
         if steering.is_quiet:
             return NotYet(context.time + _LOOK_AGAIN_S)
         return Around.next(self, context)
