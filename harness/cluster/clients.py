@@ -89,7 +89,8 @@ class Client:
         self.defects: list[str] = []
         """Descriptions of the adapter bugs that were observed, one for each type and place."""
         self._seen_defects: set[tuple[type, str | None]] = set()
-        self.tracebacks: Final = Tracebacks()
+        self.tracebacks = Tracebacks()
+        """Formatting a traceback is slow, so the clients of a run share this."""
         self.converts: Final = converts
         self.last_error: BaseException | None = None
         """What the latest operation has raised."""

@@ -41,10 +41,8 @@ class Polling:
         await trio.sleep(
             max(self._shortest_s, min(self._share * (now - self._began), _PAUSE_MAX_S))
         )
-        with (
-            trio.move_on_at(now + self._patience_s) as quiet,
-            move_on_when(lambda: disturbances() != self._disturbances),
-        ):
+        with move_on_when(lambda: disturbances() != self._disturbances) as quiet:
+            quiet.deadline = now + self._patience_s
             await self._logs.wait()
         had_sign = not quiet.cancelled_caught or disturbances() != self._disturbances
         self._disturbances = disturbances()

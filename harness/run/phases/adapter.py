@@ -24,7 +24,7 @@ class AdapterRun(AdapterStart, AdapterReads):
             with_unwatched_processes=cluster.with_unwatched_processes(),
             half_open=half_open.unnoticed(cluster),
             defects=list(dict.fromkeys(defects))[:3],  # clients repeat a bug with other values
-            tracebacks={k: text for each in self._clients for k, text in each.tracebacks.items()},
+            tracebacks=dict(self._tracebacks),
         )
         remarks.notes += cluster.restart_notes()
         remarks.warnings += cluster.forced_stops.values()

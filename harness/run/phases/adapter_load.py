@@ -17,6 +17,7 @@ from gong.harness.run.system_under_test import RunContext
 from gong.harness.run.topology import Topology
 from gong.harness.run.user_tests.references import PYTEST
 from gong.harness.timeline.access import Access
+from gong.harness.timeline.client_errors import Tracebacks
 from gong.harness.workloads import (
     Request,
     Worker,
@@ -54,6 +55,7 @@ class AdapterLoad(Loading):
         self._value_bytes_max = cluster.system.value_bytes_max
         self._processes = processes or range(concurrency_of(context.options))
         self._clients: list[Client] = []
+        self._tracebacks = Tracebacks()
         self._regulars: list[Client] = []
         self._initial_reads: Sequence[Event] = ()
         self._served_initially: list[tuple[Request, Ok]] = []
@@ -129,6 +131,7 @@ class AdapterLoad(Loading):
             concurrency=self._processes.stop,
             converts=not has_model and self._topology.waits_for_quiet(workload),
         )
+        client.tracebacks = self._tracebacks
         self._clients.append(client)
         return client
 
