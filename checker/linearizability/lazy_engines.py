@@ -1,9 +1,9 @@
-"""One function for each engine, which imports and returns it.
+"""Import an engine by the name that it has in a plan.
 
 Importing all engines would take longer than checking a small history.
 """
 
-# ruff: noqa: D103, PLC0415
+# ruff: noqa: N813, PLC0415, PLR0912 - tables of imports, which mypy and editors can follow
 
 from collections.abc import Callable
 from typing import TYPE_CHECKING
@@ -22,211 +22,136 @@ VariantChooser = Callable[
 ]
 
 
-def zones() -> Engine:
-    from gong.checker.linearizability.columnar.zones import run
-
+def engine(name: str) -> Engine:
+    """Return an engine that checks a whole history."""
+    run: Engine
+    match name:
+        case "zones":
+            from gong.checker.linearizability.columnar.zones import run
+        case "register-search":
+            from gong.checker.linearizability.columnar.search import run
+        case "dive":
+            from gong.checker.linearizability.columnar.sweeps import dive as run
+        case "beam":
+            from gong.checker.linearizability.columnar.sweeps import beam as run
+        case "dive-and-beam":
+            from gong.checker.linearizability.columnar.sweeps import dive_and_beam as run
+        case "sweep":
+            from gong.checker.linearizability.columnar.sweeps import run
+        case "resume-sweep":
+            from gong.checker.linearizability.columnar.sweeps import resume as run
+        case "contradiction":
+            from gong.checker.linearizability.excerpts.contradiction import run
+        case "window":
+            from gong.checker.linearizability.excerpts.windows import run
+        case "suspects" | "few-suspects" | "many-suspects":
+            from gong.checker.linearizability.excerpts.suspects import run
+        case "versions":
+            from gong.checker.linearizability.versioned.engine import run
+        case "per-key":
+            from gong.checker.linearizability.per_key.all_keys import run
+        case _:
+            raise KeyError(name)
     return run
 
 
-def register_search() -> Engine:
-    from gong.checker.linearizability.columnar.search import run
-
-    return run
-
-
-def dive() -> Engine:
-    from gong.checker.linearizability.columnar.sweeps import dive
-
-    return dive
-
-
-def beam() -> Engine:
-    from gong.checker.linearizability.columnar.sweeps import beam
-
-    return beam
-
-
-def dive_and_beam() -> Engine:
-    from gong.checker.linearizability.columnar.sweeps import dive_and_beam
-
-    return dive_and_beam
-
-
-def sweep() -> Engine:
-    from gong.checker.linearizability.columnar.sweeps import run
-
-    return run
-
-
-def resume_sweep() -> Engine:
-    from gong.checker.linearizability.columnar.sweeps import resume
-
-    return resume
-
-
-def contradiction() -> Engine:
-    from gong.checker.linearizability.excerpts.contradiction import run
-
-    return run
-
-
-def window() -> Engine:
-    from gong.checker.linearizability.excerpts.windows import run
-
-    return run
-
-
-def versions() -> Engine:
-    from gong.checker.linearizability.versioned.engine import run
-
-    return run
-
-
-def suspects() -> Engine:
-    from gong.checker.linearizability.excerpts.suspects import run
-
-    return run
-
-
-def per_key() -> Engine:
-    from gong.checker.linearizability.per_key.all_keys import run
-
-    return run
-
-
-def register_zones() -> "KeyEngine":
-    from gong.checker.linearizability.specialized.registers.register import RegisterZones
-
-    return RegisterZones()
-
-
-def appended_text() -> "KeyEngine":
-    from gong.checker.linearizability.specialized.lists.appends import AppendedText
-
-    return AppendedText()
-
-
-def equal_pieces() -> "KeyEngine":
-    from gong.checker.linearizability.specialized.lists.equal_pieces import EqualPieces
-
-    return EqualPieces()
-
-
-def appended_list() -> "KeyEngine":
-    from gong.checker.linearizability.specialized.lists.appends import AppendedList
-
-    return AppendedList()
-
-
-def prefixes() -> "KeyEngine":
-    from gong.checker.linearizability.specialized.lists.prefixes import ListPrefixes
-
-    return ListPrefixes()
-
-
-def distinct_queue() -> "KeyEngine":
-    from gong.checker.linearizability.specialized.collections.fifo_queue import DistinctQueue
-
-    return DistinctQueue()
-
-
-def retried_queue() -> "KeyEngine":
-    from gong.checker.linearizability.specialized.collections.retries import RetriedQueue
-
-    return RetriedQueue()
-
-
-def distinct_stack() -> "KeyEngine":
-    from gong.checker.linearizability.specialized.collections.stack import DistinctStack
-
-    return DistinctStack()
-
-
-def distinct_priority_queue() -> "KeyEngine":
-    from gong.checker.linearizability.specialized.collections.priority_queue import (
-        DistinctPriorityQueue,
-    )
-
-    return DistinctPriorityQueue()
-
-
-def exact_collection() -> "KeyEngine":
-    from gong.checker.linearizability.specialized.collections.exact_search import (
-        ExactCollectionSearch,
-    )
-
-    return ExactCollectionSearch()
-
-
-def greedy_queue() -> "KeyEngine":
-    from gong.checker.linearizability.specialized.collections.greedy_matching import for_fifo_queue
-
-    return for_fifo_queue()
-
-
-def greedy_priority_queue() -> "KeyEngine":
-    from gong.checker.linearizability.specialized.collections.greedy_matching import (
-        for_priority_queue,
-    )
-
-    return for_priority_queue()
-
-
-def set_elements() -> "KeyEngine":
-    from gong.checker.linearizability.specialized.set.by_element import SetElements
-
-    return SetElements()
-
-
-def set_reads() -> "KeyEngine":
-    from gong.checker.linearizability.specialized.set.reads import SetReads
-
-    return SetReads()
-
-
-def few_elements() -> "KeyEngine":
-    from gong.checker.linearizability.specialized.set.few_elements import FewElements
-
-    return FewElements()
-
-
-def silent_elements() -> "KeyEngine":
-    from gong.checker.linearizability.variants.silent_set import SilentElements
-
-    return SilentElements()
-
-
-def unowned_mutex() -> "KeyEngine":
-    from gong.checker.linearizability.specialized.mutex import UnownedMutex
-
-    return UnownedMutex()
-
-
-def owned_mutex() -> "KeyEngine":
-    from gong.checker.linearizability.specialized.mutex import OwnedMutex
-
-    return OwnedMutex()
-
-
-def equal_steps() -> "KeyEngine":
-    from gong.checker.linearizability.specialized.counters.equal_steps import EqualSteps
-
-    return EqualSteps()
-
-
-def different_steps() -> "KeyEngine":
-    from gong.checker.linearizability.specialized.counters.different_steps import DifferentSteps
-
-    return DifferentSteps()
-
-
-def silent_adds() -> VariantChooser:
-    from gong.checker.linearizability.variants.silent_adds import choose
-
-    return choose
-
-
-def counter_sums() -> VariantChooser:
-    from gong.checker.linearizability.variants.counter_sums import choose
-
+def key_engine(name: str) -> "KeyEngine":
+    """Return an engine that checks one key."""
+    create: Callable[[], KeyEngine]
+    match name:
+        case "register-zones":
+            from gong.checker.linearizability.specialized.registers.register import (
+                RegisterZones as create,
+            )
+        case "appended-text":
+            from gong.checker.linearizability.specialized.lists.appends import (
+                AppendedText as create,
+            )
+        case "equal-pieces":
+            from gong.checker.linearizability.specialized.lists.equal_pieces import (
+                EqualPieces as create,
+            )
+        case "appended-list":
+            from gong.checker.linearizability.specialized.lists.appends import (
+                AppendedList as create,
+            )
+        case "prefixes":
+            from gong.checker.linearizability.specialized.lists.prefixes import (
+                ListPrefixes as create,
+            )
+        case "set-elements":
+            from gong.checker.linearizability.specialized.set.by_element import (
+                SetElements as create,
+            )
+        case "set-reads":
+            from gong.checker.linearizability.specialized.set.reads import SetReads as create
+        case "few-elements":
+            from gong.checker.linearizability.specialized.set.few_elements import (
+                FewElements as create,
+            )
+        case "silent-elements":
+            from gong.checker.linearizability.variants.silent_set import SilentElements as create
+        case "unowned-mutex":
+            from gong.checker.linearizability.specialized.mutex import UnownedMutex as create
+        case "owned-mutex":
+            from gong.checker.linearizability.specialized.mutex import OwnedMutex as create
+        case "equal-steps":
+            from gong.checker.linearizability.specialized.counters.equal_steps import (
+                EqualSteps as create,
+            )
+        case "different-steps":
+            from gong.checker.linearizability.specialized.counters.different_steps import (
+                DifferentSteps as create,
+            )
+        case _:
+            return _collection_engine(name)
+    return create()
+
+
+def _collection_engine(name: str) -> "KeyEngine":
+    create: Callable[[], KeyEngine]
+    match name:
+        case "distinct-queue":
+            from gong.checker.linearizability.specialized.collections.fifo_queue import (
+                DistinctQueue as create,
+            )
+        case "retried-queue":
+            from gong.checker.linearizability.specialized.collections.retries import (
+                RetriedQueue as create,
+            )
+        case "distinct-stack":
+            from gong.checker.linearizability.specialized.collections.stack import (
+                DistinctStack as create,
+            )
+        case "distinct-priority-queue":
+            from gong.checker.linearizability.specialized.collections.priority_queue import (
+                DistinctPriorityQueue as create,
+            )
+        case "exact-collection":
+            from gong.checker.linearizability.specialized.collections.exact_search import (
+                ExactCollectionSearch as create,
+            )
+        case "greedy-queue":
+            from gong.checker.linearizability.specialized.collections.greedy_matching import (
+                for_fifo_queue as create,
+            )
+        case "greedy-priority-queue":
+            from gong.checker.linearizability.specialized.collections.greedy_matching import (
+                for_priority_queue as create,
+            )
+        case _:
+            raise KeyError(name)
+    return create()
+
+
+def variant_chooser(name: str) -> VariantChooser:
+    """Return a function that chooses among the variants of a model."""
+    choose: VariantChooser
+    match name:
+        case "silent-adds":
+            from gong.checker.linearizability.variants.silent_adds import choose
+        case "counter-sums":
+            from gong.checker.linearizability.variants.counter_sums import choose
+        case _:
+            raise KeyError(name)
     return choose

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Final
 from msgspec import Struct
 
 from gong.checker.linearizability import lazy_engines
-from gong.checker.linearizability.engine import Engine, Task
+from gong.checker.linearizability.engine import Task
 from gong.checker.model import Model
 from gong.checker.models.built_in import record_of
 from gong.checker.models.routes import Plan, Route
@@ -25,9 +25,8 @@ _FEW_SUSPECTS: Final = 100
 
 
 class Entry(Struct, frozen=True):
-    """How to import an engine, and what it needs."""
+    """When an engine may run."""
 
-    load: Callable[[], Engine]
     needs: Callable[[Task], bool] | None = None
     """The engine is skipped, and not imported, unless this returns true."""
     is_open_ended: bool = False
@@ -54,56 +53,26 @@ def _suspects(least: int, most: float = float("inf")) -> Entry:
     def needs(task: Task) -> bool:
         return task.progress.stuck is not None and least <= len(task.stuck.suspects) <= most
 
-    return Entry(lazy_engines.suspects, needs, is_open_ended=True)
+    return Entry(needs, is_open_ended=True)
 
 
 ENGINES: Final[dict[str, Entry]] = {
-    "zones": Entry(lazy_engines.zones),
-    "register-search": Entry(lazy_engines.register_search),
-    "dive": Entry(lazy_engines.dive),
-    "beam": Entry(lazy_engines.beam),
-    "dive-and-beam": Entry(lazy_engines.dive_and_beam),
-    "sweep": Entry(lazy_engines.sweep),
-    "resume-sweep": Entry(lazy_engines.resume_sweep, _is_cut_short, is_open_ended=True),
-    "contradiction": Entry(lazy_engines.contradiction, _has_contradiction),
-    "window": Entry(lazy_engines.window, _has_culprit),
+    "zones": Entry(),
+    "register-search": Entry(),
+    "dive": Entry(),
+    "beam": Entry(),
+    "dive-and-beam": Entry(),
+    "sweep": Entry(),
+    "resume-sweep": Entry(_is_cut_short, is_open_ended=True),
+    "contradiction": Entry(_has_contradiction),
+    "window": Entry(_has_culprit),
     "suspects": _suspects(1),
     "few-suspects": _suspects(1, _FEW_SUSPECTS),
     "many-suspects": _suspects(_FEW_SUSPECTS + 1),
-    "versions": Entry(lazy_engines.versions),
-    PER_KEY: Entry(lazy_engines.per_key, is_open_ended=True),
+    "versions": Entry(),
+    PER_KEY: Entry(is_open_ended=True),
 }
 """The engines that check a whole history."""
-
-KEY_ENGINES: Final[dict[str, Callable[[], "KeyEngine"]]] = {
-    "register-zones": lazy_engines.register_zones,
-    "appended-text": lazy_engines.appended_text,
-    "equal-pieces": lazy_engines.equal_pieces,
-    "appended-list": lazy_engines.appended_list,
-    "prefixes": lazy_engines.prefixes,
-    "distinct-queue": lazy_engines.distinct_queue,
-    "retried-queue": lazy_engines.retried_queue,
-    "distinct-stack": lazy_engines.distinct_stack,
-    "distinct-priority-queue": lazy_engines.distinct_priority_queue,
-    "exact-collection": lazy_engines.exact_collection,
-    "greedy-queue": lazy_engines.greedy_queue,
-    "greedy-priority-queue": lazy_engines.greedy_priority_queue,
-    "set-elements": lazy_engines.set_elements,
-    "set-reads": lazy_engines.set_reads,
-    "few-elements": lazy_engines.few_elements,
-    "silent-elements": lazy_engines.silent_elements,
-    "unowned-mutex": lazy_engines.unowned_mutex,
-    "owned-mutex": lazy_engines.owned_mutex,
-    "equal-steps": lazy_engines.equal_steps,
-    "different-steps": lazy_engines.different_steps,
-}
-"""The engines that check one key."""
-
-VARIANTS: Final[dict[str, Callable[[], lazy_engines.VariantChooser]]] = {
-    "silent-adds": lazy_engines.silent_adds,
-    "counter-sums": lazy_engines.counter_sums,
-}
-"""The functions that choose among the variants of a model."""
 
 
 def plan_of(model: Model) -> Plan:
@@ -126,7 +95,7 @@ def key_engines(model: Model) -> tuple["KeyEngine", ...]:
 
 @cache
 def _key_engines(names: tuple[str, ...]) -> tuple["KeyEngine", ...]:
-    return tuple(KEY_ENGINES[name]() for name in names)
+    return tuple(lazy_engines.key_engine(name) for name in names)
 
 
 def preload(model: Model) -> None:
@@ -134,5 +103,5 @@ def preload(model: Model) -> None:
     plan = plan_of(model)
     for route in (*plan.on_columns, Route((*plan.first, PER_KEY))):
         for name in route.engines:
-            ENGINES[name].load()
+            lazy_engines.engine(name)
     key_engines(model)

@@ -9,7 +9,7 @@ from typing import Any, Final
 from gong.checker.errors import ModelError
 from gong.checker.model import Model, as_written
 from gong.checker.models.built_in import BUILT_IN, is_built_in
-from gong.checker.models.instances import INSTANCES
+from gong.checker.models.instances import instance_of
 from gong.checker.support.spelling import closest
 from gong.checker.support.user_code import described, module_from_file, place_in_user_code
 from gong.methods import operations_of, public_methods
@@ -38,7 +38,7 @@ def find_model(name: str) -> Model:
         return models[name]
     name = ALIASES.get(name, name)
     if name in BUILT_IN_NAMES:
-        return INSTANCES[name]()
+        return instance_of(name)
     is_file_alone = name.removesuffix(":").endswith(".py")
     place, _, attribute = (
         (name.removesuffix(":"), "", "") if is_file_alone else name.rpartition(":")

@@ -29,9 +29,9 @@ class Plan(Struct, frozen=True):
     on_columns: tuple[Route, ...] = ()
     """The first route whose condition holds runs first, if the history has columns."""
     per_key: tuple[str, ...] = ()
-    """Names in `plan.KEY_ENGINES`. Each key that is left goes to these, then to the general search."""
+    """Names for `lazy_engines.key_engine`. Each key that is left goes to these, then to the general search."""
     variants: str | None = None
-    """A name in `plan.VARIANTS`, if `Model.reading` is not enough to choose a variant of the model."""
+    """A name for `lazy_engines.variant_chooser`, if `Model.reading` is not enough to choose a variant of the model."""
     first: tuple[str, ...] = ()
     """Names in `plan.ENGINES`. These need no columns, and run before all others."""
 

@@ -16,7 +16,7 @@ from gong.checker.guarantee import GuaranteeModel
 from gong.checker.input.scope import place_of_incomparable, why_nothing_to_check
 from gong.checker.input.suspect_answers import reject_ambiguous_results
 from gong.checker.limits import LimitReached, limited
-from gong.checker.linearizability import plan
+from gong.checker.linearizability import lazy_engines, plan
 from gong.checker.linearizability.engine import Task
 from gong.checker.model import CAUSAL, Model
 from gong.checker.models.built_in import is_built_in
@@ -96,7 +96,7 @@ def _without_engines(case: Case) -> Decision | None:
         return Undecided(reason, Statistics.of(operations), lacks_operations=True)
     again = partial(recheck, history, options)
     if (variants := plan.plan_of(model).variants) is not None:
-        choose = plan.VARIANTS[variants]()
+        choose = lazy_engines.variant_chooser(variants)
         chosen = choose(history, model, meter, again)
     else:
         chosen = model.reading(history.operations if isinstance(history, History) else history)

@@ -13,7 +13,7 @@ from msgspec import structs
 from gong.checker.budget import Budget, Meter, is_resident_below
 from gong.checker.input.suspect_answers import reject_ambiguous_results
 from gong.checker.limits import LimitReached, limited
-from gong.checker.linearizability import plan
+from gong.checker.linearizability import lazy_engines, plan
 from gong.checker.linearizability.columnar.operations import columns_for
 from gong.checker.linearizability.engine import (
     Engine,
@@ -72,7 +72,7 @@ def run_plan(task: Task, engines: Iterable[str]) -> Linearizable | Undecided | U
         if entry.is_open_ended and not is_input_checked:
             reject_ambiguous_results(task.history, task.model)
             is_input_checked = True
-        engine = entry.load()
+        engine = lazy_engines.engine(name)
         result = engine(task) if trace is None else _traced(name, engine, task, trace)
         if isinstance(result, Progress):
             task.progress = result

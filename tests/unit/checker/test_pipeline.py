@@ -1,5 +1,6 @@
 """The plan is complete and documented, and the pipeline runs each stage once and in order."""
 
+import inspect
 import re
 from collections.abc import Callable
 from pathlib import Path
@@ -9,7 +10,7 @@ from click.testing import CliRunner
 
 from gong.checker import NotLinearizable, OperationError, check, cut_down, find_model, pipeline
 from gong.checker.input.value_flow import flow_of
-from gong.checker.linearizability import plan
+from gong.checker.linearizability import lazy_engines, plan
 from gong.checker.linearizability.columnar import IS_NATIVE
 from gong.checker.linearizability.key_engine import Accepted
 from gong.checker.linearizability.search import general
@@ -25,6 +26,7 @@ from gong.history import Operation
 from tests.support.paths import ROOT
 from tests.support.strategies import operation
 
+KEY_ENGINES = re.findall(r'case "(.+)":\s[^"]+? as create', inspect.getsource(lazy_engines))
 ENGINES_PAGE = ROOT / "docs" / "internals" / "engines.md"
 REGISTER = find_model("register")
 
@@ -56,7 +58,7 @@ def test_the_documentation_describes_every_engine() -> None:
         if line.startswith("| ")
         for name in line.split("|")[1].split(",")
     }
-    assert {*plan.ENGINES, *plan.KEY_ENGINES} - described == set()
+    assert {*plan.ENGINES, *KEY_ENGINES} - described == set()
 
 
 def test_every_model_has_a_plan_and_every_engine_is_used_and_exists() -> None:
@@ -65,8 +67,8 @@ def test_every_model_has_a_plan_and_every_engine_is_used_and_exists() -> None:
     assert routed | {name for its in plans for name in its.first} | {plan.PER_KEY} == set(
         plan.ENGINES
     )
-    assert {name for its in plans for name in its.per_key} == set(plan.KEY_ENGINES)
-    assert all(callable(entry.load()) for entry in plan.ENGINES.values())
+    assert {name for its in plans for name in its.per_key} == set(KEY_ENGINES)
+    assert all(callable(lazy_engines.engine(name)) for name in plan.ENGINES)
     assert all(plan.key_engines(find_model(name)) for name in MODEL_NAMES)
 
 
