@@ -46,6 +46,8 @@ class KeyEngine(Protocol):
     def decide(self, part: list[Operation], model: Model) -> Accepted | Refuted | Declined:
         """Decide `part`: the operations of one object in file order, excluding failed ones.
 
+        The model must accept every operation; see `invalid_operation`.
+
         Each engine states its cost. Most take O(n log n), but the exact searches
         (`ExactCollectionSearch`, `EqualPieces`, `FewElements` and `DifferentSteps`) are exponential
         in the worst case.

@@ -2,7 +2,7 @@
 
 from gong.checker.budget import Meter
 from gong.checker.limits import LimitReached, StoppedAt, limited
-from gong.checker.linearizability.key_engine import Accepted, Declined, Refuted
+from gong.checker.linearizability.key_engine import Accepted, Declined, Refuted, invalid_operation
 from gong.checker.linearizability.plan import key_engines
 from gong.checker.linearizability.search import general
 from gong.checker.linearizability.search.general import OutOfBudget
@@ -23,9 +23,11 @@ def check_key(part: list[Operation], model: Model, search: str, meter: Meter) ->
 
 def try_engines(part: list[Operation], model: Model, meter: Meter) -> tuple[str, Found] | None:
     """Return the label and result of the first engine that does not decline, or None if all decline."""
-    for engine in key_engines(model):
+    for number, engine in enumerate(key_engines(model)):
         try:
             with limited(meter):
+                if number == 0 and invalid_operation(part, model) is not None:
+                    return None
                 found = engine.decide(part, model)
         except LimitReached as why:
             return engine.name, OutOfBudget(

@@ -12,7 +12,13 @@ from typing import Final
 from msgspec.structs import replace
 
 from gong.checker.limits import LimitReached, check_limits, current_meter, limited, watched
-from gong.checker.linearizability.key_engine import Accepted, Declined, KeyEngine, Refuted
+from gong.checker.linearizability.key_engine import (
+    Accepted,
+    Declined,
+    KeyEngine,
+    Refuted,
+    invalid_operation,
+)
 from gong.checker.linearizability.search.guesses import replayed
 from gong.checker.linearizability.search.prepare import Problem
 from gong.checker.linearizability.search.wing_gong import SearchAccepted
@@ -102,6 +108,8 @@ def _collections() -> list[tuple[Model, KeyEngine, str, str, int]]:
 def _check_as(
     part: list[Operation], model: Model, engine: KeyEngine
 ) -> Accepted | Refuted | Declined:
+    if (declined := invalid_operation(part, model)) is not None:
+        return declined
     if not isinstance(found := engine.decide(part, model), Declined):
         return found
     from gong.checker.linearizability.specialized.collections.exact_search import (

@@ -28,7 +28,6 @@ from gong.checker.linearizability.key_engine import (
     Accepted,
     Declined,
     Refuted,
-    invalid_operation,
     refuted,
 )
 from gong.checker.linearizability.specialized.blocks import Block, arrange, find_conflict
@@ -48,9 +47,6 @@ class UnownedMutex:
         """Decide any valid history without sessions."""
         if any(operation.session is not None for operation in part):
             return Declined("there are sessions")
-        declined = invalid_operation(part, model)
-        if declined is not None:
-            return declined
         uses = [ToggleUse(operation, _kind(operation)) for operation in watched(part)]
         found = decide(uses, is_up=model.initial == HELD, model=model, thing=Lock())
         if isinstance(found, Refuted):
@@ -89,7 +85,7 @@ class OwnedMutex:
 
     def decide(self, part: list[Operation], model: Model) -> Accepted | Refuted | Declined:
         """Decide `part` if sessions are sequential, the lock starts free and nothing is refused."""
-        declined = invalid_operation(part, model) or _unsuitable(part, model)
+        declined = _unsuitable(part, model)
         if declined is not None:
             return declined
         stretches = _critical_sections(part, model)

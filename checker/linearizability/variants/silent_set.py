@@ -15,7 +15,7 @@ from itertools import pairwise
 from typing import Final
 
 from gong.checker.limits import StoppedAt, current_meter, watched
-from gong.checker.linearizability.key_engine import Accepted, Declined, Refuted, invalid_operation
+from gong.checker.linearizability.key_engine import Accepted, Declined, Refuted
 from gong.checker.linearizability.search import general
 from gong.checker.linearizability.specialized.ranks import end
 from gong.checker.linearizability.specialized.set.evidence import elements_of, of_repetition
@@ -38,9 +38,6 @@ class SilentElements:
 
     def decide(self, part: list[Operation], model: Model) -> Accepted | Refuted | Declined:
         """Decide `part` by searching each element separately."""
-        declined = invalid_operation(part, model)
-        if declined is not None:
-            return declined
         reads = [o for o in watched(part) if o.f == "read" and o.return_ is not None]
         seen = {read.index: elements_of(read.output) for read in watched(reads)}
         elements: dict[Hashable, list[Operation]] = {}

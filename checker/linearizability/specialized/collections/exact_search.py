@@ -25,7 +25,7 @@ from functools import cache
 from typing import Final
 
 from gong.checker.limits import Watch, watched
-from gong.checker.linearizability.key_engine import Accepted, Declined, Refuted, invalid_operation
+from gong.checker.linearizability.key_engine import Accepted, Declined, Refuted
 from gong.checker.linearizability.specialized.lowered import (
     ANYTHING,
     INSERT,
@@ -57,9 +57,6 @@ class ExactCollectionSearch:
         """Decide `part`, in time exponential in the number of concurrent operations."""
         if _native_search() is None:
             return Declined("this build has no native engine")
-        declined = invalid_operation(part, model)
-        if declined is not None:
-            return declined
         assert isinstance(model, Collection)
         if traits_of(model).is_ranked and len(model.initial) != 1:
             return Declined("the initial contents are not known")

@@ -30,7 +30,6 @@ from gong.checker.linearizability.key_engine import (
     Accepted,
     Declined,
     Refuted,
-    invalid_operation,
     refuted,
 )
 from gong.checker.linearizability.specialized.collections import unknown_removals
@@ -55,9 +54,6 @@ class DistinctQueue:
 
     def decide(self, part: list[Operation], model: Model) -> Accepted | Refuted | Declined:
         """Decide `part` if no item is inserted twice. Unknown outcomes of takes may prevent it."""
-        declined = invalid_operation(part, model)
-        if declined is not None:
-            return declined
         contents = gather(part, model, OperationNames("enqueue", "dequeue"), list(model.initial))
         if not isinstance(contents, Contents):
             return contents

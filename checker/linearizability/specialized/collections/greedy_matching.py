@@ -31,7 +31,6 @@ from gong.checker.linearizability.key_engine import (
     Declined,
     KeyEngine,
     Refuted,
-    invalid_operation,
 )
 from gong.checker.linearizability.specialized.collections.fifo_queue import DistinctQueue
 from gong.checker.linearizability.specialized.collections.priority_queue import (
@@ -66,9 +65,6 @@ class GreedyDuplicateMatching:
 
     def decide(self, part: list[Operation], model: Model) -> Accepted | Refuted | Declined:
         """Accept `part` if the guessed matching has a linearization, and otherwise decline."""
-        declined = invalid_operation(part, model)
-        if declined is not None:
-            return declined
         assert isinstance(model, Collection)
         if any(model.initial if traits_of(model).is_ranked else map(repr, model.initial)):
             return Declined("there are duplicate items and initial items")

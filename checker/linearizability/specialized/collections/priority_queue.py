@@ -26,7 +26,6 @@ from gong.checker.linearizability.key_engine import (
     Accepted,
     Declined,
     Refuted,
-    invalid_operation,
     refuted,
 )
 from gong.checker.linearizability.specialized.collections import unknown_removals
@@ -59,9 +58,6 @@ class DistinctPriorityQueue:
 
     def decide(self, part: list[Operation], model: Model) -> Accepted | Refuted | Declined:
         """Decide `part` if no item is inserted twice. Unknown outcomes of polls may prevent it."""
-        declined = invalid_operation(part, model)
-        if declined is not None:
-            return declined
         (initial,) = model.initial
         contents = gather(part, model, OperationNames("insert", "poll"), list(initial))
         if not isinstance(contents, Contents):

@@ -18,7 +18,7 @@ from typing import Final
 from msgspec import Struct
 
 from gong.checker.limits import watched
-from gong.checker.linearizability.key_engine import Accepted, Declined, Refuted, invalid_operation
+from gong.checker.linearizability.key_engine import Accepted, Declined, Refuted
 from gong.checker.linearizability.specialized.collections.fifo_queue import DistinctQueue
 from gong.checker.linearizability.specialized.collections.greedy_matching import with_distinct_items
 from gong.checker.linearizability.specialized.contradiction import contradiction
@@ -47,9 +47,6 @@ class RetriedQueue:
 
     def decide(self, part: list[Operation], model: Model) -> Accepted | Refuted | Declined:
         """Decide `part` if the guess is right, or if the violation needs no resent item."""
-        declined = invalid_operation(part, model)
-        if declined is not None:
-            return declined
         assert isinstance(model, Collection)
         items = _items(part)
         resent = [item for item in watched(items.values()) if len(item.inserts) > 1]

@@ -20,7 +20,7 @@ The characterization is from Abdulla et al. (see `lifetimes`) and is proved inde
 """
 
 from gong.checker.limits import watched
-from gong.checker.linearizability.key_engine import Accepted, Declined, Refuted, invalid_operation
+from gong.checker.linearizability.key_engine import Accepted, Declined, Refuted
 from gong.checker.linearizability.specialized.collections import unknown_removals
 from gong.checker.linearizability.specialized.collections.cover import Cover
 from gong.checker.linearizability.specialized.collections.lifetimes import (
@@ -46,9 +46,6 @@ class DistinctStack:
 
     def decide(self, part: list[Operation], model: Model) -> Accepted | Refuted | Declined:
         """Decide `part` if no item is pushed twice. Unknown outcomes of pops may prevent it."""
-        declined = invalid_operation(part, model)
-        if declined is not None:
-            return declined
         contents = gather(part, model, OperationNames("push", "pop"), list(model.initial))
         if not isinstance(contents, Contents):
             return contents

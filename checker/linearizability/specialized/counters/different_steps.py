@@ -32,7 +32,6 @@ from gong.checker.linearizability.key_engine import (
     Accepted,
     Declined,
     Refuted,
-    invalid_operation,
     refuted,
 )
 from gong.checker.linearizability.specialized.counters import rising_sums
@@ -56,9 +55,6 @@ class DifferentSteps:
 
     def decide(self, part: list[Operation], model: Model) -> Accepted | Refuted | Declined:
         """Decide `part` by the bounds on each read, or by searching for a linearization."""
-        declined = invalid_operation(part, model)
-        if declined is not None:
-            return declined
         amounts = [operation.value for operation in watched(part) if operation.f == "add"]
         if not all(isinstance(amount, int) for amount in (model.initial, *amounts)):
             return Declined("the amounts or the initial value are not integers")

@@ -28,7 +28,6 @@ from gong.checker.linearizability.key_engine import (
     Accepted,
     Declined,
     Refuted,
-    invalid_operation,
     refuted,
 )
 from gong.checker.linearizability.specialized.ranks import end
@@ -45,9 +44,6 @@ class EqualSteps:
 
     def decide(self, part: list[Operation], model: Model) -> Accepted | Refuted | Declined:
         """Decide `part` if all adds have the same nonzero integer amount."""
-        declined = invalid_operation(part, model)
-        if declined is not None:
-            return declined
         steps = {operation.value for operation in watched(part) if operation.f == "add"} or {1}
         if len(steps) > 1:
             return Declined("adds of different numbers")

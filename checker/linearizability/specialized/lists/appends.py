@@ -36,7 +36,6 @@ from gong.checker.linearizability.key_engine import (
     Accepted,
     Declined,
     Refuted,
-    invalid_operation,
     refuted,
 )
 from gong.checker.linearizability.specialized.lists.evidence import simple_violation
@@ -64,9 +63,6 @@ class AppendedList:
 
     def decide(self, part: list[Operation], model: Model) -> Accepted | Refuted | Declined:
         """Decide `part` if no element that was read was appended twice."""
-        declined = invalid_operation(part, model)
-        if declined is not None:
-            return declined
         reads = [
             (operation, tokens_of(operation.output))
             for operation in watched(part)
@@ -111,9 +107,6 @@ class StringHistory(Struct):
     @classmethod
     def of(cls, part: list[Operation], model: Model) -> Self | Refuted | Declined:
         """Split each string that was read into pieces, or decline if the split may be ambiguous."""
-        declined = invalid_operation(part, model)
-        if declined is not None:
-            return declined
         if not any(operation.f == "append" for operation in part):
             return Declined("there are no appends")
         found = cls([], [], [], [])

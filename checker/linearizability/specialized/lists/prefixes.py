@@ -17,7 +17,7 @@ from collections.abc import Hashable
 from heapq import heappop, heappush
 
 from gong.checker.limits import watched
-from gong.checker.linearizability.key_engine import Accepted, Declined, Refuted, invalid_operation
+from gong.checker.linearizability.key_engine import Accepted, Declined, Refuted
 from gong.checker.linearizability.specialized.contradiction import contradiction
 from gong.checker.linearizability.specialized.ranks import end
 from gong.checker.model import Model
@@ -33,9 +33,6 @@ class ListPrefixes:
 
     def decide(self, part: list[Operation], model: Model) -> Accepted | Refuted | Declined:
         """Decide `part`. Only a history with an invalid operation is declined."""
-        declined = invalid_operation(part, model)
-        if declined is not None:
-            return declined
         reads = sorted(
             (o for o in watched(part) if o.f == "read" and o.return_ is not None), key=end
         )

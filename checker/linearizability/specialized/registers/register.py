@@ -9,7 +9,7 @@ O(n log n).
 from collections.abc import Hashable
 
 from gong.checker.limits import watched
-from gong.checker.linearizability.key_engine import Accepted, Declined, Refuted, invalid_operation
+from gong.checker.linearizability.key_engine import Accepted, Declined, Refuted
 from gong.checker.linearizability.specialized.registers import chains
 from gong.checker.linearizability.specialized.registers.chain_evidence import Accesses, ValueWrite
 from gong.checker.linearizability.specialized.registers.observations import insert
@@ -27,9 +27,6 @@ class RegisterZones:
 
     def decide(self, part: list[Operation], model: Model) -> Accepted | Refuted | Declined:
         """Decide `part` if at most one observed value recurs. A mismatched cas may prevent it."""
-        declined = invalid_operation(part, model)
-        if declined is not None:
-            return declined
         accesses = Accesses(model.initial, [], [])
         misses: list[tuple[Operation, Hashable]] = []
         for operation in watched(part):

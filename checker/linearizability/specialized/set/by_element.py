@@ -13,7 +13,7 @@ from collections.abc import Hashable
 
 from gong.checker.explain.findings import Element
 from gong.checker.limits import watched
-from gong.checker.linearizability.key_engine import Accepted, Declined, Refuted, invalid_operation
+from gong.checker.linearizability.key_engine import Accepted, Declined, Refuted
 from gong.checker.linearizability.specialized.set.evidence import kind_of
 from gong.checker.linearizability.specialized.toggles import ToggleUse, decide
 from gong.checker.linearizability.witness import merge
@@ -31,9 +31,6 @@ class SetElements:
         """Decide `part` by checking each element separately."""
         if any(operation.f == "read" and operation.return_ is not None for operation in part):
             return Declined("a read of the whole set ties its elements together")
-        declined = invalid_operation(part, model)
-        if declined is not None:
-            return declined
         elements: dict[Hashable, list[ToggleUse]] = {}
         for operation in watched(part):
             if operation.f == "read":

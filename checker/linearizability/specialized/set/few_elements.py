@@ -14,7 +14,7 @@ from functools import cache
 from typing import Final, NamedTuple
 
 from gong.checker.limits import Watch, watched
-from gong.checker.linearizability.key_engine import Accepted, Declined, Refuted, invalid_operation
+from gong.checker.linearizability.key_engine import Accepted, Declined, Refuted
 from gong.checker.linearizability.specialized.contradiction import contradiction, first_stuck
 from gong.checker.linearizability.specialized.set.evidence import kind_of
 from gong.checker.linearizability.specialized.toggles import ToggleKind
@@ -52,9 +52,6 @@ class FewElements:
         search = _native_search()
         if search is None:
             return Declined("this build has no native engine")
-        declined = invalid_operation(part, model)
-        if declined is not None:
-            return declined
         history = _SetProblem(part, model, search)
         if history.problem:
             return Declined(history.problem)

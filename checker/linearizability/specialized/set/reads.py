@@ -35,7 +35,7 @@ from msgspec import Struct
 
 from gong.checker.explain.findings import Element
 from gong.checker.limits import watched
-from gong.checker.linearizability.key_engine import Accepted, Declined, Refuted, invalid_operation
+from gong.checker.linearizability.key_engine import Accepted, Declined, Refuted
 from gong.checker.linearizability.specialized.ranks import FOREVER, end
 from gong.checker.linearizability.specialized.set.evidence import (
     Link,
@@ -69,7 +69,7 @@ class SetReads:
 
     def decide(self, part: list[Operation], model: Model) -> Accepted | Refuted | Declined:
         """Decide `part` if each element's changes have one possible order, and otherwise try to."""
-        return invalid_operation(part, model) or _SetCheck(part, model).decide()
+        return _SetCheck(part, model).decide()
 
 
 class _Timeline(Struct, eq=False, gc=False):

@@ -10,9 +10,11 @@ from msgspec import structs
 
 from benchmarks.built_in_models.grid_histories import Cell, history_of
 from gong.checker import Model, find_model
+from gong.checker.budget import Budget, Meter
 from gong.checker.errors import UnsupportedError
 from gong.checker.limits import LimitReached
-from gong.checker.linearizability.key_engine import Accepted, Declined, Refuted
+from gong.checker.linearizability.key_engine import Accepted, Declined, Refuted, invalid_operation
+from gong.checker.linearizability.per_key.one_key import try_engines
 from gong.checker.linearizability.plan import key_engines
 from gong.checker.linearizability.search.lowering import native_search
 from gong.checker.linearizability.specialized.collections import exact_search as equal_items
@@ -36,6 +38,8 @@ LIST = find_model("append-list")
 
 
 def judge(part: list[Operation], model: Model) -> Accepted | Refuted | Declined:
+    if (declined := invalid_operation(part, model)) is not None:
+        return declined
     answer: Accepted | Refuted | Declined = Declined("no engine")
     for engine in key_engines(model):
         answer = engine.decide(part, model)
@@ -543,6 +547,11 @@ def test_an_engine_declines_histories_that_it_cannot_check(
     if model.name == "mutex":
         part = [structs.replace(o, session=1) for o in part]
     assert why in reason(part, model)
+
+
+def test_no_engine_gets_an_operation_that_the_model_rejects() -> None:
+    part = timeline(("append", 1, None, 0, 1), ("read", None, 1, 2, 3))
+    assert try_engines(part, LIST, Meter(Budget())) is None
 
 
 def sentences() -> Iterator[tuple[str, list[Operation], str]]:
