@@ -45,12 +45,10 @@ class GuaranteeModel(Model):
     @final
     def step(self, state: State, action: Action) -> State:
         """Refuse, because the guarantee is not defined one operation at a time."""
-        del state, action
         raise ModelError(f"the model {self.name} checks whole histories, and has no single steps")
 
     def parse_initial(self, value: Value) -> State:
         """Refuse an initial state."""
-        del value
         raise ModelError(f"the model {self.name} takes no initial state")
 
     def with_initial(self, value: Value) -> Model:

@@ -181,7 +181,6 @@ class Model(ABC):
         but must remain free to take effect later. The search raises `ModelError` if it sees an
         observer change the state.
         """
-        del action
         return False
 
     def only_in(self, action: Action) -> State:
@@ -191,7 +190,6 @@ class Model(ABC):
         relevant only if it finds the expected value. This optional hint saves calls of `step`, and
         lets the search notice that a value which a remaining read needs is permanently lost.
         """
-        del action
         return ANYWHERE
 
     def not_in(self, action: Action) -> State:
@@ -201,7 +199,6 @@ class Model(ABC):
         objects are checked together (`gong.checker.sequential`), this optional hint tells the search
         that the action must come before that value is written or after it is overwritten.
         """
-        del action
         return ANYWHERE
 
     def overwrites(self, action: Action) -> bool:
@@ -209,7 +206,6 @@ class Model(ABC):
 
         This optional hint lets the search skip many orders of writes that are never read.
         """
-        del action
         return False
 
     def grows(self, action: Action) -> bool:
@@ -217,7 +213,6 @@ class Model(ABC):
 
         Examples are appending to a list and adding to a set.
         """
-        del action
         return False
 
     def may_become(self, state: State, wanted: State) -> bool:
@@ -227,7 +222,6 @@ class Model(ABC):
         `only_in`, this optional hint lets the search abandon an order of appends as soon as it
         cannot lead to the list that a remaining read returned.
         """
-        del state, wanted
         return True
 
     def preparing(self, actions: Sequence[Action], other: Action) -> list[int]:
@@ -239,7 +233,6 @@ class Model(ABC):
         directly precede it, and both orders lead to the same state. This optional hint saves the
         streaming checker from trying every use of irrelevant operations.
         """
-        del other
         return list(range(len(actions)))
 
     def running(self) -> Running:
@@ -272,7 +265,6 @@ class Model(ABC):
 
     def reading(self, operations: Iterable[Operation]) -> Model:
         """Return this model, or a more lenient variant if `operations` have ambiguous results."""
-        del operations
         return self
 
     def problem(self, action: Action) -> str | None:

@@ -46,7 +46,6 @@ class AtLeastOnceQueue(GuaranteeModel):
 
     def decide(self, history: History, guarantee: str, engine: str) -> Valid | Invalid | Undecided:
         """Check that every acknowledged message was delivered, and that none was invented."""
-        del engine
         groups = by_key(rows_of(history, self))
         tally = Tally()
         for group in groups:

@@ -56,7 +56,6 @@ class Bank(GuaranteeModel):
 
     def decide(self, history: History, guarantee: str, engine: str) -> Valid | Invalid | Undecided:
         """Check the total of every read and, for `no-overdraft`, that no balance is negative."""
-        del engine
         groups = by_key(rows_of(history, self))
         opening: _Opening = self.initial or _Opening()
         tally = Tally(figures={"totals": []})

@@ -36,7 +36,6 @@ class CounterBounds(WeakCounter):
 
     def decide(self, history: History, guarantee: str, engine: str) -> Valid | Invalid | Undecided:
         """Check every successful read against its bounds."""
-        del engine
         groups = by_key(rows_of(history, self))
         tally = Tally()
         for group in groups:

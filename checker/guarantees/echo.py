@@ -24,7 +24,6 @@ class Echo(GuaranteeModel):
 
     def decide(self, history: History, guarantee: str, engine: str) -> Valid | Invalid | Undecided:
         """Compare the result of each successful operation with its argument."""
-        del engine
         operations, tally = rows_of(history, self), Tally()
         done = [operation for operation in operations if operation.is_ok]
         wrong = [each for each in watched(done) if not _is_faithful(each)]

@@ -63,7 +63,6 @@ class EventualCounter(WeakCounter):
 
     def decide(self, history: History, guarantee: str, engine: str) -> Valid | Invalid | Undecided:
         """Check that every final read is a possible total, and that no read is out of bounds."""
-        del engine
         groups = by_key(rows_of(history, self))
         declared = declared_final(history, groups)
         initial: int = self.initial or 0

@@ -56,7 +56,6 @@ class EventualSet(GuaranteeModel):
 
     def decide(self, history: History, guarantee: str, engine: str) -> Valid | Invalid | Undecided:
         """Check that every known element is in every final read, and that reads invent nothing."""
-        del engine
         groups = by_key(rows_of(history, self))
         declared = declared_final(history, groups)
         tally = Tally()

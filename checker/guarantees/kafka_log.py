@@ -40,7 +40,6 @@ class KafkaLog(GuaranteeModel):
 
     def decide(self, history: History, guarantee: str, engine: str) -> Valid | Invalid | Undecided:
         """Check that the sends, polls and commits of each key fit one log."""
-        del engine
         logs, tally = logs_of(history, self), Tally()
         dependencies = Dependencies(logs, isolates_writes=guarantee == _WRITE_ISOLATED)
         for log in logs:

@@ -26,7 +26,6 @@ class UniqueIds(GuaranteeModel):
 
     def decide(self, history: History, guarantee: str, engine: str) -> Valid | Invalid | Undecided:
         """Check that the IDs of each key are distinct."""
-        del engine
         groups = by_key(rows_of(history, self))
         tally, most = Tally(), 0
         for group in groups:

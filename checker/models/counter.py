@@ -168,7 +168,6 @@ class SumAfter(SilentCounter):
 
     def expected_result(self, before: State, after: State) -> State:
         """Return the sum that an add is expected to return."""
-        del before
         return after
 
     def sum_after(self, amount: float, answer: float) -> float:
@@ -209,7 +208,6 @@ class SumBefore(SumAfter):
 
     def expected_result(self, before: State, after: State) -> State:
         """Return the sum that an add is expected to return."""
-        del after
         return before
 
 

@@ -19,7 +19,6 @@ class RevisionedKeys(VersionedStore):
 
     def partition(self, operation: Operation) -> Hashable:
         """Return None, because the revisions order the writes of all keys."""
-        del operation
         return None
 
     def describe(self, action: Action) -> str:

@@ -183,7 +183,6 @@ class AlwaysChangingSet(Set):
 
     def reading(self, operations: Iterable[Operation]) -> Model:
         """Return this model: it has no further variant."""
-        del operations
         return self
 
 

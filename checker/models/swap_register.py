@@ -32,7 +32,6 @@ class SwapRegister(KeyValue):
 
         A user's subclass may have rules of its own, and so is not replaced.
         """
-        del operations
         return KeyValue().with_initial(value_of(self.initial)) if is_built_in(self) else self
 
 

@@ -124,7 +124,6 @@ class SerialAnalysis:
 
     def anomalies(self, mildest: CycleClass) -> Iterator[Occurrences]:
         """There are none."""
-        del mildest
         return iter(())
 
     def write_cycles(self) -> Iterator[Occurrences]:
@@ -133,7 +132,6 @@ class SerialAnalysis:
 
     def attempt(self, level: Level, effort: Effort) -> Scheduled:
         """At snapshot isolation, a schedule has each transaction where it begins and where it commits."""
-        del effort
         if level.base is BaseLevel.SNAPSHOT_ISOLATION:
             return Scheduled([number for number in self.order for _ in range(2)])
         return Scheduled(self.order)

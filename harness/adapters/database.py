@@ -100,7 +100,6 @@ class Database(Configurable):
 
         Override this if `connect` chooses the server, for example by looking for the primary.
         """
-        del connection
         return node
 
     def is_refusal(self, error: Exception) -> bool:

@@ -58,7 +58,6 @@ class Embedded(Configurable):
 
     def environment(self, node: Node) -> Mapping[str, str]:
         """Let the store import the same modules as the adapter, unless it may run elsewhere."""
-        del node
         path = os.pathsep.join(str(Path(entry).absolute()) for entry in sys.path)
         return {} if self.runs_remotely else {"PYTHONPATH": path}
 

@@ -395,7 +395,6 @@ class Varied(Configurable, System):
 
     def environment(self, node: Node) -> Mapping[str, str]:
         """Pass the limits that some releases lack. They ignore an unknown variable, but not a flag."""
-        del node
         settings, variables = self.settings or {}, {}
         if limit := settings.get(_COMPACTION_BATCH):
             variables["ETCD_EXPERIMENTAL_COMPACTION_BATCH_LIMIT"] = limit

@@ -240,7 +240,6 @@ class Transactions(_Servers, Database):
 
     def served_by(self, node: Node, connection: object) -> Node:
         """Return the primary."""
-        del connection
         return node.all[0]
 
     def missing(self) -> str:

@@ -149,7 +149,6 @@ class System(Configurable):
 
     def command(self, node: Node) -> Sequence[str]:
         """Start the server."""
-        del node
         return [redis_sentinel.find_server() or "redis-server", "server.conf"]
 
     def begin(self, nodes: Sequence[Node]) -> None:

@@ -102,7 +102,6 @@ class Commands(Operations):
         self.served_by = served_by
 
     def _send(self, key: str, *words: str) -> Any:  # noqa: ANN401 - any RESP value
-        del key
         return self.ask(*words)
 
     def ask(self, *words: str) -> Any:  # noqa: ANN401 - any RESP value
@@ -224,7 +223,6 @@ class System(adapters.System):
 
     def command(self, node: Node) -> Sequence[str]:
         """Start the server in the background and the sentinel in the foreground."""
-        del node
         program = find_server() or "redis-server"
         both = '"$0" server.conf & exec "$0" sentinel.conf --sentinel'
         return ["sh", "-c", both, program]

@@ -18,7 +18,6 @@ class ProtocolName(click.ParamType):  # type: ignore[type-arg]  # generic since 
 
     def get_metavar(self, param: click.Parameter, ctx: click.Context) -> str:
         """List the names in the style of `click.Choice`."""
-        del param, ctx
         return f"[{'|'.join([*PROTOCOLS, *self._aliases])}|MODULE:NAME]"
 
     def convert(

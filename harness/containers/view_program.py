@@ -190,7 +190,6 @@ class _MachineBuilder(_Builder):
                 self._show(path)
 
     def _show_without_overlay(self, source: Path, place: Path, error: OSError) -> None:
-        del error
         _bind_read_only(source, place)
 
     def _show_read_only(self, path: Path) -> None:

@@ -154,7 +154,6 @@ class Exercise(Adapted):
 
     def node_names(self, options: RunOptions) -> Sequence[str]:
         """Return the names that the settings give."""
-        del options
         return self.settings.nodes
 
     def header(self, options: RunOptions) -> Mapping[str, Any]:

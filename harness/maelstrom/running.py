@@ -139,7 +139,6 @@ class Running(AdapterRun):
 
     async def read_finally(self, *, has_faults: bool = False) -> str | None:
         """Let every client perform the final reads, and at least one client for each node."""
-        del has_faults
         if self._shared.late is not None:
             return await self._require_progress()
         final, silent = self._workload.final, list[str]()

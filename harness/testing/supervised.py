@@ -64,7 +64,6 @@ class SupervisedTest(pytest.Item):
 
     def iter_markers_with_node(self, name: str | None = None) -> Iterator[Any]:
         """Yield no marker, because the other process acts on those of the test and its module."""
-        del name
         return iter(())
 
     def runtest(self) -> None:

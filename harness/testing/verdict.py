@@ -51,7 +51,6 @@ class _ByHand(Adapted):
         return replace(super().configure(given), workload="pytest", write_once_keys=None)
 
     def header(self, options: RunOptions) -> Mapping[str, Any]:
-        del options
         return {"model": UNNAMED}  # the loads and the calls of the test determine it
 
 

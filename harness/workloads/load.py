@@ -132,7 +132,6 @@ class Load(ABC):
 
     def update(self, answered: Answered, context: Context) -> "Load":
         """Return the load that follows a response. The request may belong to another load."""
-        del answered, context
         return self
 
 
@@ -152,7 +151,6 @@ class Nothing(Load):
 
     def next(self, context: Context) -> Step:
         """Return None."""
-        del context
         return None
 
 

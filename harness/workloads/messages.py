@@ -33,7 +33,6 @@ class NewElements(Habit):
 
     def ask(self, f: str, number: int, seen: Any, random: Random) -> tuple[str, Any]:  # noqa: ANN401
         """Return the operation, with a new element if it is an add."""
-        del seen, random
         return f, f"e{number}" if f == "add" else None
 
 
@@ -43,7 +42,6 @@ class Amounts(Habit):
 
     def ask(self, f: str, number: int, seen: Any, random: Random) -> tuple[str, Any]:  # noqa: ANN401
         """Return the operation, with a random amount if it is an add."""
-        del number, seen
         return f, random.choice(_AMOUNTS) if f == "add" else None
 
 

@@ -36,7 +36,6 @@ class Habit(ABC):
 
     def learn(self, seen: Any, answered: Answered) -> Any:  # noqa: ANN401
         """Return what is known about the object after a response. `seen` is initially None."""
-        del answered
         return seen
 
 
@@ -144,7 +143,6 @@ class Single:
 
     def draw(self, context: Context) -> int:
         """Return the only index, 0."""
-        del context
         return 0
 
 
@@ -158,7 +156,6 @@ class Registers(Habit):
 
     def ask(self, f: str, number: int, seen: Any, random: Random) -> tuple[str, Any]:  # noqa: ANN401
         """Return the operation, with a unique value if it writes."""
-        del random
         match f:
             case "write" | "put" | "append":
                 return f, f"v{number}{self.ending}"
@@ -229,7 +226,6 @@ class Items(Habit):
 
     def ask(self, f: str, number: int, seen: Any, random: Random) -> tuple[str, Any]:  # noqa: ANN401
         """Return the operation, with a new item if it adds one."""
-        del seen, random
         return f, f"i{number}" if f in ("enqueue", "append") else None
 
 
@@ -239,7 +235,6 @@ class Ones(Habit):
 
     def ask(self, f: str, number: int, seen: Any, random: Random) -> tuple[str, Any]:  # noqa: ANN401
         """Return the operation, with the argument 1 if it is an add."""
-        del number, seen, random
         return f, 1 if f == "add" else None
 
 

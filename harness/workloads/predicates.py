@@ -88,7 +88,6 @@ class PredicatesLoad(Load):
 
     def update(self, answered: Answered, context: Context) -> Load:
         """Note the rows that exist, because a delete that finds no row would not be a write."""
-        del context
         if answered.request.f != TXN or not isinstance(answered.response, Ok):
             return self
         groups = self.groups

@@ -21,7 +21,6 @@ class Versioned(Habit):
 
     def ask(self, f: str, number: int, seen: Any, random: Random) -> tuple[str, Any]:  # noqa: ANN401
         """Return the operation, with a new value if it writes."""
-        del random
         value = f"v{number}"
         return f, {"get": None, "put": value, "cas": (seen or 0, value)}[f]
 
@@ -63,5 +62,4 @@ class Swaps(Habit):
 
     def ask(self, f: str, number: int, seen: Any, random: Random) -> tuple[str, Any]:  # noqa: ANN401
         """Return the operation, with a new value if it writes."""
-        del seen, random
         return f, f"v{number}" if f == "swap" else None

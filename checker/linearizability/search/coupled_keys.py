@@ -50,7 +50,6 @@ class CoupledKeys(Model):
 
     def partition(self, operation: Operation) -> Hashable:
         """Assign every operation to the same object."""
-        del operation
         return None
 
     def action(self, operation: Operation) -> Action:

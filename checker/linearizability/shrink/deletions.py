@@ -170,7 +170,6 @@ def _set_after(work: Work, action: Action, facts: Facts) -> State | Unsure:
 
 
 def _observers(work: Work, facts: Facts, chosen: list[Operation]) -> AbstractSet[int]:
-    del work
     return {operation.index for operation in chosen if facts.is_observer(operation)}
 
 

@@ -218,7 +218,6 @@ class Projection(Model):
 
     def partition(self, operation: Operation) -> Hashable:
         """All operations are on one object."""
-        del operation
         return None
 
 

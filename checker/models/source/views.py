@@ -110,12 +110,10 @@ class View:
 
     def _is_empty(self, term: Term) -> Term:
         """Return a term that is true if this one is false."""
-        del term
         return ANY
 
     def _elements_of(self, term: Term) -> Term:
         """Return some of the elements of a collection."""
-        del term
         return ANY
 
 

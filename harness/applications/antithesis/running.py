@@ -153,7 +153,6 @@ class TemplateRun(StackRun):
 
     async def read_finally(self, *, has_faults: bool = False) -> str | None:
         """Run one last command, which may destroy what another one would check."""
-        del has_faults
         self.cluster.check_alive()
         endings = of_kind(self._commands, Kind.EVENTUALLY)
         if self._have_all_completed:

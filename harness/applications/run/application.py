@@ -41,17 +41,14 @@ class Application(Topology):
 
     def layout(self, nodes: int) -> Layout:
         """Return the layout that the stack declares."""
-        del nodes
         return self._system.layout
 
     def spare_nodes(self, nodes: int) -> int:
         """Return 0, because no node has to take over from another."""
-        del nodes
         return 0
 
     def may_serve_without(self, out: int, nodes: int | None) -> bool:
         """Return False, because a request may need every role and every link."""
-        del out, nodes
         return False
 
     def kinds(self, kinds: dict[str, Kind], options: RunOptions) -> dict[str, Kind]:
@@ -65,7 +62,6 @@ class Application(Topology):
 
     def restart_guess_s(self, startup_s: float) -> float:
         """Return 0, because stages and migrations say nothing about the restart of one service."""
-        del startup_s
         return 0.0
 
     def waits_for_quiet(self, workload: Workload | None) -> bool:

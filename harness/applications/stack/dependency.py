@@ -77,7 +77,6 @@ class Dependency(ABC):
 
     def url_with(self, overrides: Mapping[str, str]) -> str:
         """Return `url`, with the credentials that the settings and these further ones require."""
-        del overrides
         return self.url
 
     def variables(self) -> list[Variable]:
@@ -95,7 +94,6 @@ class Dependency(ABC):
 
     def provision(self, node: Node) -> Sequence[Service]:
         """Prepare the server after its first start, and return the commands that must follow."""
-        del node
         return ()
 
     def handle_for(self, node: Node, url: str, state: OperationState) -> Handle:
@@ -104,7 +102,6 @@ class Dependency(ABC):
 
     def lost_in_restart(self, handle: Any) -> Sequence[str]:  # noqa: ANN401 - that of `handle_for`
         """Ask the running server for what it has only in memory, although it `keeps_data`."""
-        del handle
         return ()
 
     def version(self) -> str:

@@ -29,7 +29,6 @@ class _Broker(OnlyServer):
 
     def command(self, node: Node) -> Sequence[str]:
         # The broker insists on a port mapper. This one is its own, and is killed with it.
-        del node
         script = '"$0" & exec "$1"'
         return ["sh", "-c", script, find_program("epmd") or "epmd", _program() or "rabbitmq-server"]
 

@@ -59,7 +59,6 @@ class _Weed(OnlyServer):
         return [find_program("weed") or "weed", "-logtostderr", "server", "-s3", *words]
 
     def environment(self, node: Node) -> Mapping[str, str]:
-        del node
         return {"WEED_MASTER_VOLUME_GROWTH_COPY_1": "1"}
 
     def is_healthy(self, node: Node) -> bool:

@@ -416,7 +416,6 @@ class Stack(WithRoles, Configurable):
 
     def network(self, nodes: int, random: Random) -> AbstractAsyncContextManager[Network] | None:
         """Return a network with the application's own addresses, if the run has its own namespaces."""
-        del nodes
         if is_supervised() or (self.has_containers and is_sandboxed()):
             return self._own_network(random)
         if self.has_containers:
@@ -526,7 +525,6 @@ class Stack(WithRoles, Configurable):
         return any("{data}" in text for text in texts)
 
     def _further_mounts(self, instance: Instance) -> Sequence[Mount]:
-        del instance
         return ()
 
     def begin(self, nodes: Sequence[Node]) -> None:

@@ -100,7 +100,6 @@ class Program(Adapter, WithMessages):
 
     def command(self, node: Node) -> Sequence[str]:
         """Return the same command for every node, which learns its identity from `init`."""
-        del node
         return self._command
 
     async def streams(self, node: Node) -> tuple[int, int]:
@@ -117,7 +116,6 @@ class Program(Adapter, WithMessages):
 
     def client(self, node: Node) -> Any:  # noqa: ANN401 - subclasses return other clients
         """Return a client that sends any request."""
-        del node
         return self.messages.asker()
 
     def complaints(self) -> Sequence[str]:

@@ -73,7 +73,6 @@ class KafkaLoad(Load):
 
     def update(self, answered: Answered, context: Context) -> Load:
         """Move the client's positions after a poll or a choice of keys."""
-        del context
         request, response = answered.request, answered.response
         assert request.client is not None
         if isinstance(response, Ok) and request.f == LIST_COMMITTED:
@@ -112,7 +111,6 @@ class _PollToEnd(Load):
         return NotYet() if request is None else (request, self)
 
     def update(self, answered: Answered, context: Context) -> Load:
-        del context
         if answered.request.value != self.positions:
             return self
         if not isinstance(answered.response, Ok):

@@ -104,7 +104,6 @@ class LinearizableStore(Store):
         self._values: dict[bytes, bytes] = {}
 
     def _apply(self, source: str, key: bytes, execute: _Execute) -> _Effect:
-        del source
         effect = execute(self._values.get(key))
         if effect.written is not None:
             self._values[key] = effect.written
@@ -200,7 +199,6 @@ class LastWriteStore(Store):
             replica.unshared[other] = {}
 
     def _apply(self, source: str, key: bytes, execute: _Execute) -> _Effect:
-        del source
         receiver, sender = self._random.sample(self._replicas, 2)
         receiver.merge_from(sender)
         replica = self._random.choice(self._replicas)
@@ -218,7 +216,6 @@ class Timestamps(Service):
 
     def answer(self, source: str, body: Body) -> Body:
         """Return the next timestamp."""
-        del source
         if body.get("type") != "ts":
             return _error(NOT_SUPPORTED, f"lin-tso supports ts, not {body.get('type')}")
         self._next += 1

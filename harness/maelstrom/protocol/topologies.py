@@ -7,7 +7,6 @@ from typing import Final
 
 
 def _line(node: int, count: int) -> Iterable[int]:
-    del count
     return node - 1, node + 1
 
 
@@ -18,7 +17,6 @@ def _grid(node: int, count: int) -> Iterable[int]:
 
 
 def _tree(children: int, node: int, count: int) -> Iterable[int]:
-    del count
     first = node * children + 1
     return (node - 1) // children, *range(first, first + children)
 

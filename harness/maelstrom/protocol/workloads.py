@@ -78,7 +78,6 @@ class _Arguments(Habit):
     make: Callable[[int, Random], Any]
 
     def ask(self, f: str, number: int, seen: Any, random: Random) -> tuple[str, Any]:  # noqa: ANN401
-        del seen
         return f, None if f == "read" else self.make(number, random)
 
 
@@ -89,7 +88,6 @@ class _IntegerRegisters(Registers):
     has_chains: bool = False
 
     def ask(self, f: str, number: int, seen: Any, random: Random) -> tuple[str, Any]:  # noqa: ANN401
-        del random
         if self.has_chains and f != "read":
             f = "write" if seen is None else "cas"
         expected = number if seen is None else seen

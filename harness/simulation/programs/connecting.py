@@ -40,7 +40,6 @@ class Connecting:
         local_address: str | None = None,
     ) -> SimulatedStream:
         """Connect to the named host. Raise `OSError` if it refuses or never responds."""
-        del happy_eyeballs_delay, local_address
         await trio.lowlevel.checkpoint()
         life, agenda = _current(), self._world.agenda
         if life.host.is_out_of_files:
@@ -71,7 +70,6 @@ class Connecting:
 
         The result is always a single listener, even where Trio would create one for each address.
         """
-        del backlog
         await trio.lowlevel.checkpoint()
         life = _current()
         name = host.decode() if isinstance(host, bytes) else host

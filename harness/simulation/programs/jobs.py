@@ -162,7 +162,6 @@ class Threads:
         limiter: trio.CapacityLimiter | None = None,
     ) -> T:
         """Behave like `trio.to_thread.run_sync`."""
-        del thread_name
         life = CURRENT.get()
         assert life is not None
         if limiter is not None:

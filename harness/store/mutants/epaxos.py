@@ -106,7 +106,6 @@ class UnstableTieBreak(EPaxos):
 
 class _Impatient(Execution):
     def lower_dependency(self, instance: int) -> int | None:
-        del instance
         return None
 
     def needed_by(self, instance: int) -> Iterator[int]:
@@ -124,7 +123,6 @@ class SkipsUncommitted(EPaxos):
 
 class _LocalReading(Reading):
     def known(self, request: QuorumRead) -> Numbers:
-        del request
         return (0,) * len(self._context.members)
 
 
@@ -161,7 +159,6 @@ class WrongComponents(EPaxos):
 
 class _Revives(Log):
     def is_truncated(self, instance: int) -> bool:
-        del instance
         return False
 
 

@@ -70,7 +70,6 @@ class Forgetful(HeardStates):
 
     def contradiction(self, introduction: Introduction) -> str:
         """Never report a contradiction."""
-        del introduction
         return ""
 
 
@@ -92,7 +91,6 @@ def indifferent(
     ours: Iterable[SharedSetting], sender: int, theirs: Iterable[SharedSetting]
 ) -> str | None:
     """Ignore all differences between the replicas' settings."""
-    del ours, sender, theirs
     return None
 
 
@@ -105,7 +103,6 @@ def blind_to_protocols(
 
 def trusts_the_name(ours: object, theirs: object, *, shard: int) -> bool:
     """Any replica whose cluster has the same name is accepted."""
-    del ours, theirs, shard
     return True
 
 
@@ -113,6 +110,5 @@ async def sends_away(
     connection: Connection, leader: Address, cluster: str, credentials: object, ours: object
 ) -> bool:
     """Never forward a client's requests. The client only learns which replica is the leader."""
-    del connection, leader, cluster, credentials, ours
     await trio.lowlevel.checkpoint()
     return False

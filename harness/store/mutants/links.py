@@ -10,13 +10,11 @@ from gong.node.types import Address
 
 def welcomes_anybody(replica: int, sender: int, to: int) -> str | None:
     """Accept a connection, whichever replica it was intended for."""
-    del replica, sender, to
     return None
 
 
 async def never_doubts(stream: trio.abc.Stream, wait_used: object) -> None:
     """Assume that a connection works even if nothing sent on it is acknowledged."""
-    del stream, wait_used
     await trio.sleep_forever()
 
 

@@ -41,7 +41,6 @@ class ReconfigureAtOnce(MultiPaxos):
     parts = Parts(membership=_Settled, leadership=_AtOnce)
 
     def _knows_members(self, sender: ReplicaId, accept: Accept) -> bool:
-        del sender, accept
         return True
 
 
@@ -95,5 +94,4 @@ class RemovedKeepCampaigning(MultiPaxos):
     parts = Parts(membership=_ForLife)
 
     def _rejects_removed(self, sender: ReplicaId) -> bool:
-        del sender
         return False

@@ -27,7 +27,6 @@ class ReplyBeforeQuorum(MultiPaxos):
 
 class _Ignorant(Leadership):
     def _value_to_recover(self, slot: int) -> Value:
-        del slot
         return Noop()
 
 

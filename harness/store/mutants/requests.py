@@ -13,7 +13,6 @@ class TakesAnyKey(Screen):
 
     def misdirection(self, operation: bytes) -> str:
         """Find nothing wrong."""
-        del operation
         return ""
 
 
@@ -22,7 +21,6 @@ class ExpectsSmallResponses(Screen):
 
     def response_bytes(self, operation: bytes, ahead_bytes: int = 0) -> int:
         """Expect nothing."""
-        del operation, ahead_bytes
         return 0
 
 

@@ -79,7 +79,6 @@ class StaleRebuild(Spaxos):
 
 class _NothingIsTruncated(Log):
     def is_truncated(self, slot: int) -> bool:
-        del slot
         return False
 
 
@@ -91,7 +90,6 @@ class RevivesTruncatedSlot(Spaxos):
 
 class _VotesForAll(Acceptor):
     def is_too_low(self, request: object, state: object) -> bool:
-        del request, state
         return False
 
 

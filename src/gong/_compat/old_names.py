@@ -79,7 +79,6 @@ class _Alias(Loader):
         self._name = name
 
     def create_module(self, spec: ModuleSpec) -> ModuleType:
-        del spec
         module = import_module(self._name)
         # The import system overwrites the module's spec with the alias's; `exec_module` restores it.
         self._spec = module.__spec__
@@ -137,7 +136,6 @@ class _Within(MetaPathFinder):
     def find_spec(
         self, fullname: str, path: Sequence[str] | None, target: ModuleType | None = None
     ) -> ModuleSpec | None:
-        del path, target
         top, _, rest = fullname.partition(".")
         if (
             not rest
@@ -187,7 +185,6 @@ class _Loader(Loader):
 
     def get_code(self, fullname: str) -> CodeType | None:
         """Return the module's code, which `python -m harness` needs."""
-        del fullname
         loader: Any = self._new.loader
         code: CodeType | None = loader.get_code(self._new.name)
         return code

@@ -125,7 +125,6 @@ class Client(SimulatedClient):
 
     def choose_replica(self, operation: Operation) -> ReplicaId:
         """Choose the presumed leader, or a random replica if none is known."""
-        del operation
         believed = self._clients.leader_for(self, self.shard)
         return believed or self._random.choice(self._clients.hosts_of(self.shard))
 

@@ -176,7 +176,6 @@ class SessionClient(SimulatedClient):
 
         Earlier attempts may have used it too, so no request is certainly unsent.
         """
-        del is_certain
         if self.is_crashed:
             return
         for pending in (*self._openings.values(), *self._in_flight.values()):

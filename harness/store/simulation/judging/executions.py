@@ -49,7 +49,6 @@ class Members(Watcher):
 
     def on_ready(self, replica: Watched, ready: Ready[Any, Any]) -> None:
         """Note each membership change, and the first later slot, which settles it."""
-        del replica
         for chosen in ready.chosen:
             if chosen.slot > self._changed_in:
                 self._is_settled = chosen.configuration is None
@@ -85,7 +84,6 @@ class Executions(Members):
 
     def on_captured(self, replica: Watched, slot: int, image: bytes) -> None:
         """Remember which commands the snapshot includes."""
-        del image
         progress, name = self._progress[replica.number], (slot, replica.store.snapshot())
         is_clear = progress is not None and self._captured.get(name, progress) == progress
         self._captured[name] = progress.copy() if progress is not None and is_clear else None

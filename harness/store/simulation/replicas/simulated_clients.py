@@ -199,7 +199,6 @@ class SimulatedClients:
         return recording
 
     def _asked_through(self, number: int, client: Client) -> KvClient:
-        del number
         return KvClient(client, reads_through_log=self._cluster.world.reads_through_log)
 
     async def _turn(self, number: int) -> bool:
