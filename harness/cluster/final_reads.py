@@ -3,9 +3,9 @@
 This exposes a write that only one node has lost. The first node is read again at the end because,
 if it alone had lost an unacknowledged write, no earlier read would show that the write took effect.
 
-In a system with a primary, the secondaries may refuse every request by design. A node that responds
+In a system with a primary, the secondaries may refuse every read by design. A node that responds
 with a refusal is therefore not stuck, as long as another node serves the reads. That does not apply
-to a system whose nodes all served requests before the first fault.
+to a system whose nodes all served reads before the first fault.
 """
 
 from collections.abc import Awaitable, Callable, Sequence

@@ -62,7 +62,7 @@ class AdapterLoad(Loading):
         self._early_error = ""
         """How the final reads failed before the load, if that counts."""
         self._served = set() if served is None else served
-        """The nodes whose clients had a request served before the first fault."""
+        """The nodes whose clients had a request other than a write served before the first fault."""
         self._rate_limits = RateLimits(lambda: bool(context.fault_stats.faults))
         self._ends = Ends(last_words=cluster.reported, launches=cluster.launches)
 
@@ -146,7 +146,9 @@ class AdapterLoad(Loading):
             self._note_writer(client, request, response, called)
             self._note_response(client, request, response)
             if not stats.faults:
-                if isinstance(response, Ok):
+                # A follower may forward writes, and yet refuse every read.
+                access = self.workload.accesses.of(request.f, request.value)
+                if isinstance(response, Ok) and access is not Access.WRITE:
                     self._served.add(client.node.number)
                 if isinstance(response, Ok) or client.refusals:
                     self._loaded.early_answers[client.node.name] = True

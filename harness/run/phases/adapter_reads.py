@@ -252,7 +252,7 @@ class AdapterReads(AdapterHealing):
         return False
 
     def _has_secondaries(self) -> bool:
-        """Return whether some nodes refused their clients even before the first fault."""
+        """Return whether some node had served no read when the first fault began."""
         return len(self._served) < len(self._final_places())
 
     def _blamed(self, client: Client) -> str:

@@ -120,6 +120,28 @@ async def test_a_node_that_stops_redirecting_is_stuck(tmp_path, mock_clock):
                 refusing.add("n2")
 
 
+async def test_a_follower_that_forwards_writes_may_refuse_the_final_reads(tmp_path, mock_clock):
+    def make(node):
+        async def put(*_):
+            await trio.sleep(0.1)
+
+        async def get(*_):
+            await trio.sleep(0.1)
+            if node.name == "n2":
+                raise Refused
+
+        return SimpleNamespace(get=get, put=put, close=trio.lowlevel.checkpoint)
+
+    recording = SharedRecording()
+    async with open_system(Adapter(make), directory=tmp_path, nodes=2, random=Random()) as cluster:
+        await cluster.start_all()
+        mock_clock.autojump_threshold = 0  # not earlier, because starting waits for threads
+        async with running_system(cluster, tmp_path, recording).load("register", clients=2):
+            await trio.sleep(3)
+    served = {(each.node, each.f) for each in recording.operations if each.error is None}
+    assert served >= {("n2", "put"), ("n1", "get")}
+
+
 def test_a_sentinel_client_names_the_master_that_it_was_sent_to(tmp_path, monkeypatch):
     nodes, system = nodes_below(tmp_path), redis_sentinel.System()
     for node in nodes:
