@@ -27,6 +27,11 @@ _BROKEN_CONNECTION: Final = re.compile(
 _UNCAUGHT: Final = "an uncaught exception"
 _ANY: Final = ""
 _ABOVE_TRACEBACK: Final = r"(?s)(Exception in thread|Process) .*Traceback"
+_OF_A_BUG: Final = (
+    r"(?s).*\n( +\| )?(Assertion|Attribute|Index|Key|Name|Recursion|Runtime|Type|UnboundLocal|Value"
+    r"|ZeroDivision)Error\b[^\n]*$"
+)
+"""Correct programs abandon the tasks of single requests, which then fail with their libraries' errors."""
 TRACEBACK: Final = "a Python traceback"
 
 
@@ -49,8 +54,8 @@ class Sign:
 _PYTHON_HEADERS: Final = (
     Sign(_UNCAUGHT, "Exception in thread ", r'Exception in thread [^"]*:$', _ABOVE_TRACEBACK),
     Sign(_UNCAUGHT, "Exception ignored in thread started by", "", _ANY),
-    Sign(_UNCAUGHT, "Task exception was never retrieved", "", _ANY),
-    Sign(_UNCAUGHT, "Unhandled exception in client_connected_cb", "", _ANY),
+    Sign(_UNCAUGHT, "Task exception was never retrieved", "", _OF_A_BUG),
+    Sign(_UNCAUGHT, "Unhandled exception in client_connected_cb", "", _OF_A_BUG),
     Sign(_UNCAUGHT, "Process ", r"^Process \w*(Process|Worker)-[\d:]+:$", _ABOVE_TRACEBACK),
     Sign(_UNCAUGHT, "Exception in callback "),
     Sign(_UNCAUGHT, "exception calling callback for <"),

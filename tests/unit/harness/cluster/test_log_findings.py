@@ -76,14 +76,14 @@ def traceback(message):
 THREAD = "Exception in thread Thread-1 (run):\n"
 CHAIN = "\nDuring handling of the above exception, another exception occurred:\n\n"
 GO = "panic: CAUSE\n\ngoroutine 18 [running]:\n"
+TASK = "ERROR:asyncio:Task exception was never retrieved\nfuture: <Task finished>\n"
 DEAD = {
     "python thread": THREAD + traceback("ValueError: CAUSE"),
     "python chain": THREAD + traceback("KeyError: 1") + CHAIN + traceback("a.Stop: CAUSE"),
     "python among other lines": THREAD + traceback("INFO: sent\nn1 sent 7\nKeyError: CAUSE"),
     "python _thread": "Exception ignored in thread started by: <f>\n" + traceback("Stop: CAUSE"),
     "python child": "Process Process-1:\n" + traceback("Stop: CAUSE"),
-    "asyncio": "ERROR:asyncio:Task exception was never retrieved\nfuture: <Task finished>\n"
-    + traceback("Stop: CAUSE"),
+    "asyncio": TASK + traceback("IndexError: CAUSE"),
     "go": GO + "main.main.func2()\n\t/a.go:3 +0x27",
     "node worker": "TypeError: CAUSE\n    at f (a.js:1:1)\n"
     "Emitted 'error' event on Worker instance at:\n    at g (b.js:1:1)\n\nNode.js v20.1.0",
@@ -92,6 +92,7 @@ DEAD = {
 SURVIVED = {
     "python": "ERROR:root:Exception in thread pool:\n" + traceback("ValueError: x"),
     "python future": "Future exception was never retrieved\nfuture: <F>\n" + traceback("Stop"),
+    "python request": TASK + traceback("httpx.ReadError") + CHAIN + traceback("net.NoReply: n3"),
     "python executor": "exception calling callback for <Future>\n" + traceback("Stop"),
     "python connection": THREAD + traceback("ConnectionResetError: [Errno 104]"),
     "python cause": THREAD + traceback("BrokenPipeError: x") + CHAIN + traceback("Gone: n2"),
