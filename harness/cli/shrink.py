@@ -154,12 +154,10 @@ def _whole_run(result: Mapping[str, Any]) -> list[str]:
 
 def _removed(result: Mapping[str, Any]) -> str:
     before, after = result["original"], result["smallest"]
-    steps = {(f["kind"], f["seed"]): len(f.get("steps", ())) for f in before["faults"]}
+    steps = [sum(len(f.get("steps", ())) for f in run["faults"]) for run in (before, after)]
     counts = {
         "fault": len(before["faults"]) - len(after["faults"]),
-        "step": sum(
-            steps.get((f["kind"], f["seed"]), 0) - len(f.get("steps", ())) for f in after["faults"]
-        ),
+        "step": steps[0] - steps[1],
         "operation": before["operations"] - after["operations"],
         "client": before["clients"] - after["clients"],
     }
@@ -175,7 +173,7 @@ def _injected(fault: Mapping[str, Any]) -> str:
     length = "" if fault["seconds"] is None else f", for {fault['seconds']:.3f} s"
     moment = f": {fault['moment']}" if fault.get("moment") else ""
     name = fault.get("action") or fault["fault"]
-    return visible(f"{name}{where} at {fault['start_s']:.3f} s{length}{moment}")
+    return visible(f"{name}{where} at {fault['start_s']:z.3f} s{length}{moment}")
 
 
 def _fault(fault: Mapping[str, Any]) -> str:
