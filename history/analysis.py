@@ -1,4 +1,4 @@
-"""Compute the latency, outcomes and availability that a report shows for a history.
+"""Compute the latency, throughput and availability that a report shows for a history.
 
 These are pure functions of operations whose times are nanoseconds (`History.has_times`).
 Percentiles are nearest-rank: the smallest latency that at least p percent of the latencies do not
@@ -49,6 +49,17 @@ class Counts:
     def total(self) -> int:
         """The number of operations, whatever their outcome."""
         return self.ok + self.fail + self.unknown
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Second:
+    """The number of operations that ended within one second of the run, by outcome."""
+
+    second: int
+    """0 is the second that begins with the first call."""
+    ok: int
+    fail: int
+    unknown: int
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -224,18 +235,66 @@ def counts(operations: Iterable[Operation] | Timings) -> Counts:
     return Counts(ok=ok, fail=fail, unknown=unknown)
 
 
-def waits_of(timings: Timings, *, threshold_s: float, end: float = -inf) -> list[Wait]:
+def counts_by_f(operations: Iterable[Operation]) -> dict[str, Counts]:
+    """Count operations by outcome for each operation name; the names are sorted."""
+    by_f: dict[str, list[Operation]] = {}
+    for operation in operations:
+        by_f.setdefault(operation.f, []).append(operation)
+    return {f: counts(by_f[f]) for f in sorted(by_f)}
+
+
+def throughput(operations: Iterable[Operation]) -> list[Second]:
+    """Count the operations that ended in each second, including seconds in which none did.
+
+    An operation without a response counts in the second of its call.
+    """
+    operations = list(operations)
+    begin = _begin(operations)
+    tallies: dict[int, dict[Outcome, int]] = {}
+    for operation in operations:
+        ended = operation.call_time if operation.return_time is None else operation.return_time
+        tally = tallies.setdefault(int((ended - begin) // NS_PER_S), dict.fromkeys(Outcome, 0))
+        tally[operation.outcome] += 1
+    nothing = dict.fromkeys(Outcome, 0)
+    return [
+        Second(
+            second=second,
+            ok=tally[Outcome.OK],
+            fail=tally[Outcome.FAILED],
+            unknown=tally[Outcome.UNKNOWN],
+        )
+        for second in range(max(tallies, default=-1) + 1)
+        for tally in [tallies.get(second, nothing)]
+    ]
+
+
+def unavailability(
+    operations: Iterable[Operation] | Timings,
+    *,
+    threshold_s: float = UNAVAILABLE_S,
+    within: tuple[float, float] = (-inf, inf),
+) -> Unavailability:
     """Find the periods longer than `threshold_s` in which clients waited and nothing completed OK.
 
     Between two successive OK returns (or the first call, or the last event), a window begins when
     an operation is first outstanding and ends with the next OK return. Idle time without requests
-    is therefore not an outage, and a system that only returns errors is unavailable.
+    is therefore not an outage, and a system that only returns errors is unavailable. Only the
+    part of a window that lies between the two times of `within` counts.
 
         ok ──────── quiet ──────── call ── call fails ── call ───── ok
                                      └────────── window ─────────────┘
+    """
+    timings = _timings(operations)
+    origin = timings.calls[0] if timings.calls else 0
+    waits = waits_of(timings, threshold_s=threshold_s)
+    return Unavailability.of(waits, origin=origin, within=within, threshold_s=threshold_s)
 
-    The last window may lack a success. It then lasts until the last call or response, or until `end`
-    if that is later and one of the operations never got a response.
+
+def waits_of(timings: Timings, *, threshold_s: float, end: float = -inf) -> list[Wait]:
+    """Find the windows that `unavailability` describes.
+
+    The last may lack a success. It then lasts until the last call or response, or until `end` if that
+    is later and one of the operations never got a response.
     """
     calls, returns, threshold = timings.calls, timings.returns, threshold_s * NS_PER_S
     if not calls:
@@ -262,3 +321,7 @@ def waits_of(timings: Timings, *, threshold_s: float, end: float = -inf) -> list
         if not has_ended:
             return waits
         left = right
+
+
+def _begin(operations: list[Operation]) -> int | float:
+    return min((operation.call_time for operation in operations), default=0)

@@ -1,19 +1,17 @@
-"""Latency, outcomes and availability, on histories small enough to check by eye."""
-
-from math import inf
+"""Latency, rate and availability, on histories small enough to check by eye."""
 
 import pytest
 
 from gong.history import Operation, Outcome
 from gong.history.analysis import (
-    UNAVAILABLE_S,
     Counts,
-    Timings,
-    Unavailability,
+    Second,
     counts,
+    counts_by_f,
     latency,
     nearest_rank,
-    waits_of,
+    throughput,
+    unavailability,
 )
 
 S = 1_000_000_000
@@ -64,19 +62,33 @@ def test_there_is_no_latency_without_completed_operations() -> None:
     assert latency([]) is None
 
 
-def test_operations_are_counted_by_outcome() -> None:
+def test_every_second_is_counted_also_an_empty_one() -> None:
+    found = throughput(
+        [
+            operation(5, 5.5),
+            operation(5, 5.6, Outcome.FAILED),
+            operation(5, 7.2),
+            operation(5, 7.3, Outcome.UNKNOWN),
+            operation(5.9, None, Outcome.UNKNOWN),
+        ]
+    )
+    assert found == [
+        Second(second=0, ok=1, fail=1, unknown=1),
+        Second(second=1, ok=0, fail=0, unknown=0),
+        Second(second=2, ok=1, fail=0, unknown=1),
+    ]
+    assert throughput([]) == []
+
+
+def test_operations_are_counted_by_outcome_and_name() -> None:
     some = [operation(0, 1), operation(0, 1, Outcome.FAILED, "cas"), operation(0, 2, f="cas")]
     assert counts(some) == Counts(ok=2, fail=1)
     assert counts(some).total == 3
-
-
-def unavailability(some: list[Operation], threshold_s: float = UNAVAILABLE_S) -> Unavailability:
-    waits = waits_of(Timings(some), threshold_s=threshold_s)
-    return Unavailability.of(waits, origin=0, within=(-inf, inf), threshold_s=threshold_s)
+    assert counts_by_f(some) == {"cas": Counts(ok=1, fail=1), "read": Counts(ok=1)}
 
 
 def windows(*some: Operation) -> list[tuple[float, float]]:
-    found = unavailability([*some]).windows
+    found = unavailability(some).windows
     return [(window.begin_s, window.end_s) for window in found]
 
 
