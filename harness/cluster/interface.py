@@ -287,7 +287,6 @@ class System(ABC):
 
     def environment(self, node: Node) -> Mapping[str, str]:
         """Return environment variables to set for the server, in addition to those it inherits."""
-        del node
         return {}
 
     def init_data_command(self) -> Sequence[str]:
@@ -402,7 +401,6 @@ class System(ABC):
         This is for systems whose messages the adapter itself relays. The network stays open for as
         long as the nodes run.
         """
-        del nodes, random
         return None
 
     def streams(self, node: Node) -> Awaitable[tuple[int, int]] | None:
@@ -411,7 +409,6 @@ class System(ABC):
         gong closes its copies once the server has started. By default, standard input is empty and
         standard output goes to the log.
         """
-        del node
         return None
 
     def _gong_expect_no_other_clients(self) -> None:  # noqa: B027 - few adapters gain from it

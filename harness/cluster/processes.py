@@ -187,7 +187,6 @@ class Supervisor(ABC):
         """Return whether a starting node serves. Raise StartError if it never will."""
 
     async def _why_not_ready(self, node: int) -> str:
-        del node
         return ""
 
     async def restart_after_exits(self, node: int) -> None:

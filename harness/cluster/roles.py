@@ -134,7 +134,6 @@ class WithRoles(System):
     """The time after healing for which the results of the final reads may keep changing."""
 
     def _gong_layout(self, nodes: int) -> Layout:
-        del nodes
         return self.layout
 
 

@@ -36,7 +36,6 @@ class TracksOperations:
 
     def _had_effect_before(self, error: BaseException) -> bool:
         """Return whether the operation may have had an effect although `error` is definite."""
-        del error
         return False
 
 

@@ -73,14 +73,12 @@ class Topology:
         The final one is tried only after the run has been cut down to the last fault that matters.
         `traced` are those that hit the calls of the failure. Replicas usually survive a single fault.
         """
-        del faults, traced
         return ()
 
     def prerequisites(
         self, operations: Sequence[Operation], keys: Sequence[object]
     ) -> list[Operation]:
         """Return the operations on which a failure at these keys probably depends."""
-        del operations, keys
         return []
 
 

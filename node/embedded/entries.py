@@ -124,7 +124,6 @@ class Entries:
 
     def query(self, body: bytes) -> bytes:
         """Return an empty result. The log has no queries."""
-        del body
         return b""
 
     def digest(self) -> int:
@@ -183,7 +182,6 @@ class LogMachine(SessionedStateMachine):
         on_read: Callable[[int, int], None] = lambda _number, _upto: None,
         **named: Any,  # noqa: ANN401 - as its parent
     ) -> None:
-        del inner
         self.entries: Final = Entries()
         super().__init__(self.entries, **named)
         self._on_moved = on_moved
@@ -204,7 +202,6 @@ class LogMachine(SessionedStateMachine):
         name: int | None = None,
     ) -> None:
         """Take in what was chosen in the next slot."""
-        del name
         self._begin_slot(slot, commands, configuration)
         for command in commands:
             asked = asked_in(command)

@@ -145,7 +145,6 @@ class PartialOrderStateMachine(SessionedStateMachine):
 
     def point(self, every: int) -> int:
         """Return the checkpoint's number if the state is at one, or else 0. All of them count."""
-        del every
         return self.checkpoints if self._is_at_checkpoint else 0
 
     @property

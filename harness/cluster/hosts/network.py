@@ -53,7 +53,6 @@ class HostNetwork(Direct):
 
     def way(self, source: int, target: int, port: int) -> str:
         """Return the address of the port itself."""
-        del source
         return f"{self.host(target)}:{port}"
 
     async def enable_cuts(self) -> None:

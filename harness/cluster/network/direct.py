@@ -12,17 +12,14 @@ class OnLoopback:
 
     def host(self, node: int) -> str:
         """Return the loopback address, which all nodes share."""
-        del node
         return LOOPBACK
 
     def inside(self, node: int) -> tuple[str, ...]:
         """Return an empty command prefix."""
-        del node
         return ()
 
     def way(self, source: int, target: int, port: int) -> str:
         """Return the address of the port itself."""
-        del source, target
         return f"{LOOPBACK}:{port}"
 
     def disturb(
@@ -35,7 +32,6 @@ class OnLoopback:
         reorder: float = 0.0,
     ) -> None:
         """Raise NotImplementedError, because gong does not see the packets on loopback."""
-        del lose, duplicate, reorder
         raise _cannot(source, target)
 
 
@@ -51,7 +47,6 @@ class Direct(OnLoopback):
 
     def slow(self, source: int, target: int, *, delay_s: float, jitter_s: float = 0.0) -> None:
         """Raise NotImplementedError."""
-        del delay_s, jitter_s
         raise _cannot(source, target)
 
     def break_connections(self, source: int, target: int) -> None:

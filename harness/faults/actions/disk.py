@@ -65,7 +65,6 @@ class PowerCut(KillOne):
 
     async def _effects(self, disks: Sequence[Disk], losses: Sequence[Loss]) -> int:
         """Count the disks that had data at stake. A correct server may have synced all of it."""
-        del losses
         return sum([(await disk.usage()).is_written for disk in disks])
 
     async def _cut_power(self, disk: Disk) -> Loss:
@@ -102,7 +101,6 @@ class TornWrite(PowerCut):
 
     async def _effects(self, disks: Sequence[Disk], losses: Sequence[Loss]) -> int:
         """Without a write that was torn, this was only a power cut."""
-        del disks
         return int(any(loss.is_torn for loss in losses))
 
     async def _cut_power(self, disk: Disk) -> Loss:

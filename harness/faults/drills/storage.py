@@ -203,7 +203,6 @@ class Housekeeping(SoleWitness):
 
     def _has_seen_enough(self, before: set[str], known: set[str]) -> bool:
         """Go on, because a deeper level of a compaction has the same file operations as the first."""
-        del before, known
         return False
 
     def _causes(self) -> dict[str, list[Cause]]:

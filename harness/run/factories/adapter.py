@@ -220,7 +220,6 @@ class Adapted(SystemFactory):
 
     def network(self, needs: Collection[object]) -> Kind:
         """Prefer namespaces, in which the nodes need not use gong's addresses for their peers."""
-        del needs
         if self.adapter.abilities or not self.adapter.implements("command"):
             return "direct"
         return best_network()

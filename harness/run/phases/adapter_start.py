@@ -101,7 +101,6 @@ class AdapterStart(AdapterLoad):
 
     def _judge_initial_reads(self, client: Client, error: str) -> str | None:
         """Ignore their errors, because a cluster may still be electing its first leader."""
-        del client, error
         return None
 
     async def _limit_values(self, spare_key: str) -> None:

@@ -144,7 +144,6 @@ class Recovery:
         self, workers: Sequence[Worker], by_node: Mapping[str, Worker]
     ) -> list[Unserved]:
         """Repeat single requests after the probes. An application could take those for new ones."""
-        del workers, by_node
         return []
 
     def unserved(self) -> Iterator[Unserved]:

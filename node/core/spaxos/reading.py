@@ -17,7 +17,6 @@ class Reading(QuorumReads):
 
     def known(self, request: QuorumRead) -> Numbers:
         """The highest slot in which this replica has voted."""
-        del request
         return (self._log.accepted_upto,)
 
     def is_executed(self, numbers: Numbers) -> bool:

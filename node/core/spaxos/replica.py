@@ -344,7 +344,6 @@ class Spaxos:
 
     def requeue(self, slot: int, commands: tuple[Command, ...]) -> None:
         """Queue commands again, because their slot chose another value or an unknown one."""
-        del slot
         for command in commands:
             self._enqueue(command)
 
