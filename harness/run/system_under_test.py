@@ -197,6 +197,7 @@ class SystemFactory(ABC):
 
     def apply(self, options: RunOptions) -> None:
         """Get ready for a run with these complete options, and decide nothing. Raises InputError."""
+        del options
 
     @abstractmethod
     def lacks(
@@ -214,6 +215,7 @@ class SystemFactory(ABC):
 
     def plan(self, options: RunOptions, kinds: Mapping[str, Kind]) -> Plan | None:
         """Return the plan of faults, or None to let gong generate the usual one."""
+        del options, kinds
         return None
 
     def node_names(self, options: RunOptions) -> Sequence[str]:
@@ -252,6 +254,7 @@ class SystemFactory(ABC):
 
     def init_data_commands(self, options: RunOptions) -> Mapping[tuple[str, ...], float]:
         """Return the commands that create the nodes' first files, each with its time limit."""
+        del options
         return {}
 
     def fill_caches(self) -> None:  # noqa: B027 - most systems have none
@@ -263,11 +266,14 @@ class SystemFactory(ABC):
 
     def evidence(self, run: EndedRun) -> Iterable[Evidence]:
         """Return what has become of the checks that only this kind of system has."""
+        del run
         return ()
 
     def complete(self, run: EndedRun, result: RunResult) -> RunResult:
         """Add the system's own figures to the result."""
+        del run
         return result
 
     def write_files(self, run: EndedRun, result: RunResult) -> None:
         """Add the system's own files to the directory of a run that has been judged."""
+        del run, result
