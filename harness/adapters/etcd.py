@@ -79,6 +79,7 @@ class Client:
         self._timeout_s = timeout_s
         self._is_serializable = is_serializable
         self._conditions = conditions
+        self._awaits_removal = True
 
     def get(self, key: str) -> str | None:
         """Return the key's value, or None if it is absent."""
@@ -160,8 +161,8 @@ class Client:
         return int(answer["header"]["revision"])
 
     def compact(self, revision: int) -> None:
-        """Discard the history before a revision, and wait until the member has removed it."""
-        self.ask("/v3/kv/compaction", {"revision": revision, "physical": True})
+        """Discard the history before a revision. Usually, wait until the member has removed it."""
+        self.ask("/v3/kv/compaction", {"revision": revision, "physical": self._awaits_removal})
 
     def watch_range(self, query: Mapping[str, Any]) -> list[Any]:
         """Watch a range for a moment, and return its batches of events and progress notifications."""
@@ -392,6 +393,12 @@ class Varied(Configurable, System):
         settings = (self.settings or {}).items()
         flags = (f"--{name}={value}" for name, value in settings if name != _COMPACTION_BATCH)
         return [*super().command(node), *flags]
+
+    def client(self, node: Node) -> Client:
+        """Return a client. With small batches, the removal of revisions can lag behind the load."""
+        client = super().client(node)
+        client._awaits_removal = _COMPACTION_BATCH not in (self.settings or {})  # noqa: SLF001
+        return client
 
     def environment(self, node: Node) -> Mapping[str, str]:
         """Pass the limits that some releases lack. They ignore an unknown variable, but not a flag."""
