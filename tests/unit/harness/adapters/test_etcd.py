@@ -2,6 +2,7 @@
 
 import json
 from pathlib import Path
+from types import SimpleNamespace
 from typing import Any
 
 import pytest
@@ -144,10 +145,10 @@ def test_frequent_snapshots_also_shorten_the_log_for_followers(settings, kept) -
     ("settings", "waits"), [({}, True), ({"experimental-compaction-batch-limit": "1"}, False)]
 )
 def test_a_client_does_not_wait_for_a_compaction_in_small_batches(
-    tmp_path, monkeypatch, settings, waits
+    monkeypatch, settings, waits
 ) -> None:
     system = etcd.Varied()
     system.use_settings(settings)
     with answered(monkeypatch, etcd, response(f"{{{HEADER}}}")) as peer:
-        system.client(nodes_below(tmp_path)[0]).compact(7)
+        system.client(SimpleNamespace(address=lambda: "server:1")).compact(7)
         assert asked(peer) == ("/v3/kv/compaction", {"revision": 7, "physical": waits})
