@@ -4,16 +4,47 @@ This exposes a write that only one node has lost. The first node is read again a
 if it alone had lost an unacknowledged write, no earlier read would show that the write took effect.
 
 In a system with a primary, the secondaries may refuse every read by design. A node that responds
-with a refusal is therefore not stuck, as long as another node serves the reads. That does not apply
-to a system whose nodes all served reads before the first fault.
+with a refusal is therefore not stuck, as long as another node serves the reads. `Service` learns from
+the load whether a system has such nodes.
 """
 
 from collections.abc import Awaitable, Callable, Sequence
+from dataclasses import dataclass, field
 
 import trio
 
 from gong.harness.cluster.clients import Client
 from gong.harness.workloads import Played
+
+
+@dataclass(slots=True)
+class Service:
+    """Which requests the nodes have served. *Early* means before the first fault."""
+
+    _early: set[int] = field(default_factory=set)
+    _early_readers: set[int] = field(default_factory=set)
+    _with_failed_reads: set[int] = field(default_factory=set)
+    _forwarders: set[int] = field(default_factory=set)
+    """The nodes that have failed a read early, or have served a write after failing a read."""
+    _has_reads: bool = False
+
+    def note(self, node: int, *, is_write: bool, is_ok: bool, is_early: bool) -> None:
+        """Count the response to a request of one of the node's clients."""
+        self._has_reads |= not is_write
+        if is_ok and is_early:
+            self._early.add(node)
+        if is_write:
+            if is_ok and node in self._with_failed_reads:
+                self._forwarders.add(node)
+        elif not is_ok:
+            (self._forwarders if is_early else self._with_failed_reads).add(node)
+        elif is_early:
+            self._early_readers.add(node)
+
+    def has_secondaries(self, nodes: int) -> bool:
+        """Return whether a node may refuse reads by design, even if it forwards writes."""
+        may_forward = bool(self._forwarders - self._early_readers) or not self._has_reads
+        return may_forward or len(self._early) < nodes
 
 
 async def read_each_node(

@@ -17,6 +17,7 @@ from gong.checker import find_model
 from gong.harness.adapters.database import Database
 from gong.harness.cluster.clocks.offsets import Clock
 from gong.harness.cluster.disk.mount import Disk
+from gong.harness.cluster.final_reads import Service
 from gong.harness.cluster.interface import System
 from gong.harness.cluster.nodes import SystemCluster
 from gong.harness.cluster.session import Session
@@ -89,8 +90,7 @@ class RunningSystem(ManualFaults):
         self._loads: list[AdapterRun] = []
         self._ending, self._watching = trio.Event(), trio.Lock()
         self._on_end = on_end
-        self._served: set[int] = set()
-        """The nodes whose clients had a request of a load served before the first fault."""
+        self._service = Service()
 
     @cached_property
     def _without_load(self) -> AdapterRun:
@@ -247,7 +247,7 @@ class RunningSystem(ManualFaults):
             raise Misuse(f"the loads of a test can have at most {_CLIENTS_MAX:,} clients")
         topology, run_class = assembly_for(self.cluster.system)
         tested = run_class(
-            self.cluster, context, topology, served=self._served, processes=self._processes
+            self.cluster, context, topology, service=self._service, processes=self._processes
         )
         tested.played.keeps_latencies = True
         self._processes = self._processes[concurrency_of(options) :]

@@ -6,6 +6,7 @@ from dataclasses import replace
 import trio
 
 from gong.harness.cluster.clients import Client, closing_all
+from gong.harness.cluster.final_reads import Service
 from gong.harness.cluster.interface import Node
 from gong.harness.cluster.nodes import SystemCluster
 from gong.harness.planning.options import RunOptions
@@ -43,10 +44,10 @@ class AdapterLoad(Loading):
         context: RunContext,
         topology: Topology,
         *,
-        served: set[int] | None = None,
+        service: Service | None = None,
         processes: range | None = None,
     ) -> None:
-        """Several loads on one cluster share `served`, and start their `processes` apart."""
+        """Several loads on one cluster share `service`, and start their `processes` apart."""
         super().__init__(context)
         self.cluster = cluster
         self.workload: Workload
@@ -61,8 +62,7 @@ class AdapterLoad(Loading):
         self._served_initially: list[tuple[Request, Ok]] = []
         self._early_error = ""
         """How the final reads failed before the load, if that counts."""
-        self._served = set() if served is None else served
-        """The nodes whose clients had a request other than a write served before the first fault."""
+        self._service = service or Service()
         self._rate_limits = RateLimits(lambda: bool(context.fault_stats.faults))
         self._ends = Ends(last_words=cluster.reported, launches=cluster.launches)
 
@@ -145,13 +145,13 @@ class AdapterLoad(Loading):
             response = await send(request)
             self._note_writer(client, request, response, called)
             self._note_response(client, request, response)
-            if not stats.faults:
-                # A follower may forward writes, and yet refuse every read.
-                access = self.workload.accesses.of(request.f, request.value)
-                if isinstance(response, Ok) and access is not Access.WRITE:
-                    self._served.add(client.node.number)
-                if isinstance(response, Ok) or client.refusals:
-                    self._loaded.early_answers[client.node.name] = True
+            is_write = self.workload.accesses.of(request.f, request.value) is Access.WRITE
+            is_ok, is_early = isinstance(response, Ok), not stats.faults
+            self._service.note(
+                client.node.number, is_write=is_write, is_ok=is_ok, is_early=is_early
+            )
+            if is_early and (is_ok or client.refusals):
+                self._loaded.early_answers[client.node.name] = True
             return response
 
         return perform

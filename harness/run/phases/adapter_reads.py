@@ -252,8 +252,8 @@ class AdapterReads(AdapterHealing):
         return False
 
     def _has_secondaries(self) -> bool:
-        """Return whether some node had served no read when the first fault began."""
-        return len(self._served) < len(self._final_places())
+        """Return whether some node may refuse reads by design."""
+        return self._service.has_secondaries(len(self._final_places()))
 
     def _blamed(self, client: Client) -> str:
         """Return the name of the node that has not served a client."""

@@ -8,7 +8,7 @@ import trio
 
 from gong.harness.adapters import System
 from gong.harness.cluster.clients import Client
-from gong.harness.cluster.final_reads import read_each_node
+from gong.harness.cluster.final_reads import Service, read_each_node
 from gong.harness.cluster.nodes import open_system
 from gong.harness.workloads import find_workload, play
 from gong.history import Recorder
@@ -73,3 +73,23 @@ async def test_final_reads_identify_the_stuck_nodes(
             has_secondaries=has_secondaries,
         )
     assert fnmatchcase(said or "", problem)
+
+
+@pytest.mark.parametrize(
+    ("early", "later", "may_refuse"),
+    [
+        ("WR", "rW", False),
+        ("Wr", "", True),
+        ("W", "rW", True),
+        ("W", "rw", False),
+        ("W", "W", True),
+        ("", "WR", True),
+    ],
+)
+def test_the_load_shows_whether_a_node_may_refuse_reads(early, later, may_refuse):
+    """A capital letter is a write or a read that was served, and a small one has failed."""
+    service = Service()
+    for letters, is_early in ((early, True), (later, False)):
+        for each in letters:
+            service.note(1, is_write=each in "Ww", is_ok=each.isupper(), is_early=is_early)
+    assert service.has_secondaries(1) == may_refuse
