@@ -296,6 +296,20 @@ def test_the_summary_explains_counts_that_differ_from_those_of_the_report(record
     assert (f"whole run    0 faults, {recorded} operations" in text) == (recorded == 8)
 
 
+def test_the_summary_counts_the_steps_of_removed_faults_and_has_no_negative_zero():
+    def size(*counts):
+        faults = [{"kind": "storm", "seed": n, "steps": [{}] * n} for n in counts]
+        return {"faults": faults, "clients": 1, "operations": 5, "time_limit_s": 1}
+
+    storm = {"fault": "storm", "nodes": [], "start_s": -0.0001, "seconds": None}
+    result = {"reproduced": True, "anomaly": "lost write", "recorded_operations": 5}
+    result |= {"original": size(2, 7), "smallest": size(2), "injected": [storm]}
+    result |= dict.fromkeys(("attempts", "failures", "measured", "identical"), 1)
+    text = summary(result | {"stopped_by": None, "report": "", "replay": ""})
+    assert "removed      1 fault, 7 steps\n" in text
+    assert "storm at 0.000 s" in text
+
+
 @pytest.mark.parametrize("words", [("explain",), ("inspect", "--at", "1")])
 def test_a_run_in_real_time_is_refused(tmp_path, capsys, words):
     done = caller(capsys)(*words, RunDirectory.create(RunOptions(out=tmp_path)).path)
