@@ -161,7 +161,7 @@ class Client:
         return int(answer["header"]["revision"])
 
     def compact(self, revision: int) -> None:
-        """Discard the history before a revision. Usually, wait until the member has removed it."""
+        """Discard the history before a revision, and wait for its removal unless batches are small."""
         self.ask("/v3/kv/compaction", {"revision": revision, "physical": self._awaits_removal})
 
     def watch_range(self, query: Mapping[str, Any]) -> list[Any]:

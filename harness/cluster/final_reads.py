@@ -27,6 +27,7 @@ class Service:
     _forwarders: set[int] = field(default_factory=set)
     """The nodes that have failed a read early, or have served a write after failing a read."""
     _has_reads: bool = False
+    """A load without reads cannot show which nodes serve them."""
 
     def note(self, node: int, *, is_write: bool, is_ok: bool, is_early: bool) -> None:
         """Count the response to a request of one of the node's clients."""
@@ -36,10 +37,12 @@ class Service:
         if is_write:
             if is_ok and node in self._with_failed_reads:
                 self._forwarders.add(node)
-        elif not is_ok:
-            (self._forwarders if is_early else self._with_failed_reads).add(node)
-        elif is_early:
+        elif is_early and is_ok:
             self._early_readers.add(node)
+        elif is_early:
+            self._forwarders.add(node)
+        elif not is_ok:
+            self._with_failed_reads.add(node)
 
     def has_secondaries(self, nodes: int) -> bool:
         """Return whether a node may refuse reads by design, even if it forwards writes."""
