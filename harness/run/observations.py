@@ -220,6 +220,8 @@ class Started:
     """A description of the server program, for systems other than gong's own."""
     client: ClientOutline = field(default_factory=dict)
     """One of the adapter's clients, whose code may explain a violation."""
+    knows_absent: bool = False
+    """Whether the client has reported a key as absent before the load."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -38,9 +38,7 @@ def check_unexpected_replies(run: EndedRun) -> Iterator[Finding]:
     yield Finding(Level.WARNING, "\n".join(lines), ["passed"], untested=untested)
 
     served = [each for each in operations if each.outcome is Outcome.OK and is_read(each.f)]
-    # A run has write-once keys only if the client has called a new key absent before the load.
-    has_new_keys = len({each.key for each in served}) > run.options.keys
-    knows_absent = has_new_keys or any(each.output is None for each in served)
+    knows_absent = run.observed.start.knows_absent or any(each.output is None for each in served)
     refusals = {_form(each) for each in unexpected if not is_read(each.f)}
     if read := _usual_miss(unchecked, served, refusals):
         text = (

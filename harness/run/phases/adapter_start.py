@@ -8,6 +8,7 @@ from typing import Final
 import trio
 from msgspec import structs
 
+from gong.harness.adapters.text_clients import CommandClient, TextClient
 from gong.harness.cluster.clients import Client, closing_all
 from gong.harness.cluster.interface import DEFECTS, System
 from gong.harness.cluster.terms import terms_of
@@ -19,7 +20,7 @@ from gong.harness.run.phases.leaders import (
     record_shards,
     recording_leaders,
 )
-from gong.harness.run.phases.value_probe import longest_value
+from gong.harness.run.phases.value_probe import is_absent, longest_value
 from gong.harness.streams import stream
 from gong.harness.user_code import with_place
 from gong.harness.workloads import (
@@ -30,10 +31,10 @@ from gong.harness.workloads import (
 )
 from gong.harness.workloads.custom import fitted
 from gong.harness.workloads.effects import record_initial
-from gong.harness.workloads.write_once import VALUE_BYTES
+from gong.harness.workloads.write_once import VALUE_BYTES, WRITE_ONCE_WORKLOADS
 from gong.history import Ok, Recorder, Response
 
-_FIRST_WRITE_S: Final = 15.0
+_FIRST_REPLY_S: Final = 15.0
 """A cluster that is healthy may still have to elect its first leader."""
 UNUSED_PROCESS: Final = 2**31 - 1
 
@@ -64,9 +65,14 @@ class AdapterStart(AdapterLoad):
         """Prepare the workload of the run. Return the reason if that fails."""
         options, custom = self._context.options, self._context.test.own_workload
         problem = await self.fit(custom or options.workload, keys=options.keys)
-        if problem is None and len(keys := self._write_once_keys(self.workload)) > 1:
+        if problem is not None:
+            return problem
+        has_plain_keys = not custom and options.keys and options.workload in WRITE_ONCE_WORKLOADS
+        if len(keys := self._write_once_keys(self.workload)) > 1:
             await self._limit_values(keys[-1])
-        return problem or await self.read_initially()
+        elif has_plain_keys and isinstance(self.client, TextClient | CommandClient):
+            await self._read_unwritten_key()
+        return await self.read_initially()
 
     async def read_initially(self) -> str | None:
         """Perform the final reads before the load, to see which effects exist. Describe a bug in them.
@@ -103,15 +109,25 @@ class AdapterStart(AdapterLoad):
         """Ignore their errors, because a cluster may still be electing its first leader."""
         return None
 
+    @property
+    def _election_s(self) -> float:
+        return min(_FIRST_REPLY_S, self._context.options.time_limit_s)
+
+    async def _read_unwritten_key(self) -> None:
+        """See whether the client knows an absent key. A load may write its few keys before any read."""
+        read = self.workload.operations[0]
+        knows_absent = await is_absent(self.cluster, "k0", read=read, wait_s=self._election_s)
+        self._started = replace(self._started, knows_absent=knows_absent)
+
     async def _limit_values(self, spare_key: str) -> None:
         """Restrict the write-once keys to what the adapter can store. A declared limit is trusted."""
         is_declared = self._system.value_bytes_max != System.value_bytes_max
         sizes = [0] if is_declared else sorted(set(VALUE_BYTES))
         read, write = self.workload.operations[:2]
-        wait_s = min(_FIRST_WRITE_S, self._context.options.time_limit_s)
         longest = await longest_value(
-            self.cluster, spare_key, sizes, read=read, write=write, wait_s=wait_s
+            self.cluster, spare_key, sizes, read=read, write=write, wait_s=self._election_s
         )
+        self._started = replace(self._started, knows_absent=longest is not None)
         if longest == sizes[-1]:
             return
         self._value_bytes_max = longest

@@ -1,4 +1,4 @@
-"""Find out whether an adapter can store write-once keys, and how long their values may be.
+"""Find out whether an adapter reports absent keys, can store new ones, and how long values may be.
 
 An adapter may create its keys in advance, parse values as integers, or store them in a short
 column. None of that is a bug in the system, so gong tries a spare key before it records anything.
@@ -52,11 +52,7 @@ async def longest_value(
             await trio.sleep(_LOOK_AGAIN_S)
         return False
 
-    scratch, places = Recorder(None, keep_events=True), cluster.client_places
-    clients = [
-        Client(cluster.system, place, scratch, number=number, concurrency=len(places))
-        for number, place in enumerate(places)
-    ]
+    clients = _unrecorded_clients(cluster)
     writer = longest = None
     async with closing_all(clients):
         with trio.move_on_after(wait_s):
@@ -66,3 +62,26 @@ async def longest_value(
                 break
             longest = size
     return longest
+
+
+async def is_absent(cluster: SystemCluster, key: str, *, read: str, wait_s: float) -> bool:
+    """Return whether the first node that serves a read within `wait_s` reports the key as absent."""
+    clients = _unrecorded_clients(cluster)
+    async with closing_all(clients):
+        with trio.move_on_after(wait_s):
+            for client in cycle(clients):
+                found = await client.perform(Request(read, key))
+                if isinstance(found, Ok):
+                    return found.value is None
+                if client.defects:
+                    break
+                await trio.sleep(_LOOK_AGAIN_S)
+    return False
+
+
+def _unrecorded_clients(cluster: SystemCluster) -> list[Client]:
+    scratch, places = Recorder(None, keep_events=True), cluster.client_places
+    return [
+        Client(cluster.system, place, scratch, number=number, concurrency=len(places))
+        for number, place in enumerate(places)
+    ]

@@ -91,6 +91,17 @@ def test_a_correct_server_passes(init, style, options):
     assert "hide stale reads" not in warnings_of(result)
 
 
+def test_a_load_that_writes_its_key_before_any_read_gets_no_advice_about_absent_keys(init):
+    init("plain", *HTTP, "--nodes", "1")
+    Path("t.py").write_text(Path("t.py").read_text().replace("plain", "corrupt"))
+    load = ("--keys", "1", "--clients", "1", "--seed", "2")
+    result = run("--rate", "100", "--time-limit", "2", *load)
+    operations = gong.load(Path("elsewhere", result["run"], "history.jsonl")).operations
+    assert operations[0].f == "put"
+    assert any("garbage" in str(each.error) for each in operations)
+    assert "no read reported an absent key" not in warnings_of(result)
+
+
 def test_a_follower_that_lacks_a_key_fails(init):
     assert "will report a stale read" in init("stale", *HTTP)
     result = run("--rate", "100", "--time-limit", "2", status=1)
