@@ -43,7 +43,7 @@ def test_a_failure_names_the_faults_that_overlapped_and_shrinks_to_one(tmp_path)
         Step(kind="serve", seed=3, options={"within_s": 10}, stays=True),
     )
     plan = (PlannedFault(kind="storm", start_s=1, length_s=0.1, steps=steps),)
-    finished = run(tmp_path, "deposed-leader-reads", plan, keys=1)
+    finished = run(tmp_path, "deposed-leader-reads", plan, keys=1, clients=6)
     explanation = finished.result["counterexample"]["explanation"]
     assert "partition-one on n" in explanation
     assert "clock-jump on n" in explanation
