@@ -7,6 +7,7 @@ from math import inf
 from pathlib import Path
 from typing import Any, Final
 
+from msgspec import UNSET
 from msgspec.structs import replace
 
 from gong.harness.cluster.log_excerpt import LastWords
@@ -290,7 +291,11 @@ class Tally:
     def _add_undecided(self, result: RunResult) -> None:
         if not result.ok or any(each.kind in _SIGNS_OF_EMPTY for each in result.findings):
             self._empty_runs += 1
-        self._undecided.add(result, [_why_undecided(result)])
+        if gaps := _gaps_of_idle_faults(result):
+            self._untested.add(result, gaps)
+            self._untested.forget(self._is_disproved)
+        else:
+            self._undecided.add(result, [_why_undecided(result)])
         if _suspicion(result) > (_suspicion(self._suspect) if self._suspect else 0):
             self._suspect = result
 
@@ -508,7 +513,8 @@ def _of_limit(used_s: float, limit_s: float) -> str:
 def _why_undecided(result: RunResult) -> Found:
     """Return the reason of an undecided run, with the kind of the finding behind it."""
     deciding = next((each for each in result.findings if each.level not in _REMARKS), None)
-    return replace(deciding or Found.warning(""), text=str(result.reason), left_undecided=True)
+    found = deciding or Found.warning("")
+    return replace(found, text=str(result.reason), left_undecided=True, untested=UNSET)
 
 
 def _lacked_only_a_target(result: RunResult) -> bool:
@@ -520,6 +526,20 @@ def _lacked_only_a_target(result: RunResult) -> bool:
     return bool(reasons) and all(
         (each.kind, each.subject) == (FindingKind.TOO_QUIET, SPECIAL_FAULTS) for each in reasons
     )
+
+
+def _gaps_of_idle_faults(result: RunResult) -> list[Found]:
+    """Return what a run has not tested, if it is undecided only because its faults had no effect.
+
+    That deserves no warning: a server that never syncs, for example, has no sync to delay.
+    """
+    reasons = [each for each in result.findings if each.level not in _REMARKS]
+    gaps = [each for each in result.findings if each.kind == FindingKind.FAULT_GAP]
+    is_too_quiet = {each.kind for each in reasons} == {FindingKind.TOO_QUIET}
+    # A finding without `untested` suggests a mistake in the test.
+    if not is_too_quiet or not all(each.untested for each in (*reasons, *gaps)):
+        return []
+    return [each for each in gaps if each.subject in result.faults_without_effect]
 
 
 def _was_cut_short_as_known(result: RunResult) -> bool:

@@ -79,7 +79,12 @@ def check_coverage(run: EndedRun) -> Iterator[Finding]:
         subject = SPECIAL_FAULTS if _has_only_special_faults(options) else ""
         subject = Obstacle.of(too_light).place or subject
         text = advised(too_light, run.more_time)
-        yield Finding(level, text, UNLESS_FAILED, kind=FindingKind.TOO_QUIET, subject=subject)
+        # A search tries every fault, so it is no mistake of the test that one finds no target.
+        is_own_choice = run.is_in_search and not options.named_faults
+        is_gap = is_own_choice and too_light == _why_none_had_effect(options, stats)
+        untested = "faults that had no effect" if is_gap else ""
+        kind = FindingKind.TOO_QUIET
+        yield Finding(level, text, UNLESS_FAILED, kind=kind, subject=subject, untested=untested)
     is_meant = options.vary or options.test == PYTEST
     if run.requires_stress and not (options.nemesis or run.timeline.coverage or is_meant):
         yield Finding(
@@ -139,15 +144,19 @@ def why_faults_proved_nothing(options: RunOptions, stats: Injected) -> str | Non
             f"too quiet: no partition affected any traffic{_cause(options)}. To test without "
             "partitions, pass --faults all,-partition"
         )
-    reasons = [_why_no_effect(name, options, stats) for name in stats.faults]
-    if reasons and all(reasons):
-        return f"too quiet: {reasons[0]}"
+    if why_none := _why_none_had_effect(options, stats):
+        return why_none
     kills = [kill for kill in stats.kills if kill.new_leader_s is not None]
     is_named = any(kill.fault in options.named_faults for kill in kills)
     # A search draws a light load on purpose.
     if is_named and not options.vary and not any(kill.in_flight for kill in kills):
         return "too quiet: no kill of the leader interrupted a request; raise --rate"
     return None
+
+
+def _why_none_had_effect(options: RunOptions, stats: Injected) -> str | None:
+    reasons = [_why_no_effect(name, options, stats) for name in stats.faults]
+    return f"too quiet: {reasons[0]}" if reasons and all(reasons) else None
 
 
 def faults_without_effect(options: RunOptions, stats: Injected) -> list[str]:

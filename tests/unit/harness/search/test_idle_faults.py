@@ -1,0 +1,81 @@
+"""What a search says about a run that is undecided because its faults had no effect."""
+
+from dataclasses import replace
+
+import pytest
+
+from gong.harness.faults import KINDS
+from gong.harness.faults.interface import FaultStats
+from gong.harness.planning.options import RunOptions
+from gong.harness.run.display import summary
+from gong.harness.run.job import Allowance
+from gong.harness.run.stored.directory import RunDirectory
+from gong.harness.run.verdicts import judge
+from gong.harness.search.tally import Tally
+from tests.support.harness.prepared import observed_with, prepared
+from tests.support.harness.scripted_run import ScriptedRun
+
+
+@pytest.fixture
+def judged(tmp_path):
+    """Return the result of a search's run that has injected one fault."""
+
+    def result_of(fault, *, effects, error=None, **options):
+        stats = FaultStats({fault: 1}, effects={fault: effects}, traits=KINDS)
+        if error:
+            stats.errors[fault] = [error]
+        run = prepared(RunOptions(seed=1, **{"nemesis": ("all",), **options}))
+        run = replace(run, allowance=Allowance(is_in_search=True))
+        observed = observed_with(fault_stats=stats)
+        observed = replace(observed, load=replace(observed.load, asked=("get", "put")))
+        return judge(run, RunDirectory(scripted.path), observed)
+
+    with ScriptedRun(tmp_path) as scripted:
+        scripted.put(0)
+        scripted.get(0)
+        yield result_of
+
+
+def search_of(*results):
+    tally = Tally(first_seed=1, limit_s=60)
+    for result in results:
+        tally.add(result)
+    return tally.result(tally.deciding_run())
+
+
+def test_a_fault_without_a_target_is_untested_and_causes_no_warning(judged):
+    passed, idle = judged("kill", effects=1), judged("disk-slow", effects=0)
+    result = search_of(passed, passed, idle)
+    assert (idle.outcome, result.outcome, result.search.undecided) == ("undecided", "passed", 1)
+    assert "warning" not in summary(result)
+    assert "disk-slow, which had no effect" in summary(result)
+
+
+@pytest.mark.parametrize("step", [1, -1], ids=["before", "after"])
+def test_a_fault_is_tested_if_it_had_an_effect_in_another_run(judged, step):
+    passed, idle = judged("disk-slow", effects=1), judged("disk-slow", effects=0)
+    printed = summary(search_of(*[passed, passed, idle][::step]))
+    assert "warning" not in printed
+    assert "no effect" not in printed
+
+
+def test_a_search_whose_faults_had_no_effect_is_undecided(judged):
+    result = search_of(judged("disk-slow", effects=0), judged("disk-slow", effects=0))
+    assert result.outcome == "undecided"
+    assert result.reason == "too quiet: disk-slow affected no disk I/O"
+
+
+@pytest.mark.parametrize(
+    ("fault", "given", "said"),
+    [
+        ("disk-slow", {"nemesis": ("disk-slow",)}, "disk-slow affected no disk I/O"),
+        ("disk-slow", {"error": "refused"}, "disk-slow failed in every attempt"),
+        ("partition-one", {"network": "proxies"}, "no partition affected any traffic"),
+    ],
+    ids=["named", "failing", "bypassed"],
+)
+def test_a_mistake_in_the_test_still_causes_a_warning(judged, fault, given, said):
+    passed = judged("kill", effects=1)
+    result = search_of(passed, passed, judged(fault, effects=0, **given))
+    assert result.outcome == "passed"
+    assert f"warning: no verdict for 1 run: too quiet: {said}" in summary(result)
