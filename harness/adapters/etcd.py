@@ -295,6 +295,9 @@ class System(adapters.System):
 
     definite: ClassVar = (Unreachable, Declined)
     interruptible = True
+    # If a member loses power while it receives a snapshot, the leader sends the next one only
+    # after a keepalive probe has ended that connection, which takes 30 s.
+    start_timeout_s = 45.0
     cluster_sizes: ClassVar[Sequence[int]] = (3, 3, 5)
     options: ClassVar[Sequence[str]] = ()
     """Additional command-line arguments."""

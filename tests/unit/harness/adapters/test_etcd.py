@@ -152,3 +152,9 @@ def test_a_client_does_not_wait_for_a_compaction_in_small_batches(
     with answered(monkeypatch, etcd, response(f"{{{HEADER}}}")) as peer:
         system.client(SimpleNamespace(address=lambda: "server:1")).compact(7)
         assert asked(peer) == ("/v3/kv/compaction", {"revision": 7, "physical": waits})
+
+
+@pytest.mark.parametrize("system", [etcd.System, etcd.Varied])
+def test_a_restart_may_outlast_the_keepalive_of_a_peer(system):
+    keepalive_s = 30  # etcd sets this in client/pkg/transport/timeout_transport.go
+    assert system.start_timeout_s > keepalive_s
