@@ -9,6 +9,7 @@ from gong.harness.faults.interface import FaultStats
 from gong.harness.planning.options import RunOptions
 from gong.harness.run.display import summary
 from gong.harness.run.job import Allowance
+from gong.harness.run.result import FindingKind, Found
 from gong.harness.run.stored.directory import RunDirectory
 from gong.harness.run.verdicts import judge
 from gong.harness.search.tally import Tally
@@ -18,14 +19,15 @@ from tests.support.harness.scripted_run import ScriptedRun
 
 @pytest.fixture
 def judged(tmp_path):
-    """Return the result of a search's run that has injected one fault."""
+    """Return the result of a run that has injected each of these faults once."""
 
-    def result_of(fault, *, effects, error=None, **options):
-        stats = FaultStats({fault: 1}, effects={fault: effects}, traits=KINDS)
+    def result_of(*faults, effects, error=None, is_in_search=True, **options):
+        counts = dict.fromkeys(faults, 1)
+        stats = FaultStats(counts, effects=dict.fromkeys(faults, effects), traits=KINDS)
         if error:
-            stats.errors[fault] = [error]
+            stats.errors[faults[0]] = [error]
         run = prepared(RunOptions(seed=1, **{"nemesis": ("all",), **options}))
-        run = replace(run, allowance=Allowance(is_in_search=True))
+        run = replace(run, allowance=Allowance(is_in_search=is_in_search))
         observed = observed_with(fault_stats=stats)
         observed = replace(observed, load=replace(observed.load, asked=("get", "put")))
         return judge(run, RunDirectory(scripted.path), observed)
@@ -79,3 +81,33 @@ def test_a_mistake_in_the_test_still_causes_a_warning(judged, fault, given, said
     result = search_of(passed, passed, judged(fault, effects=0, **given))
     assert result.outcome == "passed"
     assert f"warning: no verdict for 1 run: too quiet: {said}" in summary(result)
+
+
+def test_an_idle_fault_does_not_hide_that_a_named_one_had_no_effect(judged):
+    passed = judged("kill", effects=1)
+    idle = judged("disk-slow", "disk-full", effects=0, nemesis=("all", "disk-slow"))
+    printed = summary(search_of(passed, passed, idle))
+    assert "warning: no verdict for 1 run: too quiet: disk-slow affected no disk I/O" in printed
+
+
+def test_an_idle_fault_does_not_hide_another_reason_for_an_undecided_run(judged):
+    passed, idle = judged("kill", effects=1), judged("disk-slow", effects=0)
+    kind = FindingKind.FAULT_GAP
+    missed = Found(level="inconclusive", kind=kind, text="it never hit n2", untested="n2")
+    printed = summary(search_of(passed, passed, idle.with_findings([*idle.findings, missed])))
+    assert "warning: no verdict for 1 run" in printed
+
+
+def test_the_other_gaps_of_an_undecided_run_are_left_out(judged):
+    passed, idle = judged("kill", effects=1), judged("disk-slow", effects=0)
+    kind = FindingKind.FAULT_GAP
+    gap = Found(level="warning", kind=kind, subject="snapshots", text="none", untested="snapshots")
+    printed = summary(search_of(passed, passed, idle.with_findings([*idle.findings, gap])))
+    assert "disk-slow, which had no effect" in printed
+    assert "snapshots" not in printed
+
+
+def test_outside_a_search_idle_faults_are_more_than_a_gap(judged):
+    [reason] = judged("disk-slow", effects=0, is_in_search=False).findings_of("inconclusive")
+    assert reason.text == "too quiet: disk-slow affected no disk I/O"
+    assert not reason.untested
