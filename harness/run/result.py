@@ -46,6 +46,7 @@ class FindingKind(StrEnum):
     NO_PROGRESS = "no progress"
     NO_FAILOVER = "no failover"
     NO_RECOVERY = "no recovery"
+    TWO_LEADERS = "two leaders"
     NEVER_HEALTHY = "never healthy"
     CUT_SHORT = "cut short"
     NEEDS_REAL_TIME = "needs real time"
@@ -74,7 +75,7 @@ class Found(Struct, frozen=True, kw_only=True):
 
     level: str
     """How serious the finding is. From the most serious on, the levels are "meaningless",
-    "violation", "incomplete", "failure", "inconclusive", "warning" and "note"."""
+    "violation", "incomplete", "failure", "suspect", "inconclusive", "warning" and "note"."""
     kind: str
     """What the finding is about: a `FindingKind`, or one that a later version has added."""
     subject: str = ""

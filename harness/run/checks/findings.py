@@ -77,8 +77,10 @@ class Level(IntEnum):
     """Undecided: the run was cut short, which may have caused its other failures."""
     FAILURE = auto()
     """Failed, whatever the history shows. The result lists every failure."""
+    SUSPECT = auto()
+    """Undecided: the run shows a sign of a defect, which no other run's pass can refute."""
     INCONCLUSIVE = auto()
-    """Undecided: the checker could not decide, or too little happened to prove anything."""
+    """Undecided: the checker could not decide, or too little happened. Other runs may make up for it."""
     WARNING = auto()
     NOTE = auto()
 
