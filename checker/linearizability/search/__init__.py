@@ -2,7 +2,7 @@
 
 Start with `wing_gong`, which describes the algorithm and proves its reductions. `general` is the
 entry point, `prepare` and `table` number the input, `lowering` calls the native search, and
-`culprit` and `causes` explain a violation. For a user's model, `live` goes first.
+`culprit` and `causes` explain a violation.
 """
 
 from typing import Final

@@ -20,8 +20,8 @@ from gong.checker.linearizability.search.coupled_keys import check_by_keys
 from gong.checker.linearizability.search.culprit import find_culprit
 from gong.checker.linearizability.search.exhaustive import ExhaustiveSearch
 from gong.checker.linearizability.search.guided import AdditiveSearch
-from gong.checker.linearizability.search.in_parts import with_proven_part
-from gong.checker.linearizability.search.live.search import LiveSearch, suits
+from gong.checker.linearizability.user_models.provers.parts import with_proven_part
+from gong.checker.linearizability.user_models.finders.live.search import LiveSearch, suits
 from gong.checker.linearizability.search.lowering import (
     Lowered,
     NativeSearch,
@@ -29,7 +29,7 @@ from gong.checker.linearizability.search.lowering import (
     native_search,
     run,
 )
-from gong.checker.linearizability.search.nearby import Nearby
+from gong.checker.linearizability.user_models.provers.nearby import Nearby
 from gong.checker.linearizability.search.observed_writes import with_observed_writes
 from gong.checker.linearizability.search.prepare import Problem, prepare
 from gong.checker.linearizability.search.table import IMPOSSIBLE, TransitionTable
@@ -231,7 +231,7 @@ def _search(
         exhaustive = ExhaustiveSearch(native, problem, lowered, apart=apart)
         if is_built_in(model) or isinstance(model, Projection):
             return _search_with_guide(exhaustive)
-        from gong.checker.linearizability.search.attempts import search_in_turns  # noqa: PLC0415 - most checks end before this
+        from gong.checker.linearizability.user_models.schedule import search_in_turns  # noqa: PLC0415 - most checks end before this
 
         return search_in_turns(exhaustive, ordered, nearby)
     share = meter if outgrown is None else meter.allowing(_AS_IT_IS_WORK)

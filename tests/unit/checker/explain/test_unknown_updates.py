@@ -4,7 +4,7 @@ import pytest
 from msgspec.structs import replace
 
 import gong
-from gong.checker.linearizability.entries.search import EntrySearch
+from gong.checker.linearizability.user_models.provers.entries.search import EntrySearch
 from gong.history import Outcome
 from tests.support.strategies import operation
 

@@ -1,0 +1,1 @@
+"""Property tests of `gong.checker.linearizability.user_models`."""
