@@ -1,9 +1,9 @@
-"""The error for an input file that cannot be read as a history, with the place of the problem."""
+"""What a reader reports about a file: an error if it cannot be read, and otherwise doubts and notes."""
 
 import sys
 import warnings
 from collections.abc import Container, Iterable
-from typing import Final
+from typing import ClassVar, Final
 
 from gong.history.positions import NO_LINE, Position
 
@@ -18,6 +18,49 @@ def advise(message: str, category: type[Warning] = UserWarning, *, stacklevel: i
     except category as warning:
         caller = sys._getframe(stacklevel)  # noqa: SLF001 - documented
         warnings.showwarning(warning, category, caller.f_code.co_filename, caller.f_lineno)
+
+
+class ReadingDoubt(str):
+    """A message about a file that can be read, but whose history cannot pass a check.
+
+    Each subclass is one kind of doubt. Any other message of a reader is a note.
+    """
+
+    __slots__ = ()
+
+    name: ClassVar[str]
+    """The name with which a user accepts the doubt."""
+    invalidates: ClassVar[bool] = False
+    """Whether the cause of the doubt could also produce a false violation."""
+
+
+class TruncatedFile(ReadingDoubt):
+    """The file is one list, whose end is missing."""
+
+    __slots__ = ()
+    name = "truncated file"
+
+
+class NilAfterWrite(ReadingDoubt):
+    """A read that is not checked, because nil means unknown, may show a lost write."""
+
+    __slots__ = ()
+    name = "nil after a write"
+
+
+class AmbiguousZero(ReadingDoubt):
+    """A read of 0 may have seen a write, or the initial value."""
+
+    __slots__ = ()
+    name = "ambiguous zero"
+    invalidates = True
+
+
+def log_note(message: str) -> None:
+    """Show a note for which there is no result to carry it. Unlike a warning, it never raises."""
+    import logging  # noqa: PLC0415 - rarely needed
+
+    logging.getLogger("gong").warning("%s", message)
 
 
 class MinorWarning(str):

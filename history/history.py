@@ -5,6 +5,7 @@ from dataclasses import dataclass, field
 from typing import Any, NamedTuple
 
 from gong.history.columns import Columns
+from gong.history.errors import ReadingDoubt
 from gong.history.event import Event, Value
 from gong.history.operation import Operation
 
@@ -49,7 +50,7 @@ class History:
     header: Mapping[str, Any] = field(default_factory=dict)
     """The file's header, if the format has one: the model, workload, seed and so on."""
     warnings: Sequence[str] = ()
-    """Problems found while loading, such as a torn last line, for the caller to print."""
+    """All messages about the file: its `doubts` and its `notes`."""
     source: str | None = None
     """The file, as the caller named it."""
     format: str = "gong"
@@ -82,6 +83,16 @@ class History:
     """Reads the fields that the file has for these operations and that gong otherwise ignores."""
     completions: CompletionReader | None = field(default=None, compare=False, repr=False)
     """Reads what the file's completion of an operation has, and the operation does not keep."""
+
+    @property
+    def doubts(self) -> list[ReadingDoubt]:
+        """The problems of the file that make a check undecided, such as a missing end."""
+        return [each for each in self.warnings if isinstance(each, ReadingDoubt)]
+
+    @property
+    def notes(self) -> list[str]:
+        """How the file was read, such as that a torn last line was dropped."""
+        return [each for each in self.warnings if not isinstance(each, ReadingDoubt)]
 
 
 def history_of(

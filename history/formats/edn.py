@@ -21,7 +21,7 @@ import re
 from collections.abc import Iterator
 from typing import Any, Final
 
-from gong.history.errors import HistoryError
+from gong.history.errors import HistoryError, TruncatedFile
 from gong.history.files.lines import torn_line
 from gong.history.formats.edn_atoms import Atoms
 from gong.history.nesting import DEPTH_MAX
@@ -204,15 +204,13 @@ class _Reader:
             if not self._is_torn():
                 raise
             outermost, *open_frames = self._stack
-            if open_frames or outermost.prefixes:
+            if outermost.bracket:
+                line = self._cursor.error_at(outermost.begin)
+                problem = f"{outermost.bracket} in line {line} is never closed"
+                warnings.append(TruncatedFile(f"{problem}: the end of the file is missing"))
+            else:
                 begin = open_frames[0].begin if open_frames else len(self._text.rstrip())
                 warnings.append(torn_line(self._cursor.error_at(begin)))
-                return
-            line = self._cursor.error_at(outermost.begin)
-            warnings.append(
-                f"{outermost.bracket} in line {line} is never closed: "
-                f"the end of the file is missing"
-            )
 
     def _is_torn(self) -> bool:
         """Whether the value that could not be read is the last one, and lacks its end."""

@@ -21,7 +21,7 @@ from typing import Any, BinaryIO, Final
 
 from msgspec import UNSET
 
-from gong.history.errors import HistoryError, MinorWarning
+from gong.history.errors import HistoryError
 from gong.history.event import Event, Fail, Info
 from gong.history.files.lines import torn_line
 from gong.history.formats import edn, jepsen
@@ -106,10 +106,8 @@ class _Lines:
                 raise HistoryError(why.message, line, self._source) from why
             if line == len(self._lines) and words[-1].isalnum():
                 self._warnings.append(
-                    MinorWarning(
-                        f"line {line} is the last line and has no newline; if it was "
-                        "truncated, its content may be wrong"
-                    )
+                    f"line {line} is the last line and has no newline; if it was "
+                    "truncated, its content may be wrong"
                 )
             has_error = event.error is not None  # an error may continue on the next lines
             yield line, event

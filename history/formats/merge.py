@@ -79,7 +79,7 @@ def merge_histories(histories: Sequence[History]) -> History:
         warnings=[
             *unnamed,
             *(
-                type(warning)(f"{name}: {warning}")  # a minor warning stays one
+                type(warning)(f"{name}: {warning}")  # a doubt keeps its kind
                 for name, history in zip(names, histories, strict=True)
                 for warning in history.warnings
             ),

@@ -5,7 +5,7 @@ from collections.abc import Callable, Iterator
 from contextvars import ContextVar
 from typing import Any, BinaryIO, Final
 
-from gong.history.errors import advise
+from gong.history.errors import HistoryError, ReadingDoubt, log_note
 from gong.history.files.opening import Source, name_of, opened
 from gong.history.formats import json_text, relined, tables, text
 from gong.history.formats.extra_fields import EDN, records_of
@@ -40,9 +40,11 @@ def records(path: Source) -> Iterator[tuple[int, Any]]:
         yield from found if watch is None else watch(source, found)
     if warnings is not None:
         warnings += [warning for warning in own if warning not in warnings]
-    else:
-        for warning in own:
-            advise(f"{source}: {warning}", stacklevel=2)
+        return
+    for warning in own:
+        if isinstance(warning, ReadingDoubt):  # there is no history that could carry it
+            raise HistoryError(warning, None, source)
+        log_note(f"{source}: {warning}")
 
 
 def _records_in(file: BinaryIO, source: str, warnings: list[str]) -> Records:

@@ -12,7 +12,7 @@ import re
 from dataclasses import replace
 from typing import BinaryIO, Final
 
-from gong.history.errors import HistoryError
+from gong.history.errors import AmbiguousZero, HistoryError
 from gong.history.formats.sessions import SessionTransaction, history_of_sessions
 from gong.history.formats.text import read_rest
 from gong.history.history import History
@@ -46,12 +46,12 @@ def read(file: BinaryIO, *, source: str | None = None) -> History:
     if not reset:
         return history
     key, line = next(iter(reset.items()))
-    warning = (
+    doubt = AmbiguousZero(
         f"the transaction in line {line} writes 0 to key {int(key)}, but 0 is also the initial "
         "value. gong assumes that a read of 0 saw such a write, whereas Plume ignores the write, "
         "so the verdict may be wrong; write only values other than 0"
     )
-    return replace(history, warnings=[*history.warnings, warning])
+    return replace(history, warnings=[*history.warnings, doubt])
 
 
 def _without_blanks(data: bytes) -> bytes:

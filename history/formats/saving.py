@@ -10,7 +10,7 @@ from typing import Any, BinaryIO, Final
 
 from msgspec.structs import replace
 
-from gong.history.errors import HistoryError, advise
+from gong.history.errors import HistoryError, log_note
 from gong.history.event import Event, Value
 from gong.history.files.atomic_file import written_whole
 from gong.history.files.opening import CBOR_SUFFIX
@@ -85,7 +85,7 @@ def write(
 
 
 def _with_storable_calls(operations: Iterable[Operation]) -> list[Operation]:
-    """Leave out the arguments that no file can hold, and warn of the first."""
+    """Leave out the arguments that no file can hold, and report the first."""
     operations = list(operations)
     lost = (
         (operation, part)
@@ -96,11 +96,10 @@ def _with_storable_calls(operations: Iterable[Operation]) -> list[Operation]:
         for part in opaque_parts(value)
     )
     for operation, part in islice(lost, 1):
-        advise(
+        log_note(
             f"operation {operation.index} ({operation.f}): the file cannot keep an argument of the "
             f"type {type(part.original).__qualname__}, so a class that takes it as a parameter "
-            "cannot check this file. Check the recording itself, or pass a dataclass",
-            stacklevel=2,
+            "cannot check this file. Check the recording itself, or pass a dataclass"
         )
     return [o if o.pycall is None else replace(o, pycall=for_file(o.pycall)) for o in operations]
 

@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Any, BinaryIO, Final
 
 import msgspec
 
-from gong.history.errors import HistoryError, MinorWarning
+from gong.history.errors import HistoryError
 from gong.history.files.lines import LINE_BYTES_MAX
 from gong.history.formats.cells import CONSTANTS, flags, meanings
 from gong.history.formats.relined import read_objects
@@ -92,9 +92,7 @@ def records_of(
         )
     if not text.endswith("\n"):
         warnings.append(
-            MinorWarning(
-                "the last row has no newline; if its writer was interrupted, part of it is missing"
-            )
+            "the last row has no newline; if its writer was interrupted, part of it is missing"
         )
     return _records(text, header, mapping)
 

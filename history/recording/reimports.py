@@ -18,7 +18,7 @@ from pathlib import Path
 from tempfile import gettempdir
 from traceback import walk_stack
 
-from gong.history.errors import HistoryError, advise
+from gong.history.errors import HistoryError, log_note
 
 
 class Reimports:
@@ -71,14 +71,14 @@ class Reimports:
             _unlink(others)  # the next recording starts afresh
             raise HistoryError(problem)
         if others:
-            advise(problem, stacklevel=4)
+            log_note(problem)
 
     def _note_read(self, markers: list[Path]) -> None:
         self._needs_marker = True
         if not (self._is_global and _is_worker()):
             _unlink(markers)
             return
-        # The worker may only be counting its operations, so the main process must still warn.
+        # The worker may only be counting its operations, so the main process must still report them.
         for marker in markers:
             with suppress(FileNotFoundError):  # the main process has just reported it
                 marker.write_text("read")

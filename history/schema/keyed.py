@@ -14,7 +14,7 @@ from typing import Any, Final, NamedTuple
 from msgspec import structs
 
 from gong.history.columns import ABSENT, OUTCOMES, Columns, OperationsView
-from gong.history.errors import HistoryError, MinorWarning
+from gong.history.errors import HistoryError
 from gong.history.history import History
 from gong.history.operation import READS, Operation, Outcome
 from gong.history.positions import place, position
@@ -27,7 +27,7 @@ _WRITES: Final = frozenset(
 )
 """Operations for which `[3 nil]` may be an ordinary value."""
 
-SPLIT: Final = MinorWarning(
+SPLIT: Final = (
     "values are read as [key value] pairs, the way Jepsen writes independent keys, and each key "
     "is checked as a separate object; pass --no-keyed to read them as values of one object"
 )

@@ -12,7 +12,7 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from gong.history.errors import HistoryError, MinorWarning
+from gong.history.errors import HistoryError
 from gong.history.event import Event, Invocation
 from gong.history.pairing import NEMESIS, NO_PROCESS, describe_process
 
@@ -66,10 +66,8 @@ def rejoined(events: list[Lined], *, warnings: list[str]) -> list[Lined]:
         is_common = None not in numbers and (field == "time" or len(indices) == len(clients))
         if is_common and _are_joined(clients, numbers):
             warnings.append(
-                MinorWarning(
-                    "the file is a concatenation of parts with separate processes, so the "
-                    f"events are ordered by :{field}"
-                )
+                "the file is a concatenation of parts with separate processes, so the "
+                f"events are ordered by :{field}"
             )
             return _in_order_of(events, field)
     return events

@@ -11,7 +11,7 @@ from typing import Any, Final
 
 from msgspec import UNSET
 
-from gong.history.errors import HistoryError, MinorWarning
+from gong.history.errors import HistoryError
 from gong.history.operation import WITH_ARGUMENT, WITHOUT_ARGUMENT, Operation, Outcome
 from gong.history.schema.fields import AROUND_KEYS, Record, describe_fields, plain
 from gong.history.values import shown
@@ -244,7 +244,7 @@ class IgnoredFields:
             f"gong ignored {describe_fields(keys)}; if it identifies the object of an operation, "
             "rename it to key"
         )
-        return [MinorWarning(f"{unread}. Without a key, the history is checked as one object")]
+        return [f"{unread}. Without a key, the history is checked as one object"]
 
     def _missing(
         self, what: str, names: list[str], line: int | None, source: str | None

@@ -143,7 +143,7 @@ def test_a_clojure_float_is_not_an_integer() -> None:
         ("1\n{:a 1e", [1], "line 2 is torn"),
         ("1\n#jepsen.Op", [1], "line 2 is torn"),
         ("1\n{:a\n 1,\n", [1], "line 2 is torn"),
-        ("[1\n{:a", [1], "line 2 is torn"),
+        ("[1\n{:a", [1], "[ in line 1 is never closed"),
         ("\n[1\n2\n", [1, 2], "[ in line 2 is never closed: the end of the file is missing"),
         ("1\n2\n", [1, 2], None),
     ],

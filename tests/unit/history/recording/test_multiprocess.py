@@ -224,10 +224,10 @@ if __name__ == "__main__":
         ("spawn creates", "main.py:9 again"),
         ("fork creates", "main.py:9 again"),
         ("spawn creates reads", "0 operations, and status 0"),
-        ("fork creates repeats", "UserWarning: the recording lacks"),
+        ("fork creates repeats", "the recording lacks"),
         ("spawn reads resumes", "main.py:5 again"),
         ("spawn passes", "1 operations, and status 0"),
-        ("spawn reads", "UserWarning: the recording lacks"),
+        ("spawn reads", "the recording lacks"),
     ],
 )
 def test_the_operations_of_a_worker_are_not_lost_in_silence(tmp_path, arguments, expected):
