@@ -56,6 +56,12 @@ class AmbiguousZero(ReadingDoubt):
     invalidates = True
 
 
+class Dropped(str):
+    """A note that the end of a file was not read, which even a brief result must show."""
+
+    __slots__ = ()
+
+
 def log_note(message: str) -> None:
     """Show a note for which there is no result to carry it. Unlike a warning, it never raises."""
     import logging  # noqa: PLC0415 - rarely needed

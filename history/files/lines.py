@@ -8,7 +8,7 @@ from typing import Any, BinaryIO, Final, TypeVar
 
 import msgspec
 
-from gong.history.errors import HistoryError
+from gong.history.errors import Dropped, HistoryError
 from gong.history.files.opening import not_utf8
 from gong.history.nesting import DEPTH_MAX, TOO_DEEP, end_of, is_too_deep
 
@@ -76,9 +76,11 @@ def numbered(file: BinaryIO) -> Iterator[tuple[int, bytes]]:
     return enumerate(iter(partial(file.readline, LINE_BYTES_MAX + 1), b""), start=1)
 
 
-def torn_line(number: int) -> str:
-    """Return the warning about a truncated last line."""
-    return f"line {number} is torn (its writer stopped partway through it) and was dropped"
+def torn_line(number: int, unit: str = "line") -> str:
+    """Return the note about a truncated last line."""
+    return Dropped(
+        f"{unit} {number} is torn (its writer stopped partway through it) and was dropped"
+    )
 
 
 def _check_names(line: bytes) -> None:

@@ -16,7 +16,7 @@ from io import TextIOBase
 from pathlib import Path
 from typing import BinaryIO, Final
 
-from gong.history.errors import HistoryError
+from gong.history.errors import Dropped, HistoryError
 
 Source = str | os.PathLike[str] | BinaryIO
 """A file name, or an open binary file such as `sys.stdin.buffer`."""
@@ -282,8 +282,13 @@ def _size_of_content(file: BinaryIO, warnings: list[str]) -> int | None:
             break
     file.seek(start)
     if zeros:
-        warnings.append(
-            f"the last {zeros} bytes are zeros, which a crash leaves when data did not reach the "
-            "disk; they were dropped"
-        )
+        warnings.append(dropped_zeros(zeros))
     return None if end == whole else end - start
+
+
+def dropped_zeros(count: int) -> str:
+    """Return the note about zeros at the end of a file."""
+    return Dropped(
+        f"the last {count} bytes are zeros, which a crash leaves when data did not reach the "
+        "disk; they were dropped"
+    )

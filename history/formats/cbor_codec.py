@@ -18,7 +18,8 @@ from msgspec import UNSET, to_builtins
 
 from gong.history.errors import HistoryError
 from gong.history.event import Event
-from gong.history.files.opening import CBOR_MAGIC, CBOR_SUFFIX
+from gong.history.files.lines import torn_line
+from gong.history.files.opening import CBOR_MAGIC, CBOR_SUFFIX, dropped_zeros
 from gong.history.nesting import DEPTH_MAX
 from gong.history.python_calls import FIELD
 from gong.history.rich_values import BITS_MAX, Instance
@@ -114,19 +115,14 @@ def items(
             item = decoder.decode()
         except cbor2.CBORDecodeEOF as why:
             _check_torn(_rest(file, begin), number, source, why)
-            warnings.append(
-                f"item {number} is torn (its writer stopped partway through it) and was dropped"
-            )
+            warnings.append(torn_line(number, "item"))
             return
         except (cbor2.CBORDecodeError, ValueError, TypeError, RecursionError) as why:
             raise HistoryError(_reason(why), number, source) from why
         if isinstance(item, Mapping):  # a tagged map is decoded as an immutable mapping
             item = dict(item)
         elif item == 0 and _is_zero_from(file, begin):
-            warnings.append(
-                f"the last {end - begin} bytes are zeros, which a crash leaves when data did not "
-                "reach the disk; they were dropped"
-            )
+            warnings.append(dropped_zeros(end - begin))
             return
         if not isinstance(item, dict) or not all(isinstance(name, str) for name in item):
             raise HistoryError(_no_record(_rest(file, begin), number), number, source)

@@ -34,7 +34,7 @@ def test_a_message_is_a_doubt_if_it_could_hide_a_violation(text, doubts, notes):
 
 def test_a_doubt_keeps_its_name_in_a_copy():
     doubts = gong.load(BytesIO((WRITE + NIL).encode())).doubts
-    assert [each.name for each in pickle.loads(pickle.dumps(doubts))] == ["nil after a write"]
+    assert [each.name for each in copy.deepcopy(doubts)] == ["nil after a write"]
 
 
 def test_records_outside_a_reader_refuse_a_doubt_and_log_a_note(caplog):
