@@ -9,21 +9,23 @@ import click
 
 from gong.harness.cli import ExitCode, InputError, stores
 from gong.harness.cli.check import CheckOptions, history_options, quiet_report, refusal
-from gong.harness.cli.common_options import print_warnings, single_option
+from gong.harness.cli.common_options import is_verbose, single_option
 from gong.harness.cli.files import STDIN, FileReport, HistoryFile, is_store, keep_apart, latest_run
 from gong.harness.cli.models import names_built_in_model
 from gong.harness.cli.outputs import write_files
 from gong.harness.cli.timeline_options import Declarations, timeline_options
 from gong.harness.errors import as_input_error
 from gong.harness.formatting.terminal import echo
+from gong.harness.formatting.text import visible
 from gong.harness.overview.page import render_overview
 from gong.harness.overview.scan import scan
 from gong.harness.report import ReportError, write_run_report
 from gong.harness.report.assembly import is_foreign_page, own_page, write_page
 from gong.harness.report.excerpt import Excerpt
 from gong.harness.report.history_page import write_report
+from gong.harness.timeline.timeline import Timeline
+from gong.harness.timeline.warnings import routine_notes
 from gong.history import History
-from gong.history.errors import minor_warnings
 from gong.history.files.directories import history_in
 
 _EPILOG = """\b
@@ -138,13 +140,15 @@ def _write_store(
 
 
 def _write_file(file: str, options: CheckOptions, excerpt: Excerpt, declared: Declarations) -> Path:
-    """Write the page of one history, print its warnings, and return its path."""
+    """Write the page of one history, print its notes, and return its path."""
     history = declared.applied_to(options.load(file))
     declared.require_events({event.f for event in history.annotations})
     report, obstacle = _write_history(file, history, options, excerpt)
     result = report.result
-    warnings, minor = history.warnings, minor_warnings(history.warnings)
-    print_warnings(file, result.get("warnings", warnings), result.get("minor_warnings", minor))
+    routine = () if is_verbose() else [*routine_notes(Timeline(history))]
+    for text in dict.fromkeys((*result.get("warnings", ()), *history.warnings)):
+        if text not in routine:
+            echo(visible(f"{file}: note: {text}"), err=True)
     if obstacle is not None:
         echo(f"gong: the page has no verdict: {obstacle}", err=True)
     elif result.get("is_model_inferred"):

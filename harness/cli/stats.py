@@ -13,12 +13,7 @@ import msgspec
 from gong.checker.support.garbage import without_gc
 from gong.command_line import SECONDS
 from gong.harness.cli import ExitCode, InputError
-from gong.harness.cli.common_options import (
-    file_option,
-    minor_warnings_option,
-    print_warnings,
-    single_option,
-)
+from gong.harness.cli.common_options import file_option, is_verbose, single_option, verbose_option
 from gong.harness.cli.files import (
     FIELDS,
     KEY_FIELDS,
@@ -86,7 +81,7 @@ def _limit_option(flag: str, name: str, text: str) -> Callable[[Any], Any]:
 @keyed_option
 @KEY_FIELDS
 @FIELDS
-@minor_warnings_option
+@verbose_option
 @click.option("--json", "as_json", is_flag=True, help="Print the result as one JSON object.")
 def command(
     *,
@@ -144,7 +139,7 @@ def measure_all(
     load: Callable[[str], History] = _load,
     limits: Limits = NO_LIMITS,
 ) -> tuple[list[Measured], list[Skipped]]:
-    """Measure the histories that the arguments stand for, and print their warnings.
+    """Measure the histories that the arguments stand for, and print their notes.
 
     A damaged run is skipped if the user has named only a directory above it.
     """
@@ -163,7 +158,9 @@ def measure_all(
             skipped.append(Skipped(source.name, str(error), has_history=True))
             continue
         summary = found[-1].summary
-        print_warnings(source.name, summary.warnings, summary.minor_warnings)
+        for note in summary.warnings:
+            if is_verbose() or note not in summary.minor_warnings:
+                echo(visible(f"{source.name}: note: {note}"), err=True)
     for run in skipped:
         echo(visible(f"{run.name}: skipped: {run.reason}"), err=True)
     return found, skipped

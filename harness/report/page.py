@@ -51,7 +51,6 @@ from gong.harness.timeline.timeline import Timeline
 from gong.harness.timeline.warnings import doubts_about
 from gong.history import Operation, Outcome
 from gong.history.analysis import NS_PER_S, Outage, Timings, Unavailability
-from gong.history.errors import minor_warnings, serious_warnings
 from gong.history.history import History
 
 _STYLES: Final = ("page.css", "anomalies.css", "sequence.css")
@@ -473,12 +472,10 @@ def _flat(values: Mapping[str, Any], prefix: str = "") -> Iterator[tuple[str, st
 
 
 def _remarks(judged: Mapping[str, Any], timeline: Timeline) -> list[Remark]:
-    """Return the remarks of the result and of the history. Minor warnings count as notes."""
-    found = (*timeline.history.warnings, *doubts_about(timeline))
-    minor, judged_minor = minor_warnings(found), judged.get("minor_warnings", ())
-    warnings = serious_warnings(judged.get("warnings", ()), judged_minor)
-    warnings += serious_warnings(found, minor)
-    notes = (*judged.get("notes", ()), *judged_minor, *minor)
+    """Return the remarks of the result, and as notes those of the history that it lacks."""
+    minor = judged.get("minor_warnings", ())
+    warnings = [each for each in judged.get("warnings", ()) if each not in minor]
+    notes = (*judged.get("notes", ()), *minor, *timeline.history.warnings, *doubts_about(timeline))
     return remarks_of(
         {**judged, "warnings": warnings, "notes": [note for note in notes if note not in warnings]}
     )

@@ -60,11 +60,10 @@ def write_stats_page(path: Path, groups: Sequence[Group], caveats: Sequence[str]
         is_single=is_single,
         difference=difference_of(groups) if groups[1:] else "",
         caveats=caveats,
-        warnings=[
-            visible(f"{each.summary.name}: {warning}")
+        notes=[
+            visible(f"{each.summary.name}: {note}")
             for each in histories
-            for warning in each.summary.warnings
-            if warning not in each.summary.minor_warnings
+            for note in each.summary.warnings
         ],
         plots=[*filter(None, [*([] if is_single else _dot_plots(groups)), latency_plot(groups)])],
         tables=[] if is_single else tables_of_groups(groups),

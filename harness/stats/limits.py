@@ -9,7 +9,7 @@ from gong.harness.stats.sources import Skipped
 from gong.harness.stats.summary import FaultSummary, Limits, Measured, Uncertain
 from gong.harness.stats.table import seconds_text
 from gong.harness.timeline.availability import KINDS, Availability, Overlong
-from gong.harness.timeline.failovers import never_failed_over
+from gong.harness.timeline.failovers import never_failed_over, unconfirmed_delays
 from gong.harness.timeline.recoveries import Aftermath
 
 _Outcome = Literal["passed", "failed", "undecided"]
@@ -58,6 +58,8 @@ def _findings(history: Measured, limits: Limits) -> Iterator[tuple[_Outcome, str
     if history.is_unit_unknown:
         yield "undecided", "the unit of its times is unknown; pass --time-unit"
         return
+    if history.is_truncated:
+        yield "undecided", "its file is truncated, so the end of the history is missing"
     if not summary.faults and any(each.miss and not each.is_healing for each in summary.unpaired):
         yield "undecided", "none of its faults happened"
     if summary.faults and not history.has_confirmed_fault:
@@ -86,6 +88,8 @@ def _outages(history: Measured, limit_s: float) -> Iterator[tuple[_Outcome, str]
             f"{outage.begin_s:.1f} s to {outage.end_s:.1f} s"
         )
         yield "failed", f"{text}; --max-unavailable allows {limit_s:g} s"
+    for text in unconfirmed_delays(history.summary.failovers, limit_s):
+        yield "undecided", text
     if not history.summary.load.ok:
         yield "undecided", "no operation succeeded"
     if (refused := history.refused_writes) and refused.confirmed.longest_s > limit_s:

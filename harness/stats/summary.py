@@ -12,7 +12,7 @@ from gong.harness.stats.sources import Source, StoredRun, stored_run_of
 from gong.harness.timeline.access import Access
 from gong.harness.timeline.availability import KINDS, Availability, Overlong
 from gong.harness.timeline.client_errors import error_groups
-from gong.harness.timeline.failovers import Failover, unconfirmed_delays
+from gong.harness.timeline.failovers import Failover
 from gong.harness.timeline.figures import Figures, Performance
 from gong.harness.timeline.recoveries import Aftermath
 from gong.harness.timeline.results import Miss
@@ -20,10 +20,10 @@ from gong.harness.timeline.shards import victims_of
 from gong.harness.timeline.successes import column_of
 from gong.harness.timeline.suspects import describe
 from gong.harness.timeline.units import doubt_about_unit
-from gong.harness.timeline.warnings import doubts_about, listed
+from gong.harness.timeline.warnings import doubts_about, listed, routine_notes
 from gong.history import History, Outcome
 from gong.history.analysis import NS_PER_MS, NS_PER_S, Unavailability, nearest_rank
-from gong.history.errors import MinorWarning, minor_warnings
+from gong.history.errors import TruncatedFile
 
 ANY: Final = "any"
 """Stands beside `KINDS` for the outages in which no operation of any kind succeeded."""
@@ -228,6 +228,7 @@ class Measured:
     summary: Summary
     settings: Mapping[str, Any]
     is_unit_unknown: bool
+    is_truncated: bool
     has_sessions: bool
     most_in_flight: int | None
     plots: Plots | None
@@ -261,23 +262,21 @@ def measure(
     service = figures.service
     summary = summarize(figures, name=source.name, outcome=run.outcome, is_virtual=is_virtual)
     suspects = [text for _, text in describe(service.suspects(under_faults_s=allowed_s))]
-    summary.minor_warnings = minor_warnings(summary.warnings)
-    summary.warnings = [*map(str, summary.warnings), *suspects]
+    summary.warnings += suspects
     if limit_s and history.has_times and (text := service.without_success(limit_s)):
         summary.warnings.append(text)
-    if not (overlong := [*service.overlong(allowed_s)]):
-        summary.warnings += unconfirmed_delays(service.failovers, allowed_s)
     return Measured(
         source=source,
         run=run,
         summary=summary,
         settings=settings,
         is_unit_unknown=doubt_about_unit(history, figures.timeline.timings) is not None,
+        is_truncated=any(isinstance(each, TruncatedFile) for each in history.doubts),
         has_sessions=is_compared
         and any(each is not None for each in column_of(history, "session")),
         most_in_flight=figures.most_in_flight if is_compared else None,
         plots=_plots(figures) if is_plotted and history.has_times else None,
-        overlong=overlong,
+        overlong=[*service.overlong(allowed_s)],
         suspects=suspects,
         by_shard=service.by_shard,
         refused_writes=service.refused_writes,
@@ -306,7 +305,8 @@ def _uncertain(figures: Figures) -> Iterator[Uncertain]:
 
 def summarize(figures: Figures, *, name: str, outcome: str | None, is_virtual: bool) -> Summary:
     """Put the figures of a history into the form in which they are shown."""
-    has_times, tally = figures.timeline.history.has_times, figures.counts
+    history, tally = figures.timeline.history, figures.counts
+    has_times = history.has_times
     load = Operations(**_operations(figures.overall, has_times=has_times))
     outages = _outages(figures.by_kind, overall=figures.outages if has_times else None)
     return Summary(
@@ -339,7 +339,8 @@ def summarize(figures: Figures, *, name: str, outcome: str | None, is_virtual: b
         unpaired=_unpaired(figures),
         errors=_errors(figures),
         leader_changes=figures.leader_changes if figures.timeline.leaders else None,
-        warnings=[*figures.timeline.history.warnings, *_warnings(figures)],
+        warnings=[*map(str, history.warnings), *_notes(figures)],
+        minor_warnings=[*routine_notes(figures.timeline)],
     )
 
 
@@ -450,7 +451,7 @@ def _unpaired(figures: Figures) -> list[Unpaired]:
     return [*found.values()]
 
 
-def _warnings(figures: Figures) -> Iterator[str]:
+def _notes(figures: Figures) -> Iterator[str]:
     timeline = figures.timeline
     if unsuccessful := never_succeeded(timeline.history):
         yield unsuccessful
@@ -458,9 +459,7 @@ def _warnings(figures: Figures) -> Iterator[str]:
     if not figures.counts.total:
         yield "the history has no operations"
     elif not timeline.history.has_times:
-        yield MinorWarning(
-            "the history has no times, so it shows no rates, latencies, outages or recoveries"
-        )
+        yield "the history has no times, so it shows no rates, latencies, outages or recoveries"
     elif unknown := [f for f in timeline.names if timeline.accesses.of(f) is Access.UNKNOWN]:
         yield (
             f"gong cannot tell whether these operations only read, and counts them as writes: "

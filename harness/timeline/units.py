@@ -42,7 +42,7 @@ def in_nanoseconds(history: History, unit: str) -> History:
 
 
 def doubt_about_unit(history: History, timings: Timings) -> str | None:
-    """Return a warning if nothing says that the times are nanoseconds, or if they cannot be."""
+    """Return a note if nothing says that the times are nanoseconds, or if they cannot be."""
     has_unit = {"history", CLOCK, _DECLARED} & {*history.header}
     if not (history.has_times and timings.calls) or has_unit:
         return None

@@ -31,11 +31,11 @@ def test_only_unserved_requests_make_a_recovery_late(tmp_path, is_asked, outcome
 
 
 @pytest.mark.parametrize(
-    ("limit_s", "is_asked", "outcome", "is_warned"),
-    [(4, False, "passed", True), (4, True, "failed", False), (7, False, "passed", False)],
+    ("limit_s", "is_asked", "outcome"),
+    [(4, False, "undecided"), (4, True, "failed"), (7, False, "passed")],
 )
-def test_a_slow_failover_that_too_few_writes_confirm_gets_the_warning_of_its_run(
-    tmp_path, limit_s, is_asked, outcome, is_warned
+def test_a_slow_failover_that_too_few_writes_confirm_is_undecided(
+    tmp_path, limit_s, is_asked, outcome
 ):
     """The leader dies at second 2, and its successor of second 3 serves its first write at second 8."""
     path, tick = tmp_path / "history.jsonl", 0
@@ -59,5 +59,6 @@ def test_a_slow_failover_that_too_few_writes_confirm_gets_the_warning_of_its_run
     limits, source = Limits(unavailable_s=limit_s), Source(name="history")
     measured = measure(source, load(path), is_compared=False, is_plotted=False, limits=limits)
     assert [each.result for each in measured.summary.failovers] == ["served again after 6.00 s"]
-    assert judge([measured], [], limits).outcome == outcome
-    assert any("too few writes" in each for each in measured.summary.warnings) == is_warned
+    judgement = judge([measured], [], limits)
+    assert judgement.outcome == outcome
+    assert ("too few writes" in str(judgement.reasons)) == (outcome == "undecided")

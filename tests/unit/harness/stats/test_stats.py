@@ -155,7 +155,7 @@ def test_sessions_are_another_load(gong):
         ('{"process": 0, "f": "peep", "call_ns": 1, "return_ns": null}', "as writes: peep;"),
     ],
 )
-def test_a_history_that_shows_little_gets_a_warning(gong, lines, warning):
+def test_a_history_that_shows_little_gets_a_note(gong, lines, warning):
     Path("h").write_text(lines + "\n")
     for others in ((), (stored("run"),)):
         result = gong("stats", "h", *others, "--html", "page.html")
@@ -249,9 +249,9 @@ def test_the_plots_show_whole_names(gong, name):
     assert "".join(re.findall(r'class="name"[^>]*>([^<]*)', plot)) == name + "other"
 
 
-def test_a_lack_of_times_is_a_minor_warning(gong):
+def test_a_lack_of_times_is_a_note(gong):
     Path("h").write_text("{:type :invoke, :process 0, :f :read}\n{:type :ok, :process 0, :f :read}")
     for others in ((), (stored("run"),)):
-        result = gong("stats", "h", *others, "--html", "page.html", "--verbose")
+        result = gong("stats", "h", *others, "--html", "page.html")
         assert result.code == 0
         assert "note: the history has no times" in result.err

@@ -1,4 +1,4 @@
-"""A pass says so if nothing has succeeded for long, although each failure is a valid response."""
+"""The limits of histories that show little: only valid refusals, or only their beginning."""
 
 import pytest
 
@@ -10,7 +10,7 @@ from gong.history import load
 
 @pytest.mark.parametrize("limits", [Limits(unavailable_s=10), Limits(recovery_s=10)])
 @pytest.mark.parametrize("held_s", [5, 45])
-def test_a_lock_that_nobody_gets_after_a_kill_is_a_warning(tmp_path, limits, held_s):
+def test_a_lock_that_nobody_gets_after_a_kill_is_a_note(tmp_path, limits, held_s):
     lines = []
     for second in range(60):
         if f := {5: "kill", 8: "start"}.get(second):
@@ -25,3 +25,15 @@ def test_a_lock_that_nobody_gets_after_a_kill_is_a_warning(tmp_path, limits, hel
     assert judge([found], [], limits).outcome == "passed"
     warnings = [each[:33] for each in found.summary.warnings if "succeeded for" in each]
     assert warnings == (["no operation succeeded for 45.0 s"] if held_s > 10 else [])
+
+
+@pytest.mark.parametrize(("end", "outcome"), [("]", "passed"), ("", "undecided")])
+def test_a_truncated_file_cannot_show_that_a_limit_was_kept(tmp_path, end, outcome):
+    events = (
+        f"{{:time {ms * 10**6}, :type :{kind}, :process 0, :f :write, :value 1}}"
+        for ms, kind in ((1, "invoke"), (9, "ok"))
+    )
+    (path := tmp_path / "history.edn").write_text("[" + "\n".join(events) + end + "\n")
+    limits = Limits(unavailable_s=1)
+    found = measure(Source(name=""), load(path), is_compared=False, is_plotted=False, limits=limits)
+    assert judge([found], [], limits).outcome == outcome
