@@ -16,6 +16,7 @@ from gong.history import History, Operation
 
 if TYPE_CHECKING:
     from gong.checker.linearizability.key_engine import KeyEngine
+    from gong.checker.linearizability.search.general import KeySearch
 
 VariantChooser = Callable[
     [History | list[Operation], Model, Meter, Callable[..., Verdict]], Model | Verdict
@@ -132,6 +133,21 @@ def _collection_engine(name: str) -> "KeyEngine":
         case _:
             raise KeyError(name)
     return create()
+
+
+def search(name: str) -> "KeySearch":
+    """Return a search of one key."""
+    match name:
+        case "general":
+            from gong.checker.linearizability.search import general
+
+            return general.search_key
+        case "user-models":
+            from gong.checker.linearizability.user_models import schedule
+
+            return schedule.search_key
+        case _:
+            raise KeyError(name)
 
 
 def variant_chooser(name: str) -> VariantChooser:

@@ -85,3 +85,4 @@ def preload(model: Model) -> None:
     for name in (*plan.first, *plan.on_columns, PER_KEY):
         lazy_engines.engine(name)
     key_engines(model)
+    lazy_engines.search(plan.search)

@@ -156,7 +156,7 @@ SUMS: Final = Record(_elementary())
 _RECORDS: Final[dict[type[Model], Record]] = {}
 """Each class enters when it is defined, and so before it has an instance to look up."""
 
-_NO_RECORD: Final = Record()
+_NO_RECORD: Final = Record(plan=Plan(search="user-models"))
 
 
 def has_record(record: Record) -> Callable[[_ModelClass], _ModelClass]:
@@ -170,7 +170,7 @@ def has_record(record: Record) -> Callable[[_ModelClass], _ModelClass]:
 
 
 def record_of(model: Model) -> Record:
-    """Return the record of a built-in model, and an empty record for any other."""
+    """Return the record of a built-in model, and for any other that of users' models."""
     return _RECORDS.get(type(model), _NO_RECORD)
 
 

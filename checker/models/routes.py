@@ -14,11 +14,13 @@ class Plan(Struct, frozen=True):
     on_columns: tuple[str, ...] = ()
     """Names in `plan.ENGINES`. This route runs before the per-key engines, if the history has columns."""
     per_key: tuple[str, ...] = ()
-    """Names for `lazy_engines.key_engine`. Each key that is left goes to these, then to the general search."""
+    """Names for `lazy_engines.key_engine`. Each key that is left goes to these, then to `search`."""
     variants: str | None = None
     """A name for `lazy_engines.variant_chooser`, if `Model.reading` is not enough to choose a variant of the model."""
     first: tuple[str, ...] = ()
     """Names in `plan.ENGINES`. These need no columns, and run before all others."""
+    search: str = "general"
+    """A name for `lazy_engines.search`. It gets each key that all engines have declined."""
 
 
 OF_REGISTERS: Final = ("zones", "contradiction", "sweep", "window")

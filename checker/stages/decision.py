@@ -224,4 +224,4 @@ def preload(model: Model, options: Options) -> None:
     if not is_built_in(model):
         from gong.checker.input import model_mistakes, outside  # noqa: F401
         from gong.checker.linearizability import confirmation  # noqa: F401
-        from gong.checker.linearizability.user_models import schedule  # noqa: F401
+        from gong.checker.linearizability.user_models import searches  # noqa: F401

@@ -2,9 +2,10 @@
 
 from gong.checker.budget import Meter
 from gong.checker.limits import LimitReached, StoppedAt, limited
+from gong.checker.linearizability import lazy_engines
 from gong.checker.linearizability.key_engine import Accepted, Declined, Refuted, invalid_operation
-from gong.checker.linearizability.plan import key_engines
-from gong.checker.linearizability.search import general
+from gong.checker.linearizability.plan import key_engines, plan_of
+from gong.checker.linearizability.search.coupled_keys import CoupledKeys
 from gong.checker.linearizability.search.general import OutOfBudget
 from gong.checker.model import Model
 from gong.history import Operation
@@ -18,7 +19,15 @@ def check_key(part: list[Operation], model: Model, search: str, meter: Meter) ->
     `search` is the `engine` argument of `check`: any value but "auto" skips the model's engines.
     """
     found = try_engines(part, model, meter) if search == "auto" else None
-    return found or general.search_key(part, model, meter, search)
+    return found or search_key(part, model, meter, search)
+
+
+def search_key(
+    part: list[Operation], model: Model, meter: Meter, search: str = "auto"
+) -> tuple[str, Found]:
+    """Run the search that the model's plan names, which accepts any history."""
+    planned = plan_of(model.part if isinstance(model, CoupledKeys) else model).search
+    return lazy_engines.search(planned)(part, model, meter, search)
 
 
 def try_engines(part: list[Operation], model: Model, meter: Meter) -> tuple[str, Found] | None:

@@ -1,7 +1,9 @@
 """Run the general search, which accepts any model and any history that other engines decline."""
 
 from collections import Counter, defaultdict
+from collections.abc import Callable
 from dataclasses import replace
+from functools import partial
 from itertools import islice
 from typing import Final
 
@@ -20,8 +22,6 @@ from gong.checker.linearizability.search.coupled_keys import check_by_keys
 from gong.checker.linearizability.search.culprit import find_culprit
 from gong.checker.linearizability.search.exhaustive import ExhaustiveSearch
 from gong.checker.linearizability.search.guided import AdditiveSearch
-from gong.checker.linearizability.user_models.provers.parts import with_proven_part
-from gong.checker.linearizability.user_models.finders.live.search import LiveSearch, suits
 from gong.checker.linearizability.search.lowering import (
     Lowered,
     NativeSearch,
@@ -29,7 +29,6 @@ from gong.checker.linearizability.search.lowering import (
     native_search,
     run,
 )
-from gong.checker.linearizability.user_models.provers.nearby import Nearby
 from gong.checker.linearizability.search.observed_writes import with_observed_writes
 from gong.checker.linearizability.search.prepare import Problem, prepare
 from gong.checker.linearizability.search.table import IMPOSSIBLE, TransitionTable
@@ -47,7 +46,7 @@ from gong.checker.linearizability.search.wing_gong import (
 )
 from gong.checker.model import Model, as_written, defines
 from gong.checker.models.built_in import is_built_in
-from gong.checker.models.classes.model import ClassModel, class_model
+from gong.checker.models.classes.model import class_model
 from gong.checker.models.source.projection import Projection
 from gong.checker.support.native_part import no_native_engine
 from gong.checker.values import show
@@ -55,10 +54,6 @@ from gong.history import Operation
 
 _AS_IT_IS_WORK: Final = 100_000
 """The work of searching with exact strings, which explains best, before merging unread ones."""
-
-_NEARBY_WORK: Final = 2_000
-_NEARBY_WORK_MAX: Final = 5_000_000
-"""The excerpts around the suspect are searched alone for this much work per earlier response, and at most that."""
 
 _TRANSITIONS_EXAMINED: Final = 10_000
 """Bounds the work that is done for advice after a limit has been reached."""
@@ -78,8 +73,31 @@ class OutOfBudget(Struct, frozen=True):
     suspicion: Suspicion | None = None
 
 
+KeySearch = Callable[
+    [list[Operation], Model, Meter, str], tuple[str, Accepted | Refuted | OutOfBudget]
+]
+"""`search_key`, or another function with its first four parameters."""
+
+Searcher = Callable[[NativeSearch | None, Problem, Meter, str], Result | SearchStopped]
+"""Searches a prepared object, given the native search if it may be used, and the `engine` argument of `check`."""
+
+
+def search_plainly(
+    native: NativeSearch | None, problem: Problem, meter: Meter, choice: str
+) -> Result | SearchStopped:
+    """The `Searcher` of the built-in models."""
+    del choice
+    if native is None:
+        return search(problem, meter)
+    return search_natively(native, problem, lower(problem), meter, search_with_guide)
+
+
 def search_key(
-    part: list[Operation], model: Model, meter: Meter, engine: str = "auto"
+    part: list[Operation],
+    model: Model,
+    meter: Meter,
+    engine: str = "auto",
+    searcher: Searcher = search_plainly,
 ) -> tuple[str, Accepted | Refuted | OutOfBudget]:
     """Search one object's history, and return the engine's label and its result.
 
@@ -89,30 +107,34 @@ def search_key(
     native = None if engine == REFERENCE else native_search()
     if native is None and engine == NATIVE:
         raise no_native_engine()
+    decide = partial(_search_key, meter=meter, native=native, choice=engine, searcher=searcher)
     try:
         with limited(meter):
+            by_keys = None
             if native is not None and defines(model, "partition"):
-                by_keys = check_by_keys(
-                    part, model, lambda few, one: _search_key(few, one, meter, native, engine)
-                )
-                if by_keys is not None:
-                    return by_keys
-            return _search_key(part, model, meter, native, engine)
+                by_keys = check_by_keys(part, model, decide)
+            return by_keys or decide(part, model)
     except LimitReached as why:
         return _name(native), OutOfBudget(f"{why} before the search ended")
 
 
 def _search_key(
-    part: list[Operation], model: Model, meter: Meter, native: NativeSearch | None, choice: str
+    part: list[Operation],
+    model: Model,
+    *,
+    meter: Meter,
+    native: NativeSearch | None,
+    choice: str,
+    searcher: Searcher,
 ) -> tuple[str, Accepted | Refuted | OutOfBudget]:
     engine = _name(native)
     problem = prepare(part, model)
     bounded = with_observed_writes(problem) if choice == "auto" else None
-    found = bounded and _live_first(native, bounded, meter, is_live=False)
+    found = bounded and searcher(native, bounded, meter, choice)
     if bounded and isinstance(found, SearchAccepted | SearchStopped):
         problem = bounded
     else:  # a violation must be explained with the outcomes that were recorded
-        found = _live_first(native, problem, meter, is_live=choice == "auto" and suits(model))
+        found = searcher(native, problem, meter, choice)
     match found:
         case SearchAccepted(order):
             return engine, Accepted([problem.operations[number].index for number in order])
@@ -127,34 +149,6 @@ def _search_key(
             if missing is None:
                 missing = _undeclared(problem.table)
             return engine, OutOfBudget(reason, stuck_at, event > 0, missing, found.suspicion)
-
-
-def _live_first(
-    native: NativeSearch | None, problem: Problem, meter: Meter, *, is_live: bool
-) -> Result | SearchStopped:
-    # The excerpts of a class are not cut any further while they are shrunk.
-    is_whole = type(problem.table.model) is ClassModel and not meter.is_excerpt
-    nearby = Nearby(native if is_live and is_whole else None, problem)
-    live = LiveSearch(problem, nearby.refute)
-    try:
-        if is_live and (early := live.run()) is not None:
-            return early
-        work = min(_NEARBY_WORK_MAX, _NEARBY_WORK * live.reached)
-        if (early := nearby.refute(live.reached, work)) is not None:
-            return early
-    except LimitReached as why:
-        return SearchStopped(str(why), live.reached)
-    ordered = live.reached
-    del live  # this frees its copies
-    found = (
-        search(problem, meter)
-        if native is None
-        else _search(native, problem, meter, ordered, nearby)
-    )
-    if isinstance(found, SearchStopped) and found.event < ordered:
-        # The other searches were stuck where there is an order, so they suspect the wrong result.
-        return SearchStopped(found.why, ordered, missing_declarations=found.missing_declarations)
-    return found
 
 
 def _undeclared(table: TransitionTable) -> dict[str, list[str]]:
@@ -218,22 +212,21 @@ def _name(native: NativeSearch | None) -> str:
     return REFERENCE if native is None else NATIVE
 
 
-def _search(
-    native: NativeSearch, problem: Problem, meter: Meter, ordered: int, nearby: Nearby
-) -> SearchAccepted | SearchStuck | Refuted | SearchStopped:
-    """Run the native equivalent of `gong.checker.linearizability.search.wing_gong.search`."""
-    apart, model = lower(problem), as_written(problem.table.model)
-    if isinstance(model, Projection):
-        apart = with_proven_part(problem, apart)
+def search_natively(
+    native: NativeSearch,
+    problem: Problem,
+    apart: Lowered,
+    meter: Meter,
+    in_turns: Callable[[ExhaustiveSearch], Result | SearchStopped],
+) -> Result | SearchStopped:
+    """Run the native equivalent of `gong.checker.linearizability.search.wing_gong.search`.
+
+    `apart` is the lowered problem. `in_turns` takes over if its declarations are too few for a quick search.
+    """
     lowered = merge_unobserved_states(problem.table, apart)
     outgrown = merge_unread_strings(problem)
     if outgrown is None and not lowered.needs_are_known:
-        exhaustive = ExhaustiveSearch(native, problem, lowered, apart=apart)
-        if is_built_in(model) or isinstance(model, Projection):
-            return _search_with_guide(exhaustive)
-        from gong.checker.linearizability.user_models.schedule import search_in_turns  # noqa: PLC0415 - most checks end before this
-
-        return search_in_turns(exhaustive, ordered, nearby)
+        return in_turns(ExhaustiveSearch(native, problem, lowered, apart=apart))
     share = meter if outgrown is None else meter.allowing(_AS_IT_IS_WORK)
     answer = run(native, problem.table, lowered, share)
     if isinstance(answer, SearchStopped):
@@ -248,7 +241,7 @@ def _search(
     return find_culprit(native, problem, lowered, answer, meter, apart=apart)
 
 
-def _search_with_guide(exhaustive: ExhaustiveSearch) -> Result | SearchStopped:
+def search_with_guide(exhaustive: ExhaustiveSearch) -> Result | SearchStopped:
     """Let the exhaustive search take turns with one that treats the object as additive."""
     additive = AdditiveSearch(exhaustive.problem, exhaustive.lowered)
     try:

@@ -21,7 +21,8 @@ from gong.checker.explain.diagnosis.own_models import closest_difference
 from gong.checker.explain.findings import Fault, FaultyWrites, Mention, mention, unknown_updates
 from gong.checker.limits import LimitReached, limited, watched
 from gong.checker.linearizability.key_engine import Accepted, Refuted
-from gong.checker.linearizability.search.general import OutOfBudget, search_key
+from gong.checker.linearizability.per_key.one_key import search_key
+from gong.checker.linearizability.search.general import OutOfBudget
 from gong.checker.linearizability.search.lowering import NativeResult, lower, native_search, run
 from gong.checker.linearizability.search.prepare import prepare
 from gong.checker.model import ILLEGAL, UNKNOWN, Model, Restarted, State

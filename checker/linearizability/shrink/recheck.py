@@ -10,7 +10,7 @@ from msgspec import Struct
 from gong.checker.budget import Meter
 from gong.checker.explain.findings import Finding
 from gong.checker.linearizability.key_engine import Refuted
-from gong.checker.linearizability.per_key.one_key import try_engines
+from gong.checker.linearizability.per_key.one_key import search_key, try_engines
 from gong.checker.linearizability.search import REFERENCE, general
 from gong.checker.linearizability.shrink.counting import CountModel
 from gong.checker.linearizability.shrink.work import CountState, Facts, Work
@@ -57,7 +57,7 @@ def find_violation(
     is_small = is_small and not isinstance(facts.model, Projection)  # most of it may be optional
     if not is_small and (violation := _by_engines(work, model, meter)) is not None:
         return violation
-    _, found = general.search_key(work.operations, model, meter, REFERENCE if is_small else "auto")
+    _, found = search_key(work.operations, model, meter, REFERENCE if is_small else "auto")
     if isinstance(found, Refuted):
         return _violation(found, is_first=True)
     if isinstance(found, general.OutOfBudget):

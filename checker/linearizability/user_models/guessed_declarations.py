@@ -25,9 +25,9 @@ from gong.checker.linearizability.search.lowering import (
     Lowered,
     Step,
 )
-from gong.checker.linearizability.user_models.pasted_declarations import Guess
 from gong.checker.linearizability.search.reachability import Reachability
 from gong.checker.linearizability.search.table import IMPOSSIBLE, TransitionTable
+from gong.checker.linearizability.user_models.pasted_declarations import Guess
 from gong.checker.model import ANYWHERE, UNKNOWN, Action, State, defines
 from gong.checker.models.classes.model import class_model
 from gong.history.operation import is_transaction

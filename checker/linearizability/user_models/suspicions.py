@@ -9,8 +9,8 @@ from gong.checker.explain.wording import explanation_of
 from gong.checker.limits import watched
 from gong.checker.linearizability.search.causes import mention
 from gong.checker.linearizability.user_models.finders.greedy.search import GreedySearch
-from gong.checker.linearizability.user_models.guessed_declarations import Guesser
 from gong.checker.linearizability.user_models.finders.guessed import GuessedSearch
+from gong.checker.linearizability.user_models.guessed_declarations import Guesser
 from gong.checker.linearizability.user_models.pasted_declarations import assumption_of, source_of
 
 

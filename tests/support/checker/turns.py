@@ -1,9 +1,8 @@
 """Let the other searches of a user's model decide histories that the exhaustive search would decide at once."""
 
 from gong.checker.limits import LimitReached
-from gong.checker.linearizability.search import general
-from gong.checker.linearizability.user_models import schedule
 from gong.checker.linearizability.search.exhaustive import ExhaustiveSearch
+from gong.checker.linearizability.user_models import schedule, searches
 
 
 def hold_back_exhaustive_search(monkeypatch, *, turns, then_stops=False):
@@ -26,5 +25,5 @@ def hold_back_exhaustive_search(monkeypatch, *, turns, then_stops=False):
 
     monkeypatch.setattr(ExhaustiveSearch, "advance", first_look)
     monkeypatch.setattr(ExhaustiveSearch, "slices", slices)
-    monkeypatch.setattr(schedule, "_STUCK_WORK", 10_000)
-    monkeypatch.setattr(general, "suits", lambda _model: False)
+    monkeypatch.setattr(searches, "_STUCK_WORK", 10_000)
+    monkeypatch.setattr(schedule, "suits", lambda _model: False)

@@ -19,9 +19,9 @@ from gong.checker.linearizability.key_engine import (
     Refuted,
     invalid_operation,
 )
-from gong.checker.linearizability.user_models.finders.guessed import replayed
 from gong.checker.linearizability.search.prepare import Problem
 from gong.checker.linearizability.search.wing_gong import SearchAccepted
+from gong.checker.linearizability.user_models.finders.guessed import replayed
 from gong.checker.model import UNKNOWN, Model
 from gong.checker.values import Value
 from gong.history import Operation

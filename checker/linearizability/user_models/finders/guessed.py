@@ -8,11 +8,11 @@ from collections.abc import Iterator
 
 from gong.checker.errors import ModelError
 from gong.checker.limits import watched
-from gong.checker.linearizability.user_models.guessed_declarations import Guesser
 from gong.checker.linearizability.search.lowering import OBSERVER, NativeRun, NativeSearch
 from gong.checker.linearizability.search.prepare import Problem
 from gong.checker.linearizability.search.table import IMPOSSIBLE
 from gong.checker.linearizability.search.wing_gong import SearchAccepted
+from gong.checker.linearizability.user_models.guessed_declarations import Guesser
 
 
 class _NoObserver(Exception):

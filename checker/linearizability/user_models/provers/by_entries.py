@@ -6,11 +6,11 @@ from math import inf
 from typing import Final
 
 from gong.checker.limits import LimitReached, current_meter
-from gong.checker.linearizability.user_models.provers.entries.search import EntrySearch
 from gong.checker.linearizability.key_engine import Accepted, Refuted
 from gong.checker.linearizability.search.exhaustive import ExhaustiveSearch
 from gong.checker.linearizability.search.turns import Result, Slices
 from gong.checker.linearizability.search.wing_gong import SearchAccepted
+from gong.checker.linearizability.user_models.provers.entries.search import EntrySearch
 from gong.checker.models.classes.model import ClassModel
 
 _HEAD_START: Final = 200_000

@@ -19,8 +19,6 @@ from gong.checker.limits import current_meter, watched
 from gong.checker.linearizability.key_engine import Refuted, refuted
 from gong.checker.linearizability.search.causes import mention
 from gong.checker.linearizability.search.culprit import first_failure
-from gong.checker.linearizability.user_models.provers.few_states import with_proven_effects
-from gong.checker.linearizability.user_models.finders.greedy.search import GreedySearch
 from gong.checker.linearizability.search.lowering import (
     Lowered,
     NativeRun,
@@ -28,6 +26,8 @@ from gong.checker.linearizability.search.lowering import (
     lower,
 )
 from gong.checker.linearizability.search.prepare import Problem, prepare
+from gong.checker.linearizability.user_models.finders.greedy.search import GreedySearch
+from gong.checker.linearizability.user_models.provers.few_states import with_proven_effects
 from gong.checker.linearizability.user_models.provers.windows import search_windows
 from gong.checker.model import State
 from gong.checker.models.source.agreement import disagreement

@@ -5,7 +5,6 @@ from collections.abc import Iterator
 from typing import Final
 
 from gong.checker.errors import ModelError
-from gong.checker.linearizability.user_models.finders.greedy.prefixes import Prefix, PrefixTree
 from gong.checker.linearizability.search.lowering import (
     NO_STATE,
     NOT_ASKED,
@@ -16,6 +15,7 @@ from gong.checker.linearizability.search.lowering import (
     native_search,
 )
 from gong.checker.linearizability.search.table import TransitionTable
+from gong.checker.linearizability.user_models.finders.greedy.prefixes import Prefix, PrefixTree
 from gong.checker.models.starting import starting_in
 
 _SLICE: Final = 10_000

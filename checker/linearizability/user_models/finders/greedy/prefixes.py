@@ -6,8 +6,8 @@ from typing import Final
 
 from gong.checker.errors import StepError
 from gong.checker.limits import check_time, current_meter, watched
-from gong.checker.linearizability.user_models.guessed_declarations import family_of
 from gong.checker.linearizability.search.prepare import Problem
+from gong.checker.linearizability.user_models.guessed_declarations import family_of
 from gong.checker.model import State
 from gong.checker.models.source.comparisons import Comparisons, FailedComparison
 from gong.checker.support.distance import Distance

@@ -8,6 +8,8 @@ from math import inf
 from typing import Final
 
 from gong.checker.limits import STEP_WORK, current_meter
+from gong.checker.linearizability.search.prepare import Problem
+from gong.checker.linearizability.search.wing_gong import SearchAccepted
 from gong.checker.linearizability.user_models.finders.greedy.hints import Hints
 from gong.checker.linearizability.user_models.finders.greedy.mentions import Mentions
 from gong.checker.linearizability.user_models.finders.greedy.neighbourhoods import (
@@ -17,8 +19,6 @@ from gong.checker.linearizability.user_models.finders.greedy.neighbourhoods impo
     Repairs,
 )
 from gong.checker.linearizability.user_models.finders.greedy.prefixes import Prefix, PrefixTree
-from gong.checker.linearizability.search.prepare import Problem
-from gong.checker.linearizability.search.wing_gong import SearchAccepted
 
 _TURN: Final = 1_000
 """The work of one turn of a search for a repair. The one that goes back twice as far begins a turn later."""

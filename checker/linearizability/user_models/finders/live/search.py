@@ -7,10 +7,10 @@ from typing import Final
 from gong.checker.errors import ModelError
 from gong.checker.limits import current_meter
 from gong.checker.linearizability.key_engine import Refuted
-from gong.checker.linearizability.user_models.finders.live.repair import Repairs
-from gong.checker.linearizability.user_models.finders.live.walk import Node, Walk
 from gong.checker.linearizability.search.prepare import Problem
 from gong.checker.linearizability.search.wing_gong import SearchAccepted
+from gong.checker.linearizability.user_models.finders.live.repair import Repairs
+from gong.checker.linearizability.user_models.finders.live.walk import Node, Walk
 from gong.checker.model import Model, Restarted, as_written, defines
 from gong.checker.models.built_in import is_built_in
 from gong.checker.models.classes.snapshots import UncopyableError

@@ -6,6 +6,7 @@ from typing import Final
 
 from gong.checker.errors import StepError
 from gong.checker.limits import current_meter, watched
+from gong.checker.linearizability.key_engine import Accepted, Refuted
 from gong.checker.linearizability.user_models.provers.entries.calls import (
     Behaviour,
     Call,
@@ -16,8 +17,11 @@ from gong.checker.linearizability.user_models.provers.entries.calls import (
 from gong.checker.linearizability.user_models.provers.entries.explanation import RULE, explained
 from gong.checker.linearizability.user_models.provers.entries.layouts import choose
 from gong.checker.linearizability.user_models.provers.entries.order import OrderSearch
-from gong.checker.linearizability.user_models.provers.entries.sweep import Stuck, Sweep, TooManyError
-from gong.checker.linearizability.key_engine import Accepted, Refuted
+from gong.checker.linearizability.user_models.provers.entries.sweep import (
+    Stuck,
+    Sweep,
+    TooManyError,
+)
 from gong.checker.linearizability.witness import validate_order
 from gong.checker.models.classes.model import ClassModel
 from gong.checker.models.classes.snapshots import UncopyableError

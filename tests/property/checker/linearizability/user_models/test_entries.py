@@ -6,8 +6,8 @@ from collections import Counter
 import pytest
 
 from gong.checker import model_of
-from gong.checker.linearizability.user_models.provers.entries import search
 from gong.checker.linearizability.key_engine import Accepted
+from gong.checker.linearizability.user_models.provers.entries import search
 from gong.checker.support.shrink_steps import Layout, Rule, Step
 from gong.checker.verifier.certificate import CoreEvidence
 from gong.checker.verifier.verify import flaw_of_core

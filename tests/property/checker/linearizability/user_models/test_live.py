@@ -11,9 +11,9 @@ from benchmarks.everyday import steps
 from benchmarks.everyday.histories import CASES, history_of
 from gong.checker.budget import Budget, Meter
 from gong.checker.limits import LimitReached, limited
-from gong.checker.linearizability.user_models import schedule
-from gong.checker.linearizability.user_models.finders.live.search import LiveSearch
 from gong.checker.linearizability.search.prepare import prepare
+from gong.checker.linearizability.user_models import searches
+from gong.checker.linearizability.user_models.finders.live.search import LiveSearch
 from gong.checker.linearizability.witness import validate_order
 from tests.support.checker.generated_classes import (
     BuggyClassError,
@@ -98,7 +98,7 @@ def test_the_other_searches_guess_from_the_same_states_after_it_has_given_up(mon
         samples.append(list(table.states))
         raise LimitReached("the test has its sample")
 
-    monkeypatch.setattr(schedule, "Guesser", guesser)
+    monkeypatch.setattr(searches, "Guesser", guesser)
     history = crash_histories.with_crashes(workload, Random("members, seed 0"), operations=1000)
     for engine in ("native", "auto"):
         gong.check(history.operations, workload.model, engine=engine)

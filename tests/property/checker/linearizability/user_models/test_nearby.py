@@ -12,10 +12,10 @@ import pytest
 from msgspec import structs
 
 from gong.checker import ModelError, model_of
-from gong.checker.linearizability.user_models.provers import nearby
 from gong.checker.linearizability.search.lowering import native_search
 from gong.checker.linearizability.search.prepare import prepare
 from gong.checker.linearizability.shrink.cut_down import cut_at_culprit
+from gong.checker.linearizability.user_models.provers import nearby
 from gong.checker.model import Action
 from gong.checker.models.classes.snapshots import snapshot
 from gong.checker.models.watching.locality import StatesShown, keys_of, rising_values

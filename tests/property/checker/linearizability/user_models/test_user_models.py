@@ -10,16 +10,16 @@ from benchmarks.custom_models import plain_models
 from benchmarks.custom_models.plain_histories import WORKLOADS, Workload, history_of, stalls
 from gong.checker import ILLEGAL, Budget, Linearizable, Model, NotLinearizable, check
 from gong.checker.budget import Meter
-from gong.checker.linearizability.user_models.provers.few_states import with_proven_effects
-from gong.checker.linearizability.user_models.finders.greedy.search import GreedySearch
-from gong.checker.linearizability.user_models.guessed_declarations import Guesser
-from gong.checker.linearizability.user_models.finders.guessed import GuessedSearch
-from gong.checker.linearizability.user_models.finders.as_collection import AsCollection
 from gong.checker.linearizability.search.lowering import NativeRun, lower, native_search, run
 from gong.checker.linearizability.search.prepare import prepare
-from gong.checker.linearizability.user_models.provers.windows import search_windows
 from gong.checker.linearizability.shrink import shrinker
 from gong.checker.linearizability.shrink.recheck import find_violation
+from gong.checker.linearizability.user_models.finders.as_collection import AsCollection
+from gong.checker.linearizability.user_models.finders.greedy.search import GreedySearch
+from gong.checker.linearizability.user_models.finders.guessed import GuessedSearch
+from gong.checker.linearizability.user_models.guessed_declarations import Guesser
+from gong.checker.linearizability.user_models.provers.few_states import with_proven_effects
+from gong.checker.linearizability.user_models.provers.windows import search_windows
 from gong.checker.linearizability.witness import validate_order
 from gong.checker.support.shrink_steps import Rule
 from gong.history import Outcome

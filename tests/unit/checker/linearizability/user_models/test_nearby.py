@@ -7,11 +7,11 @@ from benchmarks.everyday import classes
 from benchmarks.everyday.histories import CASES, history_of
 from gong.checker import NotLinearizable, check, model_of
 from gong.checker.linearizability import confirmation
-from gong.checker.linearizability.user_models.provers.entries import sweep
 from gong.checker.linearizability.search import general
 from gong.checker.linearizability.search.lowering import native_search
 from gong.checker.linearizability.shrink import cut_down, shrinker
 from gong.checker.linearizability.shrink.explaining import Explaining, explaining_with
+from gong.checker.linearizability.user_models.provers.entries import sweep
 from gong.checker.support.shrink_steps import Rule, Step
 from gong.checker.verifier.certificate import CoreEvidence, certify, decode, write
 from gong.checker.verifier.conditions import RemainingHistory
@@ -45,13 +45,13 @@ def confirmed(history, kind, tmp_path, **options):
 @pytest.mark.parametrize(("kind", "rule"), [(classes.Map, Rule.VALUES), (classes.Bank, Rule.AFTER)])
 def test_the_whole_object_is_not_searched(kind, rule, shrink, tmp_path, monkeypatch):
     case = next(one for one in CASES if one.kind is kind)._replace(operations=1000)
-    history, search = history_of(case, "lost", 0), general._search
+    history, search = history_of(case, "lost", 0), general.search_natively
 
-    def short_search(native, problem, meter, *rest):
+    def short_search(native, problem, apart, meter, *rest):
         assert meter.is_excerpt
-        return search(native, problem, meter, *rest)
+        return search(native, problem, apart, meter, *rest)
 
-    monkeypatch.setattr(general, "_search", short_search)
+    monkeypatch.setattr(general, "search_natively", short_search)
     found = confirmed(history, kind, tmp_path, shrink=shrink)
     assert rule in [step.rule for step in found.steps]
     assert len(found.core) < 30

@@ -13,11 +13,11 @@ from benchmarks.custom_models.plain_histories import stalls
 from gong import ILLEGAL, UNKNOWN, Model
 from gong.checker import Action, Budget, Linearizable, Undecided, check
 from gong.checker.errors import StepError
-from gong.checker.linearizability.user_models.finders.greedy.search import GreedySearch
-from gong.checker.linearizability.user_models.guessed_declarations import Guesser
-from gong.checker.linearizability.user_models.finders.guessed import GuessedSearch
 from gong.checker.linearizability.search.lowering import NativeRun, lower, native_search
 from gong.checker.linearizability.search.prepare import prepare
+from gong.checker.linearizability.user_models.finders.greedy.search import GreedySearch
+from gong.checker.linearizability.user_models.finders.guessed import GuessedSearch
+from gong.checker.linearizability.user_models.guessed_declarations import Guesser
 from gong.checker.linearizability.user_models.suspicions import suspicion_of
 from gong.checker.models.source.tracing import UntraceableError, trace
 from gong.checker.support.shrink_steps import Part, PartKind, Rule
