@@ -65,6 +65,8 @@ class FindingKind(StrEnum):
     UNTRIED_CALLS = "untried calls"
     LOGGED_ERROR = "logged error"
     NOT_REACHED = "step not reached"
+    UNTRIED_FAILURE = "untried failure"
+    INCOMPLETE_ROUNDS = "incomplete rounds"
     REPLAY_DIVERGED = "replay diverged"
     COVERAGE = "coverage"
     REMARK = "remark"
