@@ -2,7 +2,6 @@
 
 import os
 import sys
-import warnings
 from dataclasses import replace
 from math import inf
 from os import PathLike
@@ -15,7 +14,7 @@ from gong.harness.errors import InputError
 from gong.harness.planning.options import OPTIONS
 from gong.harness.run.job import Job
 from gong.harness.run.launch import FinishedRun, job_for, refuse_misplaced_call
-from gong.harness.run.result import CODES, RunResult
+from gong.harness.run.result import CODES
 from gong.harness.run.stored.directory import RunDirectory
 from gong.harness.run.user_tests.definition import Test
 from gong.harness.run.user_tests.pickling import pickled_test
@@ -97,30 +96,15 @@ def search(
         result = searching.run()
     if searching.signal is not None:
         raise_signal(searching.signal)  # Ctrl-C must also stop the caller, such as pytest
-    return _finished(searching, result, is_for_rounds=rounds is not None)
+    directory = RunDirectory(Path(result.run or searching.out))
+    return FinishedRun(directory, result.as_json(), CODES[result.outcome])
 
 
 def _announce(trial: Trial) -> None:
     """Also keep the reason for real time in the result, because a script may not show stderr."""
     trial.announce()
     if trial.why_real_time:
-        trial.warnings.append(f"this search ran in real time: {trial.why_real_time}")
-
-
-def _finished(searching: Search, result: RunResult, *, is_for_rounds: bool) -> FinishedRun:
-    """Also issue warnings, because pytest shows nothing else of a test that passes."""
-    for retry in searching.trial.retries if result.outcome == "passed" else ():
-        if not retry.times_reached:
-            warnings.warn(f"{retry.source} was not tested: {retry.why_untested()}", stacklevel=3)
-    if result.outcome == "passed" and result.search:
-        if short := searching.tally.why_too_few_rounds():
-            warnings.warn(short, stacklevel=3)
-        for each in result.search.unmet if is_for_rounds else ():
-            warnings.warn(f"the search has given up on {each.name}: {each.reason}", stacklevel=3)
-    for warning in searching.recorder.warnings:
-        warnings.warn(warning, stacklevel=3)
-    directory = RunDirectory(Path(result.run or searching.out))
-    return FinishedRun(directory, result.as_json(), CODES[result.outcome])
+        trial.notes.append(f"this search ran in real time: {trial.why_real_time}")
 
 
 def _varied_job(test: Test, changed: Test, changes: dict[str, Any]) -> Job:

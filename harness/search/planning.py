@@ -1,6 +1,6 @@
 """Decide, before the first run, how a search runs and which stored failures apply to its test."""
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Final
@@ -19,10 +19,12 @@ from gong.harness.run.factories.configuration import fault_names, settings_of
 from gong.harness.run.factories.from_options import load_system, load_test
 from gong.harness.run.job import Job
 from gong.harness.run.preparation import PreparedRun, prepare_job
+from gong.harness.run.result import FindingKind, Found
 from gong.harness.run.stored.secret_settings import VARIABLE_PREFIX
 from gong.harness.run.supervised.inputs import read_shell
 from gong.harness.run.user_tests.definition import Test
 from gong.harness.run.user_tests.references import UNNAMED, is_reference
+from gong.harness.search.gaps import gap
 from gong.harness.search.machine import MachineLimits, limits_of
 from gong.harness.search.retries import Retry, first_names
 from gong.harness.search.rounds.obligation import Obligation
@@ -63,7 +65,10 @@ class Trial:
     terms: str = ""
     """The options as text. What was done under other options does not count towards a round."""
     retries: list[Retry] = field(default_factory=list)
-    warnings: list[str] = field(default_factory=list)
+    known_failures: Sequence[str] = ()
+    gaps: list[Found] = field(default_factory=list)
+    """The test's own stored failures that the search cannot try."""
+    notes: list[str] = field(default_factory=list)
 
     def announce(self) -> None:
         """Say at once what the search will lack, so that the user need not wait for its end."""
@@ -72,6 +77,15 @@ class Trial:
         for what, why in self.machine.reasons.items():
             if why not in (self.why_real_time or ""):
                 echo(f"note: this machine cannot test {what}: {why}", err=True)
+
+    def leave_out(self, stored: Path, why: str, *, is_own: bool) -> None:
+        """Note that a stored failure cannot be tried. That of another test was only a guess."""
+        text = f"the stored failure {stored} was not tried: {why}"
+        if is_own:
+            advice = "If the file no longer applies, delete it"
+            self.gaps.append(gap(FindingKind.UNTRIED_FAILURE, f"{text}. {advice}", stored.name))
+        else:
+            self.notes.append(text)
 
     def rounds(self, wanted: int | None) -> Rounds | None:
         """Return the rounds of a search that ends after `wanted` of them. Raises InputError."""
@@ -114,6 +128,7 @@ def try_out(job: Job, stored: Mapping[Path, StoredFailure], test: Test | None = 
         has_time_limit="time_limit_s" in chosen or not chosen.get("vary"),
         terms=repr(sorted(without(given, _NO_TERMS).items())),
         origin=(origin := _origin(run, chosen)),
+        known_failures=run.options.known_failures,
     )
     if chosen.get("vary"):
         trial.ruled_out.update(ruled_out(given, system, is_virtual=trial.is_virtual))
@@ -128,9 +143,9 @@ def try_out(job: Job, stored: Mapping[Path, StoredFailure], test: Test | None = 
             usual = job.with_options(seed=trial.seed, virtual_time=trial.is_virtual)
             prepare_job(Attempt(scenario, 0).job(usual), test)
         except InputError as refusal:
-            trial.warnings.append(f"the stored failure {path} was not tried: {refusal}")
+            trial.leave_out(path, str(refusal), is_own=bool(own))
         else:
-            trial.retries.append(Retry(path, scenario))
+            trial.retries.append(Retry(path, scenario, is_required=bool(own)))
     return trial
 
 
@@ -146,7 +161,8 @@ def try_check(job: Job, retry: Retry) -> Trial:
         shares_servers=run.shares_servers,
         why_real_time=None,
         origin=_origin(run, given),
-        warnings=[
+        known_failures=run.options.known_failures,
+        notes=[
             f"the runs keep the stored {flags_of(name)[0]}, which differs from the test's; if that "
             "is the fix, pass the option"
             for name, value in run.test.options.items()

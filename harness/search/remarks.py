@@ -1,4 +1,4 @@
-"""Sum up the warnings of many runs, and remember an example of each that the search must keep."""
+"""Sum up the findings of many runs, and remember an example of each that the search must keep."""
 
 import re
 from collections import Counter
@@ -12,8 +12,10 @@ from msgspec.structs import replace
 from gong.harness.formatting.plurals import count_of
 from gong.harness.run.result import FindingKind, Found, RunResult
 
-_OF_COVERAGE: Final = (FindingKind.FAULT_GAP, FindingKind.TOO_QUIET)
-"""These only say what a run has not tested, so its directory would show nothing more."""
+_WITHOUT_EXAMPLE: Final = (FindingKind.FAULT_GAP, FindingKind.TOO_QUIET, FindingKind.REMARK)
+"""These say all that there is to say, so the directory of their run would show nothing more."""
+_SHOWN_MAX: Final = 5
+"""A search lists so many reasons for undecided runs, so many notes, and all that is untested."""
 
 
 _Key: TypeAlias = tuple[str, str, str]
@@ -29,7 +31,6 @@ class _Example:
 class Remarks:
     """Findings of many runs. Those that differ only in the numbers of their messages count as one."""
 
-    shown_max: int | None = 5
     _counts: Counter[_Key] = field(default_factory=Counter)
     _examples: dict[_Key, _Example] = field(default_factory=dict)
 
@@ -37,7 +38,8 @@ class Remarks:
         """Count findings of a run, which may become the example of some."""
         candidates = {}
         for found in findings:
-            is_worth_keeping = result.run and found.kind not in _OF_COVERAGE
+            is_worth_keeping = result.run and not found.untested
+            is_worth_keeping = is_worth_keeping and found.kind not in _WITHOUT_EXAMPLE
             candidates[_key(found)] = _Example(found, result if is_worth_keeping else None)
         self._counts.update(candidates.keys())
         for key, example in candidates.items():
@@ -52,7 +54,14 @@ class Remarks:
             del self._counts[key], self._examples[key]
 
     def _shown(self) -> list[_Key]:
-        return [key for key, _ in self._counts.most_common(self.shown_max)]
+        undecided, notes, untested = list[_Key](), list[_Key](), list[_Key]()
+        for key, _ in self._counts.most_common():
+            found = self._examples[key].found
+            group = undecided if found.left_undecided else untested if found.untested else notes
+            group.append(key)
+        # A note of a particular kind, such as a logged error, says more than a frequent remark.
+        notes.sort(key=lambda key: self._examples[key].found.kind == FindingKind.REMARK)
+        return [*undecided[:_SHOWN_MAX], *notes[:_SHOWN_MAX], *untested]
 
     @property
     def runs(self) -> list[RunResult]:
@@ -65,11 +74,16 @@ class Remarks:
             example = self._examples[key]
             place = example.run and places.get(example.run.run)
             yield replace(
-                example.found, level="warning", runs=self._counts[key], example=place or UNSET
+                example.found, level="note", runs=self._counts[key], example=place or UNSET
             )
         if rare := [self._examples[key].found for key in self._counts if key not in shown]:
             more = count_of(len(rare), "rarer message")
-            yield Found.warning(f"the runs had {more} of this sort, such as: {rare[0].text}")
+            yield detail(f"the runs had {more}, such as: {rare[0].text}")
+
+
+def detail(text: str) -> Found:
+    """Return a note of a search that only a verbose summary shows."""
+    return Found(level="note", kind=FindingKind.COVERAGE.value, text=text)
 
 
 def _key(found: Found) -> _Key:

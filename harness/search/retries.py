@@ -36,6 +36,8 @@ class Retry:
     first: Job | None = None
     """A replay that goes first, because it is exact if nothing has changed."""
     replaced: ReplacedCalls = field(default_factory=ReplacedCalls)
+    is_required: bool = True
+    """Whether it belongs to this test. Otherwise gong only guesses that the test was renamed."""
     changed_variables: Sequence[str] = ()
     """Those that differ from the failed run's. One of them may have switched on the faulty code."""
     started: int = 0
@@ -121,6 +123,17 @@ class Retry:
         # By the third run, one has had extra time to reach the steps.
         return runs >= _RUNS_PER_REACH * (REACHED_MIN if self.times_reached else 1)
 
+    @property
+    def needs_run(self) -> bool:
+        """Whether a search owes this stored failure another run. One may miss the steps by chance."""
+        is_tested = self.times_reached or self.outcomes["failed"]
+        return not is_tested and self.outcomes.total() < self.runs_owed
+
+    @property
+    def runs_owed(self) -> int:
+        """How many runs a search spends on reaching the steps, even if its time is up."""
+        return _RUNS_PER_REACH if self.is_required else 1
+
     def why_untested(self) -> str:
         """Say why the runs are too little evidence."""
         runs = count_of(self.outcomes.total(), "run")
@@ -173,7 +186,7 @@ class Retry:
         """Return whether a run has missed a call only because gong did not yet know its successor."""
         is_miss = found.kind in {FindingKind.NOT_REACHED, FindingKind.TOO_QUIET}
         is_replaced = found.subject in self.replaced.successors(self.scenario)
-        return found.level == "warning" and is_miss and is_replaced
+        return found.level == "note" and is_miss and is_replaced
 
     def comparison(self, failure: RunResult) -> str:
         """Say how a run of the scenario has failed."""

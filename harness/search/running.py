@@ -25,8 +25,10 @@ from gong.harness.run.job import Job
 from gong.harness.run.result import DistinctFailure, FindingKind, Found, RunResult
 from gong.harness.run.stored.directory import RunDirectory
 from gong.harness.run.user_tests.references import UNNAMED
+from gong.harness.search.gaps import gap, with_gaps
 from gong.harness.search.planning import Trial
 from gong.harness.search.record.recorder import Recorder, recording
+from gong.harness.search.remarks import detail
 from gong.harness.search.retries import Retry
 from gong.harness.search.rounds.obligation import Measure
 from gong.harness.search.scenario import scenario_of
@@ -115,7 +117,8 @@ class Search:
             for example in tally.examples() if deciding is None else ():
                 places[example.run] = str(self._move(example, folder, is_latest=False).run)
                 write_run_report(Path(places[example.run]))
-        return self._concluded(tally.result(deciding, places))
+        gaps = [*tally.gaps()] if deciding is None else []
+        return self._concluded(tally.result(deciding, places), gaps)
 
     async def _try_seeds(self, out: Path, show: Callable[[], Awaitable[None]]) -> None:
         tally = self.tally
@@ -166,19 +169,20 @@ class Search:
     def _why_too_short(self) -> str | None:
         """Return the reason for which the search cannot pass, if a limit has ended it too early."""
         tally = self.tally
-        flag = "--cpu" if tally.used_share(0) >= 1 else "--time"
         if not tally.runs:
-            advice = f"raise {flag}"
+            advice = f"raise {self._limit}"
             if self.trial.is_virtual:
                 advice += (
                     ". If the server wakes up very often, virtual time is costly; lengthen its "
                     "timers, or pass --no-virtual-time"
                 )
             return f"no run finished within the limit of the search; {advice}"
-        untried = [str(retry.source) for retry in self.trial.retries if not retry.outcomes]
-        if untried and not tally.is_over:
-            return f"no time was left for the stored failure {untried[0]}; raise {flag}"
         return None
+
+    @property
+    def _limit(self) -> str:
+        """The flag of the limit that has ended the search."""
+        return "--cpu" if self.tally.used_share(0) >= 1 else "--time"
 
     async def _wait_needed(self) -> None:
         """Wait while the runs in progress may suffice for the last round."""
@@ -269,8 +273,9 @@ class Search:
         """Return whether each stored failure and each named fault has had a run, and one was new."""
         if self.checked:
             return self.checked.had_its_chance
-        counts = [each.outcomes.total() for each in self.trial.retries]
-        return all(counts) and self.tally.runs > sum(counts) and self.tally.named.had_their_runs
+        retries, tally = self.trial.retries, self.tally
+        has_new_run = tally.runs > sum(each.outcomes.total() for each in retries)
+        return has_new_run and tally.named.had_their_runs and not any(r.needs_run for r in retries)
 
     @property
     def _may_change(self) -> bool:
@@ -318,65 +323,77 @@ class Search:
             has_time &= sum(retry.started for retry in self.trial.retries) < self._new_runs
         most = _STORED_RUNS_MAX if has_time else 1
         waiting = [r for r in self.trial.retries if r.started < most and not r.outcomes["failed"]]
+        if self._new_runs:
+            waiting += [r for r in self.trial.retries if r.needs_run and r.started < r.runs_owed]
         return self.checked or min(waiting, key=lambda retry: retry.started, default=None)
 
-    def _concluded(self, result: RunResult) -> RunResult:
+    def _concluded(self, result: RunResult, gaps: list[Found]) -> RunResult:
         """Store the failures, and add what the search has shown about the earlier ones."""
         assert result.search is not None
         found = result.findings
         for retry in (*self.trial.retries, *filter(None, [self.checked])):
             found = [each for each in found if not retry.is_about_replaced_call(each)]
-        first, last, notes = [*self.trial.warnings], list[str](), list[str]()
-        if self.checked:
-            notes += self.checked.replacements()
-        elif result.outcome == "passed" and (few := self.tally.why_too_few_runs()):
-            first.insert(0, few)
-        if result.outcome == "passed" and (short := self.tally.why_too_few_rounds()):
-            first.insert(0, short)
+        notes = [*self.trial.notes]
+        details = self.checked.replacements() if self.checked else []
         if self._why_real_time:
-            last.append(f"the search changed to real time, because {self._why_real_time}")
+            notes.append(f"the search changed to real time, because {self._why_real_time}")
         useless = self.tally.rounds.useless_recipes if self.tally.rounds else ()
         searched = replace(
             result.search,
-            failures=[self._stored(each, last) for each in self.tally.failures],
+            failures=[self._stored(each, notes) for each in self.tally.failures],
             reached=self.checked.times_reached if self.checked else None,
             ruled_out=self.trial.ruled_out | dict.fromkeys(useless, "the server's single thread"),
             machine_limits=self.trial.machine.described(is_bypassed=bool(self._bypassed_faults)),
         )
+        gaps = [*self.trial.gaps, *gaps]
         for retry in self.trial.retries if result.outcome != "failed" else ():
             if retry.times_reached:
-                notes.append(
-                    " ".join((f"{retry.source}:", *retry.replacements(), retry.evidence()))
-                )
-            elif retry.outcomes:
-                last.append(f"{retry.source} was not tested: {retry.why_untested()}")
-        found = [*found, *map(Found.warning, last), *map(Found.note, notes)]
+                said = (f"{retry.source}:", *retry.replacements(), retry.evidence())
+                details.append(" ".join(said))
+            elif not retry.is_required:
+                notes.append(self._why_untested(retry))
+            else:
+                text = self._why_untested(retry)
+                gaps.append(gap(FindingKind.UNTRIED_FAILURE, text, retry.source.name))
         omitted = {k: v for k, v in self.trial.faults_skipped.items() if k not in self.tally.faults}
         result = replace(result, search=searched, faults_skipped=result.faults_skipped | omitted)
-        result = result.with_findings(found).warning_first(*first)
+        result = result.with_findings([*found, *map(detail, details), *map(Found.note, notes)])
+        if not self.tally.problem:  # that explains every gap
+            result = with_gaps(result, gaps, self.trial.known_failures)
         return result if result.outcome == "failed" else self._with_answer(result)
 
+    def _why_untested(self, retry: Retry) -> str:
+        if not retry.outcomes:
+            return f"no time was left for the stored failure {retry.source}; raise {self._limit}"
+        advice = f"Raise {self._limit}"
+        if not retry.needs_run:
+            advice = "If the file no longer applies, delete it"
+        return f"the stored failure {retry.source} was not tested: {retry.why_untested()}. {advice}"
+
     def _with_answer(self, result: RunResult) -> RunResult:
-        """Say what a search that has not failed shows about the fixes of earlier failures."""
-        tested = sum(bool(retry.times_reached) for retry in self.trial.retries)
-        if tested and self.checked is None and result.outcome == "passed":
-            answer = f"gong tried {count_of(tested, 'stored failure')} again, and no run failed."
-            return replace(result, answer=answer)
-        if self.checked is None or self.tally.problem or not result.ok:
+        """Say what a search that has not failed shows, above all about the fixes of failures."""
+        checked = self.checked
+        if checked is None and result.outcome == "passed":
+            if few := self.tally.why_too_few_runs():
+                result = result.with_findings([Found.note(few), *result.findings])
+            if tested := sum(bool(retry.times_reached) for retry in self.trial.retries):
+                failures = count_of(tested, "stored failure")
+                return replace(result, answer=f"gong tried {failures} again, and no run failed.")
+        if checked is None or self.tally.problem or not result.ok:
             return result
-        if not self.checked.scenario.anomaly:
-            source = self.checked.source
-            result = result.warning_first(f"{source} did not fail either, so this shows no fix")
-        if self.checked.is_verified:
-            answer = "\n".join((self.checked.evidence(), *self.checked.replacements()))
-            return replace(result, answer=answer) if result.outcome == "passed" else result
+        if checked.is_verified:
+            lines = [checked.evidence(), *checked.replacements()]
+            if not checked.scenario.anomaly:
+                lines.append(f"{checked.source} did not fail either, so this shows no fix.")
+            is_passed = result.outcome == "passed"
+            return replace(result, answer="\n".join(lines)) if is_passed else result
+        answer = "This shows no fix. Search for longer, or search again without --replay."
+        missed = gap(FindingKind.NOT_REACHED, checked.why_untested())
+        if result.findings_of("suspect"):  # a sign of a defect matters more than a missed step
+            return replace(result, answer=answer).with_findings([*result.findings, missed])
         return replace(
-            result,
-            outcome="undecided",
-            verdict="undecided",
-            reason=self.checked.why_untested(),
-            answer="This shows no fix. Search for longer, or search again without --replay.",
-        ).warning_first(*filter(None, [result.reason]))
+            result, outcome="undecided", verdict="undecided", reason=missed.text, answer=answer
+        ).with_findings([missed, *result.findings])
 
     def _move(self, result: RunResult, folder: Path, *, is_latest: bool = True) -> RunResult:
         """Move a run directory from `folder` into `out`, and correct the paths in its result."""

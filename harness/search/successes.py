@@ -7,6 +7,7 @@ from typing import Final
 from gong.harness.formatting.plurals import count_of
 from gong.harness.run.checks.evidence import operation_check
 from gong.harness.run.result import FindingKind, Found, RunResult
+from gong.harness.search.gaps import gap
 
 _SUCCESSES_MIN: Final = 100
 """The first run of a search is meant to send two or three times as many requests."""
@@ -56,12 +57,11 @@ class Successes:
             # A short search may end just after the first, sparse run of a further workload.
             if has_whole_round or runs > 1 or runs == self._runs:
                 text = f"too quiet: no {f} succeeded in {count_of(runs, 'run')}"
-                kind = FindingKind.NO_SUCCESS.value
-                return Found(level="inconclusive", kind=kind, subject=f, text=text)
+                return gap(FindingKind.NO_SUCCESS, text, f)
         if self._was_starved and self._total < _SUCCESSES_MIN:
             text = (
                 f"too quiet: only {count_of(self._total, 'operation')} succeeded, and a busy loop "
                 "makes the runs costly; let that loop sleep, or search for longer"
             )
-            return Found(level="inconclusive", kind=FindingKind.TOO_QUIET.value, text=text)
+            return gap(FindingKind.TOO_QUIET, text)
         return None

@@ -46,8 +46,9 @@ from gong.harness.run.stored.directory import RunDirectory
 from gong.harness.run.supervised.child import read_progress
 from gong.harness.run.untested import skipped_in_search
 from gong.harness.search.cpu_meter import CpuMeter
+from gong.harness.search.gaps import gap
 from gong.harness.search.known import KnownInRuns
-from gong.harness.search.remarks import Remarks
+from gong.harness.search.remarks import Remarks, detail
 from gong.harness.search.retries import Retry
 from gong.harness.search.rounds.schedule import Rounds
 from gong.harness.search.successes import Successes
@@ -62,8 +63,10 @@ _EMPTY_RUNS_MAX: Final = 4
 one kind of operation never succeeded in it, or a service never worked."""
 _SIGNS_OF_EMPTY: Final = (FindingKind.NO_SUCCESS, FindingKind.NEVER_WORKED)
 _REMARKS: Final = ("warning", "note")
+_OF_ONE_RUN: Final = (FindingKind.COVERAGE,)
+"""A search counts by itself what these notes count for one run."""
 _RUNS_MIN: Final = 10
-"""A pass with fewer runs gets a warning. A search has about so many kinds of run."""
+"""A pass with fewer runs gets a note. A search has about so many kinds of run."""
 _SKIPS_MIN: Final = 4
 """A check that was skipped in so many runs, and has run in none, makes the search undecided."""
 _BUSY_MIN_S, _BUSY_FACTOR = 10.0, 3
@@ -143,11 +146,9 @@ class Tally:
     _skipped: dict[str, str] = field(default_factory=dict)
     _assertions: dict[str, bool] = field(default_factory=dict)
     """For each assertion that must sometimes hold, whether it did in any run."""
-    _undecided: Remarks = field(default_factory=Remarks)
     _known: KnownInRuns = field(default_factory=KnownInRuns)
-    _warnings: Remarks = field(default_factory=Remarks)
-    _untested: Remarks = field(default_factory=lambda: Remarks(shown_max=None))
-    """The warnings that a summary has in one line. They must not displace the others."""
+    _remarks: Remarks = field(default_factory=Remarks)
+    """The notes of the runs that passed, and the reasons of those that are undecided."""
 
     @property
     def runs(self) -> int:
@@ -257,7 +258,7 @@ class Tally:
             self._costliest_s = max(self._costliest_s, result.cpu_s)
             self._sizes.add(result.cluster_size)
             self._successes.add(result)
-            self._add_warnings(result)
+            self._add_notes(result)
         else:
             self._add_undecided(result)
         held = [*self._held, result]
@@ -284,18 +285,15 @@ class Tally:
             self._drills[recipe] = self._drills.get(recipe, {}) | {result.cluster_size: last}
 
     def examples(self) -> list[RunResult]:
-        """Return the runs to which the warnings and the known failures of the search refer."""
-        runs = (*self._undecided.runs, *self._warnings.runs, *self._known.runs)
+        """Return the runs to which the notes and the known failures of the search refer."""
+        runs = (*self._remarks.runs, *self._known.runs)
         return [*{each.run: each for each in runs}.values()]
 
     def _add_undecided(self, result: RunResult) -> None:
         if not result.ok or any(each.kind in _SIGNS_OF_EMPTY for each in result.findings):
             self._empty_runs += 1
-        if gaps := _gaps_of_idle_faults(result):
-            self._untested.add(result, gaps)
-            self._untested.forget(self._is_disproved)
-        else:
-            self._undecided.add(result, [_why_undecided(result)])
+        self._remarks.add(result, _gaps_of_idle_faults(result) or [_why_undecided(result)])
+        self._remarks.forget(self._is_disproved)
         if _suspicion(result) > (_suspicion(self._suspect) if self._suspect else 0):
             self._suspect = result
 
@@ -311,9 +309,8 @@ class Tally:
         self.failures.append(Failure(result, retry, result.signature))
         return []
 
-    def _add_warnings(self, result: RunResult) -> None:
-        """Keep a warning about an untested fault, role or check only until another run tests it."""
-        warnings = result.findings_of("warning")
+    def _add_notes(self, result: RunResult) -> None:
+        """Keep a note about an untested fault, role or check only until another run tests it."""
 
         def subjects(kind: FindingKind) -> list[str]:
             return [each.subject for each in result.findings if each.kind == kind]
@@ -328,58 +325,58 @@ class Tally:
         self._skips.update(subjects(FindingKind.SKIPPED_CHECK))
         self._checks = result.checks | self._checks
         self._checks |= {name: state for name, state in result.checks.items() if state != "skipped"}
-        warnings = [each for each in warnings if each.kind != FindingKind.UNTRIED_CALLS]
-        self._untested.add(result, [each for each in warnings if each.untested])
-        self._warnings.add(result, [each for each in warnings if not each.untested])
-        for remarks in self._warnings, self._untested:
-            remarks.forget(self._is_disproved)
+        notes = [each for each in result.findings if each.kind not in _OF_ONE_RUN or each.untested]
+        self._remarks.add(result, (n for n in notes if n.kind != FindingKind.UNTRIED_CALLS))
+        self._remarks.forget(self._is_disproved)
 
-    def _is_disproved(self, warning: Found) -> bool:
-        match warning.kind:
+    def _is_disproved(self, note: Found) -> bool:
+        if note.left_undecided:
+            return False
+        match note.kind:
             case FindingKind.FAULT_GAP | FindingKind.NO_PROGRESS:
-                return warning.subject in self._fully_tested
+                return note.subject in self._fully_tested
             case FindingKind.UNUSED_ROLE:
-                return warning.subject not in (self._never_used or ())
+                return note.subject not in (self._never_used or ())
             case FindingKind.SKIPPED_CHECK:
-                return self._checks.get(warning.subject) != "skipped"
+                return self._checks.get(note.subject) != "skipped"
             case FindingKind.NO_SUCCESS:
-                return self._successes.includes(warning.subject)
+                return self._successes.includes(note.subject)
             case _:
                 return False
 
-    def _why_unchecked(self) -> str | None:
-        """Say that some check has evidently no chance to run."""
+    def gaps(self) -> Iterator[Found]:
+        """Yield what the test or the options ask for, and no run has done."""
         for check, skips in self._skips.most_common():
             if skips >= _SKIPS_MIN and self._checks.get(check) == "skipped":
-                return f"{check} never ran to its end, although it was due in {skips:,} runs"
-        return None
+                text = f"{check} never ran to its end, although it was due in {skips:,} runs"
+                yield gap(FindingKind.SKIPPED_CHECK, text, check)
+        if why := self.named.why_untested():
+            yield gap(FindingKind.TOO_QUIET, why)
+        rounds = self.rounds
+        if few := self._successes.why_too_few(has_whole_round=bool(rounds and rounds.completed)):
+            yield few
+        if rounds and rounds.wanted and not rounds.is_finished:
+            text = (
+                f"the search ran out of time before it had completed "
+                f"{count_of(rounds.wanted, 'round')}; raise its limit, or leave out --rounds"
+            )
+            yield gap(FindingKind.INCOMPLETE_ROUNDS, text)
 
     def why_too_few_runs(self) -> str | None:
-        """Return the warning for a pass that rests on very few runs."""
+        """Return the note for a pass that rests on very few runs."""
         if (passed := self.outcomes["passed"]) >= _RUNS_MIN:
             return None
         return f"this pass rests on only {count_of(passed, 'run')}; search for longer"
 
-    def why_too_few_rounds(self) -> str | None:
-        """Return the warning for a pass that lacks some of the requested rounds."""
-        rounds = self.rounds
-        if rounds is None or not rounds.wanted or rounds.is_finished:
-            return None
-        return (
-            f"the search ran out of time before it had completed {count_of(rounds.wanted, 'round')}"
-        )
-
-    def _remarks(self, places: Mapping[str | None, str]) -> Iterator[Found]:
-        """Yield the warnings of a search that no single run has decided."""
+    def _notes(self, places: Mapping[str | None, str]) -> Iterator[Found]:
+        """Yield the notes of a search that no single run has decided."""
         if self.runs and not self.faults:
-            yield Found.warning("no run injected a fault")
+            yield Found.note("no run injected a fault")
         if self._known.count == self.runs > 0:
-            yield Found.warning("every run had a known failure, which may have hidden others")
-        yield from self._undecided.summed_up(places)
-        yield from self._warnings.summed_up(places)
+            yield Found.note("every run had a known failure, which may have hidden others")
         if calls := untried_calls(self._calls):
-            yield calls.stored(LastWords())
-        yield from self._untested.summed_up(places)
+            yield replace(calls.stored(LastWords()), level="note")
+        yield from self._remarks.summed_up(places)
 
     def deciding_run(self) -> RunResult | None:
         """Return a run that failed or may hide a bug, or an undecided one if most were."""
@@ -418,7 +415,8 @@ class Tally:
     ) -> RunResult:
         """Return the result of the search, which is that of its deciding run if it has one.
 
-        `places` has the directory to which each of the `examples` has been moved.
+        It does not yet have the `gaps`. `places` has the directory to which each of the `examples` has
+        been moved.
         """
         searched = self._extent(places)
         if deciding is not None:
@@ -441,12 +439,8 @@ class Tally:
         for recipe in self.rounds.useless_recipes if self.rounds else ():
             if not choices.get(name := f"{RECIPE}: {recipe}", True):
                 del choices[name]
-        notes = [*filter(None, [untried_note(choices)])]
-        problem = self.problem or self._why_unchecked() or self.named.why_untested()
-        found = [*self._remarks(places), *map(Found.note, notes)]
-        has_whole_round = bool(searched.rounds)
-        if not problem and (few := self._successes.why_too_few(has_whole_round=has_whole_round)):
-            problem, found = few.text, [few, *found]
+        problem = self.problem
+        found = [*self._notes(places), *map(detail, filter(None, [untried_note(choices)]))]
         sizes = count_of(passed.cluster_size, "node")
         if len(self._sizes) > 1:
             sizes = f"{min(self._sizes)} to {max(self._sizes)} nodes"
@@ -513,7 +507,7 @@ def _of_limit(used_s: float, limit_s: float) -> str:
 def _why_undecided(result: RunResult) -> Found:
     """Return the reason of an undecided run, with the kind of the finding behind it."""
     deciding = next((each for each in result.findings if each.level not in _REMARKS), None)
-    found = deciding or Found.warning("")
+    found = deciding or Found(level="inconclusive", kind=FindingKind.CUT_SHORT.value)
     return replace(found, text=str(result.reason), left_undecided=True, untested=UNSET)
 
 
@@ -531,7 +525,7 @@ def _lacked_only_a_target(result: RunResult) -> bool:
 def _gaps_of_idle_faults(result: RunResult) -> list[Found]:
     """Return what a run has not tested, if it is undecided only because its faults had no effect.
 
-    That deserves no warning: a server that never syncs, for example, has no sync to delay.
+    That is no mistake of the test: a server that never syncs, for example, has no sync to delay.
     """
     reasons = [each for each in result.findings if each.level not in _REMARKS]
     gaps = [each for each in result.findings if each.kind == FindingKind.FAULT_GAP]
@@ -551,6 +545,8 @@ def _suspicion(result: RunResult) -> int:
     """Rank an undecided run by how likely it hides a bug. It is 0 if the run has only tested little."""
     found = {each.kind: each for each in result.findings if each.level not in _REMARKS}
     if FindingKind.UNCONFIRMED in found:
+        return 4
+    if found and result.findings[0].level == "suspect":
         return 3
     check = found.get(FindingKind.NOT_CHECKED)
     if check and check.subject != NOTHING_TO_CHECK and result.findings[0].level == "inconclusive":
@@ -566,7 +562,7 @@ def _as_retried(result: RunResult, retry: Retry) -> RunResult:
         answer=retry.comparison(result) if result.outcome == "failed" else None,
         faults_skipped={},
         choices={},  # they are those of the run that failed
-    ).with_findings(f for f in result.findings if f.level != "warning" or f.kind not in kinds)
+    ).with_findings(f for f in result.findings if f.level not in _REMARKS or f.kind not in kinds)
 
 
 def _first_run(folder: Path | None) -> list[str]:

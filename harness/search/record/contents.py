@@ -134,7 +134,8 @@ class Record(_Versioned, kw_only=True):
     searches: Annotated[list[SearchEntry], Meta(min_length=1)]
     warnings: list[str] = []
     faults_skipped: dict[str, str] = {}
-    """The warnings of the last search, and the faults that it had to leave out, with the reasons."""
+    """The notes and gaps of the last search, under the name that the format has for them, and
+    the faults that it had to leave out, with the reasons."""
     ruled_out: dict[str, str] = {}
     """The kinds of run that its options have ruled out, each with the flags."""
     round: RoundEntry | None = None

@@ -20,7 +20,7 @@ from gong.harness.formatting.secret_values import Secrets
 from gong.harness.formatting.text import visible_lines
 from gong.harness.planning.memory import recipe_of
 from gong.harness.report.assembly import is_foreign_page
-from gong.harness.run.result import RunResult
+from gong.harness.run.result import FindingKind, Found, RunResult
 from gong.harness.run.stored.directory import new_directory
 from gong.harness.run.untested import skipped_in_search
 from gong.harness.search.planning import Trial
@@ -53,7 +53,7 @@ class Recorder:
         self._secrets = Secrets(trial.origin.secrets)
         self._began = time.monotonic()
         self._changed = trio.Event()
-        self.warnings: Final[list[str]] = []
+        self._notes: Final[list[str]] = []
         """The problems with the record itself."""
         test = self._text(trial.origin.test)
         earlier = self._read_or_set_aside(test)
@@ -71,7 +71,7 @@ class Recorder:
         terms = self._secrets.masked_text(trial.terms)
         self._terms = sha256(terms.encode()).hexdigest()[:16]
         self._continue_round()
-        self.record.warnings = [*map(self._text, self.warnings)]
+        self.record.warnings = [*map(self._text, self._notes)]
         self.record.ruled_out = trial.ruled_out
         self.record.faults_skipped |= trial.faults_skipped
 
@@ -82,9 +82,8 @@ class Recorder:
         if fits(stored, rounds, self._terms, self._text):
             rounds.begin_with(continued(stored, rounds, self._text))
         elif stored.share < 1:
-            self.warnings.append(
-                "the record's round had other options, so gong has begun a new round"
-            )
+            text = "the record's round had other options, so gong has begun a new round"
+            self._notes.append(text)
 
     def _read_or_set_aside(self, test: str) -> Record | None:
         file, page = self._folder / RECORD_FILE, self._folder / PAGE_FILE
@@ -103,8 +102,8 @@ class Recorder:
         aside = new_directory(self._folder, f"set-aside-{_now():%Y%m%dT%H%M%SZ}")
         for path in filter(os.path.lexists, (page, file)):
             path.rename(aside / path.name)
-        warning = f"{problem}. gong has moved it to {aside}, and has begun a new record"
-        self.warnings.append(self._secrets.masked_text(warning))
+        note = f"{problem}. gong has moved it to {aside}, and has begun a new record"
+        self._notes.append(self._secrets.masked_text(note))
         return None
 
     def _text(self, text: str) -> str:
@@ -160,7 +159,7 @@ class Recorder:
 
     def conclude(self, result: RunResult) -> RunResult:
         """Save the outcome of the search, and return its result with what concerns the record."""
-        search, result = self.record.latest, result.warning_first(*self.warnings)
+        search, result = self.record.latest, _with_notes(result, self._notes)
         assert result.search is not None
         search.outcome = result.outcome
         search.details = self._details(result) or self._text(result.answer or "")
@@ -169,10 +168,11 @@ class Recorder:
             self._text(os.path.relpath(Path(run).resolve(), self._folder.resolve()))
             for run in dict.fromkeys(filter(None, kept))
         ]
-        self.record.warnings = [*map(self._text, result.warnings)]
+        shown = (each for each in result.findings if each.kind != FindingKind.COVERAGE)
+        texts = (each.message for each in shown if each.text != result.reason)
+        self.record.warnings = [*map(self._text, texts)] if result.outcome != "failed" else []
         if problem := self.save():
-            self.warnings.append(problem)
-            return result.warning_first(problem)
+            return _with_notes(result, [problem])
         searched = replace(
             result.search,
             record=str(self._folder / RECORD_FILE),
@@ -220,6 +220,10 @@ def recording(folder: Path | None, out: Path, trial: Trial, tally: Tally) -> Ite
         except InputError as error:
             recorder.abandon(str(error))
             raise
+
+
+def _with_notes(result: RunResult, texts: list[str]) -> RunResult:
+    return result.with_findings([*result.findings, *map(Found.note, texts)])
 
 
 def _now() -> datetime:

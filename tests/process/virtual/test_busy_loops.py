@@ -35,4 +35,4 @@ def test_the_search_goes_on_in_real_time(tmp_path):
     test = gong.Test(Spinning, faults=["pause"], time_limit_s=5, seed=1)
     finished = gong.search(test, 1, out=tmp_path, jobs=1)
     finished.assert_passed()
-    assert "changed to real time, because a thread of n1" in str(finished.result["warnings"])
+    assert "changed to real time, because a thread of n1" in str(finished.result["notes"])

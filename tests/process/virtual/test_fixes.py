@@ -152,7 +152,7 @@ def test_only_a_search_shows_a_fix(job, tmp_path):
     assert (code, "DEPLOY_KEY" in result["reason"]) == (2, True)
     code, result = gong_run(folder, *check, "--own-environment")
     assert (code, result["search"]["reached"]) == (0, result["runs"])
-    assert "DEPLOY_KEY" in str(result["warnings"])
+    assert "DEPLOY_KEY" in str(result["notes"])
 
 
 def test_steps_that_are_not_reached_show_no_fix(job, tmp_path):

@@ -233,7 +233,7 @@ def test_a_search_finds_a_bug_in_maintenance(tmp_path):
 def test_a_search_changes_to_real_time_unless_it_was_told_not_to(tmp_path, virtual_time, outcome):
     result = gong.search(small(Refused, virtual_time=virtual_time), 0.1, out=tmp_path)
     assert result.outcome == outcome
-    assert any("changed to real time" in each for each in result.result["warnings"]) == (
+    assert any("changed to real time" in each for each in result.result["notes"]) == (
         not virtual_time
     )
 
@@ -244,4 +244,4 @@ def test_a_search_changes_to_real_time_unless_it_was_told_not_to(tmp_path, virtu
 def test_a_search_changes_to_real_time_if_a_server_starts_only_there(tmp_path, system, outcome):
     result = gong.search(small(system), 0.1, out=tmp_path)
     assert result.outcome == outcome
-    assert ("changed to real time" in str(result.result["warnings"])) == (system is not Broken)
+    assert ("changed to real time" in str(result.result["notes"])) == (system is not Broken)

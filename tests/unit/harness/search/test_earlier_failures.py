@@ -121,15 +121,27 @@ def test_a_failure_in_real_time_is_tried_in_real_time(search, runs):
 def test_a_stored_failure_does_not_inject_what_the_search_rules_out(search, runs):
     search([failed()], *SEARCH)
     done = search([PASSED], *SEARCH, "--faults=pause")
-    assert (done.code, runs.prepared) == (0, [None])
+    assert (done.code, runs.prepared) == (2, [None])
     assert "was not tried: it needs kill-at-event" in done.out
+    assert "--known-failure 'untried failure'" in done.out
+    assert search([PASSED], *SEARCH, "--faults=pause", "--known-failure=untried failure").code == 0
 
 
-def test_steps_that_no_longer_apply_do_not_decide_a_search(search):
+def test_the_stored_failure_of_another_test_leaves_no_gap(search):
     search([failed()], *SEARCH)
-    done = search([*[{"outcome": "undecided", "reached": []}] * 2, PASSED], *SEARCH)
-    assert done.code == 0
-    assert "was not tested: the code no longer reaches" in done.out
+    stored()[0].write_text(stored()[0].read_text().replace("small_store", "other"))
+    done = search([PASSED], *SEARCH, "--faults=pause", "--verbose")
+    assert (done.code, "was not tried" in done.out) == (0, True)
+
+
+@pytest.mark.parametrize(("last", "code"), [(PASSED, 0), (PASSED | {"reached": []}, 2)])
+def test_a_stored_failure_gets_three_runs_to_reach_its_steps(search, runs, capsys, last, code):
+    search([failed()], *SEARCH)
+    missed = {"outcome": "undecided", "reached": []}
+    runs.results = [missed, PASSED, missed, last]
+    done = caller(capsys)(*SEARCH, "--search=0.1", "--jobs=1")
+    assert (done.code, runs.results) == (code, [])
+    assert ("was not tested: the code no longer reaches" in done.out) == bool(code)
 
 
 @pytest.mark.parametrize(
@@ -227,7 +239,7 @@ def test_a_fix_is_verified_only_if_the_check_that_failed_has_run_again(search, f
 
 def test_a_failure_that_is_only_excused_is_not_fixed(search):
     search([failed()], *SEARCH)
-    excused = {"level": "warning", "kind": "broken assertion", "subject": "a"}
+    excused = {"level": "note", "kind": "broken assertion", "subject": "a"}
     assert search([PASSED | {"findings": [excused]}] * 5, *CHECK).code == 2
 
 

@@ -45,11 +45,11 @@ def search_of(*results):
     return tally.result(tally.deciding_run())
 
 
-def test_a_fault_without_a_target_is_untested_and_causes_no_warning(judged):
+def test_a_fault_without_a_target_is_untested_and_is_no_mistake(judged):
     passed, idle = judged("kill", effects=1), judged("disk-slow", effects=0)
     result = search_of(passed, passed, idle)
     assert (idle.outcome, result.outcome, result.search.undecided) == ("undecided", "passed", 1)
-    assert "warning" not in summary(result)
+    assert "no verdict" not in summary(result, is_verbose=True)
     assert "disk-slow, which had no effect" in summary(result)
 
 
@@ -57,7 +57,7 @@ def test_a_fault_without_a_target_is_untested_and_causes_no_warning(judged):
 def test_a_fault_is_tested_if_it_had_an_effect_in_another_run(judged, step):
     passed, idle = judged("disk-slow", effects=1), judged("disk-slow", effects=0)
     printed = summary(search_of(*[passed, passed, idle][::step]))
-    assert "warning" not in printed
+    assert "no verdict" not in printed
     assert "no effect" not in printed
 
 
@@ -76,32 +76,33 @@ def test_a_search_whose_faults_had_no_effect_is_undecided(judged):
     ],
     ids=["named", "failing", "bypassed"],
 )
-def test_a_mistake_in_the_test_still_causes_a_warning(judged, fault, given, said):
+def test_a_mistake_in_the_test_is_still_noted(judged, fault, given, said):
     passed = judged("kill", effects=1)
     result = search_of(passed, passed, judged(fault, effects=0, **given))
     assert result.outcome == "passed"
-    assert f"warning: no verdict for 1 run: too quiet: {said}" in summary(result)
+    assert f"note: no verdict for 1 run: too quiet: {said}" in summary(result, is_verbose=True)
 
 
 def test_an_idle_fault_does_not_hide_that_a_named_one_had_no_effect(judged):
     passed = judged("kill", effects=1)
     idle = judged("disk-slow", "disk-full", effects=0, nemesis=("all", "disk-slow"))
-    printed = summary(search_of(passed, passed, idle))
-    assert "warning: no verdict for 1 run: too quiet: disk-slow affected no disk I/O" in printed
+    printed = summary(search_of(passed, passed, idle), is_verbose=True)
+    assert "note: no verdict for 1 run: too quiet: disk-slow affected no disk I/O" in printed
 
 
 def test_an_idle_fault_does_not_hide_another_reason_for_an_undecided_run(judged):
     passed, idle = judged("kill", effects=1), judged("disk-slow", effects=0)
     kind = FindingKind.FAULT_GAP
     missed = Found(level="inconclusive", kind=kind, text="it never hit n2", untested="n2")
-    printed = summary(search_of(passed, passed, idle.with_findings([*idle.findings, missed])))
-    assert "warning: no verdict for 1 run" in printed
+    idle = idle.with_findings([*idle.findings, missed])
+    printed = summary(search_of(passed, passed, idle), is_verbose=True)
+    assert "note: no verdict for 1 run" in printed
 
 
 def test_the_other_gaps_of_an_undecided_run_are_left_out(judged):
     passed, idle = judged("kill", effects=1), judged("disk-slow", effects=0)
     kind = FindingKind.FAULT_GAP
-    gap = Found(level="warning", kind=kind, subject="snapshots", text="none", untested="snapshots")
+    gap = Found(level="note", kind=kind, subject="snapshots", text="none", untested="snapshots")
     printed = summary(search_of(passed, passed, idle.with_findings([*idle.findings, gap])))
     assert "disk-slow, which had no effect" in printed
     assert "snapshots" not in printed

@@ -118,10 +118,10 @@ def test_a_damaged_or_outdated_record_is_named_and_set_aside(runs, gong, old, ne
     file = NIGHTLY / "search.json"
     file.write_text(text := file.read_text().replace(old, new))
     assert problem in scan(NIGHTLY).searches[0].details or new == "other.py"
-    done = gong(*CONTINUED)
+    done = gong(*CONTINUED, "--verbose")
     (aside,) = NIGHTLY.glob("set-aside-*/search.json")
     assert (done.code, aside.read_text(), read_record(NIGHTLY).total_runs) == (0, text, 5)
-    for part in (f"warning: {file}: ", problem, str(aside.parent)):
+    for part in (f"note: {file}: ", problem, str(aside.parent)):
         assert part in done.out
 
 

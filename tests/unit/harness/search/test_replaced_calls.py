@@ -69,6 +69,6 @@ def test_a_call_that_is_gone_without_a_regular_successor_shows_no_fix(calls):
 def test_a_call_that_was_replaced_is_not_missed():
     retry, _ = checked({"UPSERT b": 50})
     for kind in ("step not reached", "too quiet"):
-        miss = partial(Found, level="warning", kind=kind)
+        miss = partial(Found, level="note", kind=kind)
         assert retry.is_about_replaced_call(miss(subject=STEP.at.place))
         assert not retry.is_about_replaced_call(miss(subject="another", text=STEP.at.place))

@@ -299,7 +299,10 @@ def test_a_search_ends_with_its_last_round_however_long_that_takes(server, gong,
 @pytest.mark.slow
 def test_a_search_that_runs_out_of_time_says_what_it_owes(server, gong):
     result = searched(gong, "--rounds=1", "--time=25")
-    assert "ran out of time before it had completed 1 round" in result["warnings"][0]
+    assert result["outcome"] == "undecided"
+    assert "ran out of time before it had completed 1 round" in result["reason"]
+    accepted = searched(gong, "--rounds=1", "--time=25", "--known-failure=incomplete rounds")
+    assert accepted["outcome"] == "passed"
     assert "kills after leads" in [each["name"] for each in result["owed"]]
     assert "which will take about" in Path(result["search"]["page"]).read_text()
     assert "% of a round; the rest takes about" in gong(*SEARCH, "--time=25").out
@@ -377,14 +380,13 @@ def test_what_was_done_under_other_options_is_not_carried(server, gong):
     searched(gong, "--time=25", "--record=record", "--clients=2")
     result = searched(gong, "--time=25", "--record=record")
     assert result["search"]["earlier_share"] == 0
-    assert "has begun a new round" in result["warnings"][0]
+    assert "has begun a new round" in str(result["notes"])
 
 
 @pytest.mark.slow
 def test_python_needs_no_time_limit_for_a_round(server):
     assert search(Definition(Single), rounds=1, virtual_time=True).result["search"]["rounds"] == 1
-    with pytest.warns(UserWarning, match="ran out of time"):
-        search(Definition(Single), 15, rounds=1, virtual_time=True)
+    assert search(Definition(Single), 15, rounds=1, virtual_time=True).outcome == "undecided"
     with pytest.raises(InputError, match="rounds is 0"):
         search(Definition(Single), rounds=0)
 

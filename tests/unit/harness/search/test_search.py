@@ -2,6 +2,7 @@
 
 import json
 import pickle  # noqa: TID251 - that is how a run in virtual time returns its observations
+import re
 import subprocess
 import sys
 from pathlib import Path
@@ -42,22 +43,23 @@ def test_a_failure_says_what_all_runs_covered(runs, gong):
     assert "all runs     30 operations and 6 faults\n" in gong(*SEARCH, "--search=60").out
 
 
-def test_a_pass_says_what_was_covered_and_keeps_only_what_it_warns_about(runs, gong):
+def test_a_pass_says_what_was_covered_and_keeps_only_what_its_notes_name(runs, gong):
     runs.fields = lambda seed: {
         "satisfied": ["an election"] * (seed == 2),
         "unsatisfied": ["a snapshot", *["an election"] * (seed != 2)],
         "faults_skipped": {"power-cut": "no FUSE", "kill": "not drawn"},
-        "warnings": [f"n{seed} was slow\nits log"],
+        "findings": [{"level": "note", "kind": "logged error", "text": f"n{seed} was slow"}],
     }
     done = gong(*SEARCH, "--search=0.05")
     assert (done.code, kept()) == (0, ["kv-1"])
-    assert "this pass rests on only 5 runs" in done.out
     for text in ("5 runs in", "kill 10", "changed 5 times", "not tested   power-cut and"):
         assert text in done.out
-    assert "in 5 runs, such as runs/kv-1: n1 was slow\nits log\n" in done.out
     assert "never satisfied: a snapshot" in done.out
     assert "an election" not in done.out
     assert "not drawn" not in done.out
+    notes = json.loads(gong(*SEARCH, "--search=0.05", "--json").out)["notes"]
+    assert notes[0].startswith("this pass rests on only 5 runs")
+    assert re.fullmatch(r"in 5 runs, such as runs/kv-1\S*: n1 was slow", notes[1])
 
 
 @pytest.mark.parametrize("changed", [None, False])
@@ -71,18 +73,18 @@ def test_a_pass_mentions_the_leader_only_if_there_was_one(runs, gong, changed):
 @pytest.mark.parametrize("complete", [None, 1, 3, 5])
 def test_a_gap_in_one_run_is_reported_only_if_no_other_run_fills_it(runs, gong, complete):
     gap = "kill was injected 2 times: it never hit the leader, so it tested no failover"
-    found = {"level": "warning", "kind": "gap in a fault", "subject": "kill", "text": gap}
-    runs.fields = lambda seed: {} if seed == complete else {"warnings": [gap], "findings": [found]}
-    assert (gap in gong(*SEARCH, "--search=0.05").out) == (complete is None)
+    found = {"level": "note", "kind": "gap in a fault", "subject": "kill", "text": gap}
+    runs.fields = lambda seed: {} if seed == complete else {"notes": [gap], "findings": [found]}
+    assert (gap in gong(*SEARCH, "--search=0.05", "--verbose").out) == (complete is None)
 
 
 @pytest.mark.parametrize("used_in", [1, 2, None])
 def test_a_role_is_called_unused_only_if_no_run_has_used_it(runs, gong, used_in):
     text = "cron never connected to another role: cron.log says:\n    starting"
-    found = {"level": "warning", "kind": "unused role", "subject": "cron", "text": text}
+    found = {"level": "note", "kind": "unused role", "subject": "cron", "text": text}
     found["quotes"] = {"cron.log": "starting"}
-    runs.fields = lambda seed: {} if seed == used_in else {"warnings": [text], "findings": [found]}
-    out = gong(*SEARCH, "--search=0.05").out
+    runs.fields = lambda seed: {} if seed == used_in else {"notes": [text], "findings": [found]}
+    out = gong(*SEARCH, "--search=0.05", "--verbose").out
     assert ("cron never connected" in out) == (used_in is None)
     assert kept() == ([] if used_in else ["kv-1"])
 
@@ -98,7 +100,7 @@ def test_later_runs_learn_what_earlier_ones_tried(runs, gong):
 def test_most_runs_must_be_decided(runs, gong, undecided, code):
     quiet = {"outcome": "undecided", "reason": "too quiet"}
     runs.fields = lambda seed: quiet if seed <= undecided else {}
-    done = gong(*SEARCH, "--search=0.05")
+    done = gong(*SEARCH, "--search=0.05", "--verbose")
     assert (done.code, kept()) == (code, ["kv-3", "latest"] if code else ["kv-1"])
     assert "too quiet" in done.out
 
@@ -107,7 +109,7 @@ def test_runs_whose_special_faults_had_no_target_do_not_decide_the_search(runs, 
     found = [{"level": "inconclusive", "kind": "too quiet", "subject": "special faults"}]
     quiet = {"outcome": "undecided", "reason": "too quiet", "findings": found}
     runs.fields = lambda seed: quiet if seed <= 3 else {}
-    done = gong(*SEARCH, "--search=0.05")
+    done = gong(*SEARCH, "--search=0.05", "--verbose")
     assert done.code == 0
     assert "no verdict for 3 runs" in done.out
 
@@ -269,13 +271,13 @@ def test_a_run_that_virtual_time_prevents_is_repeated_without_it(runs, gong, mon
 
     monkeypatch.setattr("gong.harness.workers.placement.run_in_child", perform)
     done = gong("run", "--system", SYSTEM, "--seed=1", "--jobs=2", "--search=60", "--json")
-    _few_runs, warning = json.loads(done.out)["warnings"]  # the other job's run does not count
-    assert (done.code, "changed to real time" in warning) == (0, True)
+    _few_runs, note = json.loads(done.out)["notes"]  # the other job's run does not count
+    assert (done.code, "changed to real time" in note) == (0, True)
     assert runs.calls[0]["seed"] == 1
 
 
 def test_a_pass_sums_up_the_gaps_of_its_runs_in_one_line(runs, gong):
-    gap = {"level": "warning", "kind": "gap in a fault", "subject": "kill", "text": "no read"}
+    gap = {"level": "note", "kind": "gap in a fault", "subject": "kill", "text": "no read"}
     call = {
         "caller": "a",
         "callee": "b",
@@ -288,7 +290,7 @@ def test_a_pass_sums_up_the_gaps_of_its_runs_in_one_line(runs, gong):
     runs.fields = lambda seed: {
         "tested": "a store",
         "findings": [gap | {"untested": "reads during kill"}],
-        "warnings": ["no read"],
+        "notes": ["no read"],
         "calls": {"calls": [call]},
         "choices": {"fault: kill": False, "fault: pause": False},
     }
@@ -312,13 +314,14 @@ def undecided(kind, subject="", level="inconclusive"):
     [
         (undecided("not checked"), False),
         (undecided("hung run", level="incomplete"), False),
+        (undecided("no progress", level="suspect"), False),
         (undecided("not checked", "nothing to check"), True),
         (undecided("cut short", level="incomplete"), True),
     ],
 )
 def test_passing_runs_do_not_outvote_one_that_may_hide_a_bug(runs, gong, fields, is_outvoted):
     runs.fields = lambda seed: {2: fields, 4: undecided("too quiet")}.get(seed, {})
-    done = gong(*SEARCH, "--search=0.05")
+    done = gong(*SEARCH, "--search=0.05", "--verbose")
     assert (done.code, kept()) == ((0, ["kv-2"]) if is_outvoted else (2, ["kv-2", "latest"]))
     assert "the reason" in done.out
     assert len(runs.calls) == 5
@@ -345,24 +348,25 @@ def test_a_search_waits_for_a_suspicious_run_and_limits_it(runs, gong, monkeypat
 
 @pytest.mark.parametrize(("ran_in", "code"), [(1, 0), (5, 0), (None, 2)])
 def test_a_check_must_run_in_some_run(runs, gong, ran_in, code):
-    found = {"level": "warning", "kind": "skipped check", "subject": "it", "text": "it was skipped"}
-    skipped = {"checks": {"it": "skipped"}, "findings": [found], "warnings": [found["text"]]}
+    found = {"level": "note", "kind": "skipped check", "subject": "it", "text": "it was skipped"}
+    skipped = {"checks": {"it": "skipped"}, "findings": [found], "notes": [found["text"]]}
     runs.fields = lambda seed: {"checks": {"it": "passed"}} if seed == ran_in else skipped
-    done = gong(*SEARCH, "--search=0.05")
+    done = gong(*SEARCH, "--search=0.05", "--verbose")
     assert (done.code, "it was skipped" in done.out) == (code, bool(code))
+    assert gong(*SEARCH, "--search=0.05", "--known-failure=skipped check").code == 0
 
 
-def test_different_exceptions_in_one_log_are_different_warnings(runs, gong):
+def test_different_exceptions_in_one_log_are_different_notes(runs, gong):
     def fields(seed):
         name = "KeyError" if seed == 4 else "OSError"
         text = f"n1.log has a traceback at line {seed}:\n    {name}"
-        found = {"level": "warning", "kind": "logged error", "subject": name, "text": text}
-        return {"findings": [found], "warnings": [text]}
+        found = {"level": "note", "kind": "logged error", "subject": name, "text": text}
+        return {"findings": [found], "notes": [text]}
 
     runs.fields = fields
     result = json.loads(gong(*SEARCH, "--search=0.05", "--json").out)
     assert result["search"]["kept"] == ["runs/kv-1", "runs/kv-4"]
-    assert result["warnings"][-1].startswith("in 1 run (runs/kv-4): ")
+    assert result["notes"][-1].startswith("in 1 run (runs/kv-4): ")
     assert kept() == ["kv-1", "kv-4"]
 
 
@@ -384,11 +388,11 @@ def test_a_search_advises_a_higher_time_limit_only_if_it_has_one(runs, gong, giv
 
 
 def test_a_search_does_not_rewrite_what_a_log_says(runs, gong):
-    runs.fields = lambda seed: {"warnings": ["n1 says: raise --time-limit"]}
+    runs.fields = lambda seed: {"notes": ["n1 says: raise --time-limit"]}
     result = json.loads(gong(*SEARCH, "--search=0.05", "--json").out)
     found = result["findings"][1]
     assert (found["text"], found["runs"]) == ("n1 says: raise --time-limit", 5)
-    assert result["warnings"][1] == f"in 5 runs, such as {found['example']}: {found['text']}"
+    assert result["notes"][1] == f"in 5 runs: {found['text']}"
 
 
 def test_a_search_removes_only_the_abandoned_directories_of_others(runs, gong):

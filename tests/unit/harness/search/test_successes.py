@@ -11,16 +11,16 @@ from tests.support.programs import small_store
 pytestmark = pytest.mark.medium
 
 SEARCH = ("search", f"--system={small_store.__file__}:System", "--seed=1", "--jobs=1", "--json")
-LACKING = {"level": "warning", "kind": "no success", "subject": "delete", "text": "no delete"}
+LACKING = {"level": "note", "kind": "no success", "subject": "delete", "text": "no delete"}
 RUNS = {
-    "lacks": {"findings": [LACKING], "warnings": ["no delete"]},
+    "lacks": {"findings": [LACKING], "notes": ["no delete"]},
     "has": {"checks": {"the operation delete": "passed"}},
     "other": {},
 }
 
 
 @pytest.mark.parametrize(
-    ("kinds", "outcome", "warns"),
+    ("kinds", "outcome", "is_noted"),
     [
         ("lacks has lacks", "passed", False),
         ("lacks", "undecided", True),
@@ -28,11 +28,11 @@ RUNS = {
         ("other other lacks", "passed", True),
     ],
 )
-def test_each_kind_of_operation_must_succeed_in_some_run(runs, gong, kinds, outcome, warns):
+def test_each_kind_of_operation_must_succeed_in_some_run(runs, gong, kinds, outcome, is_noted):
     fields = [RUNS[kind] for kind in kinds.split()]
     runs.fields, runs.last = lambda seed: fields[seed - 1], len(fields)
     result = json.loads(gong(*SEARCH, "--no-virtual-time").out)
-    assert (result["outcome"], "no delete" in str(result["warnings"])) == (outcome, warns)
+    assert (result["outcome"], "no delete" in str(result["notes"])) == (outcome, is_noted)
 
 
 @pytest.mark.parametrize("is_tested", [True, False])
@@ -42,16 +42,16 @@ def test_the_promise_of_progress_must_be_tested_in_some_run(runs, gong, is_teste
     fields = [{"findings": [gap]}, {"findings": [note if is_tested else gap]}]
     runs.fields, runs.last = lambda seed: fields[seed - 1], len(fields)
     result = json.loads(gong(*SEARCH, "--no-virtual-time").out)
-    assert ("no minority" in str(result["warnings"])) != is_tested
+    assert ("no minority" in str(result["notes"])) != is_tested
 
 
-@pytest.mark.parametrize(("maintained", "warns"), [("transfer", False), ("snapshot", True)])
-def test_maintenance_must_succeed_in_some_run(runs, gong, maintained, warns):
+@pytest.mark.parametrize(("maintained", "is_noted"), [("transfer", False), ("snapshot", True)])
+def test_maintenance_must_succeed_in_some_run(runs, gong, maintained, is_noted):
     gap = LACKING | {"kind": "gap in a fault", "subject": "the maintenance transfer"}
     fields = [{"maintained": [maintained]}, {"findings": [gap | {"text": "no transfer"}]}]
     runs.fields, runs.last = lambda seed: fields[seed - 1], len(fields)
     result = json.loads(gong(*SEARCH, "--no-virtual-time").out)
-    assert ("no transfer" in str(result["warnings"])) == warns
+    assert ("no transfer" in str(result["notes"])) == is_noted
 
 
 @pytest.mark.parametrize(
@@ -73,4 +73,4 @@ def test_a_busy_loop_leads_to_real_time_or_to_no_verdict(  # noqa: PLR0917
     monkeypatch.setattr("gong.harness.workers.placement.run_in_child", perform)
     result = json.loads(gong(*SEARCH).out)
     assert result["outcome"] == outcome
-    assert ("changed to real time" in str(result["warnings"])) == has_changed
+    assert ("changed to real time" in str(result["notes"])) == has_changed
