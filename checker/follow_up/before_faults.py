@@ -9,26 +9,33 @@ from typing import Final
 from msgspec.structs import replace
 
 from gong.checker import pipeline
-from gong.checker.budget import Meter, with_memory_limit
+from gong.checker.budget import Meter
 from gong.checker.errors import OperationError
 from gong.checker.explain.wording.timeline import where
 from gong.checker.follow_up.lost_writes import OPERATIONS_MAX
-from gong.checker.follow_up.time_allowance import allowed_work
+from gong.checker.follow_up.time_allowance import allowed_work, own_allowance
 from gong.checker.guarantee import GuaranteeModel
 from gong.checker.linearizability.columnar.operations import operations_at
 from gong.checker.model import Model
 from gong.checker.models.built_in import traits_of
 from gong.checker.stages.case import Options
-from gong.checker.verdict import Counterexample, Invalid, NotLinearizable
+from gong.checker.verdict import Counterexample, Invalid, NotLinearizable, Undecided
 from gong.history import History, Operation, Outcome
 from gong.history.analysis import Timings
 
 _WORK_MAX: Final = 2_000_000
 _SENTENCE: Final = "The history was already invalid before the first fault"
+_CUT_SHORT: Final = "No time was left to check the operations before the first fault by themselves."
 
 
 def remark_on_beginning(
-    found: Counterexample, history: History, model: Model, *, guarantee: str, first_fault: float
+    found: Counterexample,
+    history: History,
+    model: Model,
+    *,
+    guarantee: str,
+    first_fault: float,
+    meter: Meter | None = None,
 ) -> str:
     """Return a sentence if the operations before the first fault have a violation, and else "".
 
@@ -40,6 +47,9 @@ def remark_on_beginning(
     involved = [history.operations[index] for index in found.operations]
     if all(_has_ended(each, first_fault) for each in involved):
         return ""  # the explanation says that the first fault came later
+    meter = meter or own_allowance(len(history.operations))
+    if meter.is_late():
+        return _CUT_SHORT
     timings = Timings(history.operations)
     count = min(bisect_left(timings.calls, first_fault), OPERATIONS_MAX)
     until = min([first_fault, *timings.calls[count : count + 1]])
@@ -53,13 +63,13 @@ def remark_on_beginning(
     if all(each.outcome is not Outcome.OK for each in beginning):
         return ""
     work = allowed_work(model, len(beginning), most=_WORK_MAX)
-    budget = Meter(with_memory_limit(None)).allowing(work).as_budget()
+    budget = meter.allowing(work).as_budget()
     try:
         verdict = pipeline.run(beginning, model, budget, Options(consistency=guarantee))
     except OperationError:  # these operations are ambiguous without the others
         return ""
     if not isinstance(verdict, NotLinearizable | Invalid):
-        return ""
+        return _CUT_SHORT if isinstance(verdict, Undecided) and meter.is_late() else ""
     early = verdict.counterexample
     place = where(earlier[early.operation], shows_session=False)
     return f"{_SENTENCE}, so this bug may need none: {early.anomaly} ({place})."

@@ -3,15 +3,20 @@
 A check stops at any violation, which is often a stale read although the same bug has also lost data. The
 loss is worse, so it becomes the counterexample. A write that was overwritten later leaves no proof of its
 loss, and is not counted as lost. Of several proofs the earliest is best, because fewer faults precede it.
+
+The count of lost writes takes linear time, and is never cut short, because the verdict of a run can depend on it.
+All other work ends with the allowance that the analyses after a verdict share.
 """
 
 from bisect import bisect_right
-from collections.abc import Callable, Hashable, Iterable, Iterator, Sequence
+from collections.abc import Hashable, Iterable, Iterator, Sequence
 from dataclasses import replace
+from itertools import groupby
 from math import inf
-from typing import Final, NamedTuple
+from operator import length_hint
+from typing import Any, Final, NamedTuple
 
-from gong.checker.budget import Meter, with_memory_limit
+from gong.checker.budget import Meter
 from gong.checker.explain.diagnosis.case import end, start
 from gong.checker.explain.explanation import Anomaly
 from gong.checker.explain.wording.timeline import place, where
@@ -24,13 +29,15 @@ from gong.checker.follow_up.lost_writes import (
     on_key_of,
     with_lost_write,
 )
+from gong.checker.follow_up.time_allowance import own_allowance
 from gong.checker.input.interpretation import interpreted
 from gong.checker.input.scope import without_annotations
-from gong.checker.limits import LimitReached
+from gong.checker.limits import LimitReached, limited, spend
 from gong.checker.linearizability.shrink.cut_down import cut_down_within
 from gong.checker.linearizability.shrink.deletions import apply
 from gong.checker.linearizability.shrink.work import Facts, Work
 from gong.checker.model import Model, defines
+from gong.checker.models.append_list import tokens_of
 from gong.checker.models.built_in import is_built_in, traits_of
 from gong.checker.models.names import GETS
 from gong.checker.models.predicates import Deleted
@@ -40,8 +47,12 @@ from gong.checker.values import show, token, value_of
 from gong.checker.verdict import Counterexample, NotLinearizable
 from gong.history import History, Operation, Outcome
 
-_ALLOWED_WORK: Final = 5_000_000
-"""The work for finding an earlier proof."""
+_SEARCHED_MAX: Final = 500
+"""Searching a string for this many pieces takes about as long as cutting out every piece of one length."""
+
+_ITEMS_PER_WORK: Final = 20
+
+_CUT_SHORT: Final = "No time was left to look for writes that were read but never acknowledged."
 
 
 class _Loss(NamedTuple):
@@ -56,10 +67,16 @@ class _Loss(NamedTuple):
 
 
 def with_damage(
-    found: Counterexample, history: History, model: Model, recovery: Recovery
+    found: Counterexample,
+    history: History,
+    model: Model,
+    recovery: Recovery,
+    meter: Meter | None = None,
 ) -> Counterexample:
     """Return the counterexample of a lost write if there is one, and say how many were lost."""
-    found = with_lost_write(_earliest(found, history, model, recovery), history, model, recovery)
+    meter = meter or own_allowance(len(history.operations))
+    found = _earliest(found, history, model, recovery, meter)
+    found = with_lost_write(found, history, model, recovery)
     traits = traits_of(model)
     has_transactions = _has_transactions(model)
     if found.details is None or not (
@@ -79,11 +96,11 @@ def with_damage(
         parts = _by_key(operations, model)
         registers = _registers(parts, history, model)
         losses = list(_losses(parts, registers, recovery))
-        retracted = [*_retracted_writes(parts, registers, recovery)]
+        retracted = _retracted_writes(parts, registers, recovery)
         stranded = _describe_stranded([*registers.values()], losses, recovery)
         if losses and found.core and found.anomaly in (Anomaly.STALE_READ, Anomaly.NO_VALID_ORDER):
             loss = min(losses, key=lambda each: each.writes[0].call)
-            worse = _counterexample_of(loss, parts[loss.key], found, model)
+            worse = _counterexample_of(loss, parts[loss.key], found, model, meter)
             worse = with_lost_write(worse, history, model, recovery)
             if worse.anomaly is Anomaly.LOST_WRITE:
                 found = with_line(worse, _describe_first(found, culprit, worse))
@@ -92,12 +109,16 @@ def with_damage(
     lost = [(write, value_of(loss.key)) for loss in losses for write in loss.writes]
     found = replace(found, lost_writes=tuple(sorted(lost, key=lambda each: each[0].index)))
     is_only_loss = recovery.final_reads < inf and not losses
-    unacknowledged = _describe_retracted(retracted, is_only_loss=is_only_loss)
+    try:
+        with limited(meter):
+            unacknowledged = _describe_retracted(retracted, is_only_loss=is_only_loss)
+    except LimitReached:
+        unacknowledged = _CUT_SHORT
     return with_line(found, " ".join(filter(None, (counted, stranded, unacknowledged))))
 
 
 def _earliest(
-    found: Counterexample, history: History, model: Model, recovery: Recovery
+    found: Counterexample, history: History, model: Model, recovery: Recovery, meter: Meter
 ) -> Counterexample:
     """Return a counterexample that is complete before some faults of `found` begin, if there is one."""
     # The general search, which checks the models of users, names the first proof by itself.
@@ -107,13 +128,13 @@ def _earliest(
     culprit = history.operations[found.operation]
     begin = min(history.operations[index].call_time for index in found.operations)
     starts = [t for t, _ in recovery.faults if begin < t < (culprit.return_time or -inf)]
-    if not starts:
+    if not starts or meter.is_late():
         return found
     part = without_annotations(on_key_of(culprit, history, model), model)
     returns = sorted((o.return_time or 0, o.return_) for o in part if o.return_ is not None)
     counts = sorted({bisect_right(returns, time, key=lambda each: each[0]) for time in starts})
     ends = [returns[count - 1][1] for count in counts if count]
-    meter = Meter(with_memory_limit(None)).allowing(_ALLOWED_WORK)
+    meter = meter.part(2).allowing(inf)  # the counterexample of a loss matters more
     try:
         _, hint = last_valid(part, model, meter, ends)
     except LimitReached:
@@ -159,7 +180,7 @@ def _losses(
             yield _Loss(key, lost, read, register.last_read)
 
 
-_Use = tuple[Operation, object]
+_Use = tuple[Operation, Any]
 """An operation, with the element that it added to a key or with what it read from the key."""
 
 
@@ -184,7 +205,7 @@ def _has_transactions(model: Model) -> bool:
 
 def _damage_of_transactions(
     transactions: Sequence[Operation], model: Model, recovery: Recovery
-) -> tuple[list[_Loss], list[Operation]]:
+) -> tuple[list[_Loss], Iterable[Operation]]:
     """Return the losses of acknowledged writes, and the other writes that were read and then lost."""
     if model.name == RW_REGISTER and recovery.final_reads == inf:
         return [], []  # many isolation levels allow an old snapshot
@@ -197,13 +218,11 @@ def _damage_of_transactions(
             elif operation.outcome is Outcome.OK:
                 reads.append((operation, values))
     losses: list[_Loss] = []
-    retracted: list[Operation] = []
     for key, (writes, reads) in uses.items():
         if model.name == RW_REGISTER:
             writes[:] = _after_final_value(writes, reads, recovery)
         losses += _lost_elements(key, writes, reads, recovery)
-        retracted += _retracted(writes, reads, recovery)
-    return losses, retracted
+    return losses, (write for each in uses.values() for write in _retracted(*each, recovery))
 
 
 def _after_final_value(
@@ -212,8 +231,9 @@ def _after_final_value(
     """Return the writes of a register that began after its final value had been written."""
     if any(isinstance(value, Deleted) for _, value in writes):
         return []
-    final = [_membership(result) for read, result in reads if read.call_time > recovery.final_reads]
-    sources = (end(write) for write, value in writes if any(has(value) for has in final))
+    final = [result for read, result in reads if read.call_time > recovery.final_reads]
+    missing = _missing({value for _, value in writes}, final)
+    sources = (end(write) for write, value in writes if value not in missing)
     written = max(sources, default=-inf)
     return [use for use in writes if final and use[0].call > written]
 
@@ -222,30 +242,51 @@ def _lost_elements(
     key: Hashable, added: Sequence[_Use], reads: Sequence[_Use], recovery: Recovery
 ) -> Iterator[_Loss]:
     """Yield the loss of the elements that all final reads lack, or else the key's last read."""
-    reads = sorted(reads, key=lambda use: use[0].call)
-    final = [use for use in reads if use[0].call_time > recovery.final_reads] or reads[-1:]
-    tests = [_membership(result) for _, result in final]
-    lost = [
-        (write, element)
-        for write, element in sorted(added, key=lambda use: use[0].call)
-        if final and end(write) < final[0][0].call and not any(has(element) for has in tests)
-    ]
-    if lost:
+    if not (final := _final(reads, recovery)):
+        return
+    due = [use for use in added if end(use[0]) < final[0][0].call]
+    missing = _missing({element for _, element in due}, [result for _, result in final])
+    if lost := _by_call(use for use in due if use[1] in missing):
         write, element = lost[0]
-        later = (use for use in reads if use[0].call > end(write))
-        missed_by = next(read for read, result in later if not _membership(result)(element))
+        later = (use for use in _by_call(reads) if use[0].call > end(write))
+        missed_by = next(read for read, result in later if not _present({element}, result))
         yield _Loss(key, [write for write, _ in lost], missed_by, final[-1][0])
+
+
+def _by_call(uses: Iterable[_Use]) -> list[_Use]:
+    return sorted(uses, key=lambda use: use[0].call)
+
+
+def _final(reads: Sequence[_Use], recovery: Recovery) -> list[_Use]:
+    """Return the final reads, or else the last read."""
+    reads = _by_call(reads)
+    return [use for use in reads if use[0].call_time > recovery.final_reads] or reads[-1:]
 
 
 def _retracted(
     added: Sequence[_Use], reads: Sequence[_Use], recovery: Recovery
 ) -> Iterator[Operation]:
     """Yield the additions without a response that a read has returned, and that are then lost."""
-    for write, element in (use for use in added if use[0].outcome is Outcome.UNKNOWN):
-        later = (use for use in reads if end(use[0]) > write.call)
-        seen = next((read for read, result in later if _membership(result)(element)), None)
-        if seen and any(_lost_elements(None, [(seen, element)], reads, recovery)):
-            yield write
+    unknown = [use for use in added if use[0].outcome is Outcome.UNKNOWN]
+    if not unknown or not (final := _final(reads, recovery)):
+        return
+    missing = _missing({element for _, element in unknown}, [result for _, result in final])
+    unseen: dict[Hashable, list[Operation]] = {element: [] for element in missing}
+    for write, element in _by_call(use for use in unknown if use[1] in missing)[::-1]:
+        unseen[element].append(write)
+    for read, result in reads:
+        if not missing:
+            return
+        searches = min(len(missing), _SEARCHED_MAX) if isinstance(result, str) else 1
+        spend(length_hint(result) * (1 + searches // _ITEMS_PER_WORK) // _ITEMS_PER_WORK)
+        for element in _present(missing, result):
+            writes = unseen[element]
+            while writes and writes[-1].call < end(read):
+                write = writes.pop()
+                if end(read) < final[0][0].call:
+                    yield write
+            if not writes:
+                missing.remove(element)
 
 
 def _retracted_writes(
@@ -260,7 +301,7 @@ def _retracted_writes(
             yield from register.retracted(recovery)
 
 
-def _describe_retracted(writes: Sequence[Operation], *, is_only_loss: bool) -> str:
+def _describe_retracted(writes: Iterable[Operation], *, is_only_loss: bool) -> str:
     writes = sorted({write.index: write for write in writes}.values(), key=start)
     if not writes:
         return ""
@@ -272,17 +313,35 @@ def _describe_retracted(writes: Sequence[Operation], *, is_only_loss: bool) -> s
     return f"The last reads miss {counted}, although earlier reads had returned the data.{rest}"
 
 
-def _membership(result: object) -> Callable[[object], bool]:
-    """Return a function that says whether the result of a read has an element."""
+def _missing(elements: set[Hashable], results: Iterable[object]) -> set[Hashable]:
+    """Return the elements that all of these results lack."""
+    missing = set(elements)
+    for result in results:
+        missing -= _present(missing, result)
+    return missing
+
+
+def _present(elements: set[Hashable], result: object) -> set[Hashable]:
+    """Return the elements that the result of a read has."""
     if isinstance(result, str):
-        return lambda element: str(element) in result
-    if isinstance(result, list | tuple | set | frozenset):
-        return frozenset(map(token, result)).__contains__
-    return lambda element: element == ""
+        pieces = _pieces_in(result, {str(element) for element in elements})
+        return {element for element in elements if str(element) in pieces}
+    is_collection = isinstance(result, list | tuple | set | frozenset)
+    return elements.intersection(tokens_of(result) if is_collection else [""])
+
+
+def _pieces_in(text: str, pieces: set[str]) -> set[str]:
+    found: set[str] = set()
+    for length, group in groupby(sorted(pieces, key=len), key=len):
+        if len(wanted := set(group)) <= _SEARCHED_MAX:
+            found.update(piece for piece in wanted if piece in text)
+        else:
+            found |= wanted.intersection(text[n : n + length] for n in range(len(text) + 1))
+    return found
 
 
 def _counterexample_of(
-    loss: _Loss, part: Sequence[Operation], found: Counterexample, model: Model
+    loss: _Loss, part: Sequence[Operation], found: Counterexample, model: Model, meter: Meter
 ) -> Counterexample:
     """Shrink a key to its first lost write and a read that misses it. Return `found` if that fails."""
     kept = (loss.writes[0].index, loss.missed_by.index)
@@ -292,7 +351,6 @@ def _counterexample_of(
     for step in steps:
         work = apply(step, work, facts)
     hint = Counterexample(loss.missed_by.index, kept, "", loss.missed_by.key)
-    meter = Meter(with_memory_limit(None))
     again = cut_down_within(meter, work.operations, NotLinearizable(hint), model, steps)
     is_about_loss = {o.index for o in loss.writes}.intersection(again.counterexample.core)
     return again.counterexample if is_about_loss else found

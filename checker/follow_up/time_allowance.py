@@ -2,12 +2,21 @@
 
 from typing import Final
 
+from gong.checker.budget import Meter, with_memory_limit
 from gong.checker.model import Model
 from gong.checker.models.built_in import is_built_in
 
 _LEAST: Final = 200_000
 _PER_OPERATION: Final = 25
 """About the work for one operation of a user's model, if the search meets no difficulty."""
+
+_OWN_WORK: Final = 3_000_000
+"""With a built-in model, this takes about a second."""
+
+
+def own_allowance(operations: int) -> Meter:
+    """Return one meter for all such checks, for a caller that does not have the allowance of the verdict."""
+    return Meter(with_memory_limit(None)).allowing(_OWN_WORK + one_pass(operations))
 
 
 def one_pass(operations: int) -> int:

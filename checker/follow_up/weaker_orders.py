@@ -31,6 +31,9 @@ _WORK_MAX: Final = 1_000_000
 OPERATIONS_MAX: Final = 200_000
 """Longer histories are skipped, because preparing the search would exceed that limit."""
 
+_UNASKED_BUILT_IN_MAX: Final = 50_000
+"""The same if this check only spends the rest of an allowance. Preparing so many operations takes half a second."""
+
 _UNASKED_OPERATIONS_MAX: Final = 1_000
 _UNASKED_WORK: Final = 100_000
 _UNASKED_S: Final = 1.0
@@ -57,7 +60,9 @@ def with_weaker_orders(
     `engine` is as for `gong.check`.
     """
     meter, kept, most = meter_since(budget, started), None, OPERATIONS_MAX
-    if meter.is_allowance and not is_built_in(model):
+    if meter.is_allowance and is_built_in(model):
+        most = _UNASKED_BUILT_IN_MAX
+    elif meter.is_allowance:
         meter, most = meter.allowing(_UNASKED_WORK, most_s=_UNASKED_S), _UNASKED_OPERATIONS_MAX
     meter = meter.allowing(allowed_work(model, len(operations), most=_WORK_MAX))
     if not meter.is_late() and len(operations) <= most:

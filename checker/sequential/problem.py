@@ -134,7 +134,9 @@ def prepare(
     """
     builder = _Builder(order)
     for part in parts:
-        builder.add_part(prepare_part(part, model))
+        prepared = prepare_part(part, model)
+        prepared.table.counts_sizes = True  # this search also runs unasked, after a violation
+        builder.add_part(prepared)
     for chain in watched(chains):
         builder.add_chain(chain)
     return builder.finish()

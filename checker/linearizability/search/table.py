@@ -6,14 +6,18 @@ because a history reaches few states, while the model may have infinitely many.
 """
 
 import weakref
-from collections.abc import Hashable
+from collections.abc import Hashable, Sized
 from typing import Final
 
 from gong.checker.errors import ModelError, StepError
+from gong.checker.limits import current_meter
 from gong.checker.model import ILLEGAL, Action, Model, Several, State
 
 IMPOSSIBLE: Final = -1
 """The successor for an action that is illegal in a state. Real state numbers are not negative."""
+
+_ITEMS_PER_WORK: Final = 4
+"""A set takes about 50 bytes for each element, so a second of work then stands for at most 200 MB."""
 
 
 class Successors(dict[int, int]):
@@ -45,6 +49,8 @@ class TransitionTable:
         """The state that represents all unread strings (`gong.checker.linearizability.search.unread_strings`)."""
         self.steps = 0
         """The number of transitions that have been evaluated."""
+        self.counts_sizes = False
+        """Whether a new state counts as work by its size, so that a limit on the work also bounds the memory."""
         self._numbers: Final[dict[Hashable, int]] = {}
         # `gong check` disables the cyclic garbage collector, so rows must not keep their table alive.
         self._weak: Final[TransitionTable] = weakref.proxy(self)
@@ -60,6 +66,8 @@ class TransitionTable:
         if number == len(states):
             states.append(state)
             self.rows.append(Successors(self._weak, number))
+            if self.counts_sizes and isinstance(state, Sized):
+                current_meter().spend(len(state) // _ITEMS_PER_WORK)
         return number
 
     def attempt(self, state: int, action: int, *, keeps: bool = False) -> int:
