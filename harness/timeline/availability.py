@@ -9,7 +9,7 @@ sets separately:
 - `suspects` are the sets that worked, and then stopped permanently.
 - `refused_writes` has what only a guess about an error's name keeps from being an outage.
 
-`responses` says which requests were served, and `parts` to which sets they belong.
+`outages.py` defines an outage, `responses` says which requests were served, and `parts` to which sets they belong.
 """
 
 from bisect import bisect_left, bisect_right
@@ -23,7 +23,7 @@ from typing import Final, NamedTuple
 from gong.harness.timeline.access import TXN, Access
 from gong.harness.timeline.failovers import Failover, failovers_of
 from gong.harness.timeline.load import Load
-from gong.harness.timeline.lone_failures import LoneFailures
+from gong.harness.timeline.outages import Found, OutageSearch
 from gong.harness.timeline.parts import Parts
 from gong.harness.timeline.recoveries import Aftermath, aftermaths_of, recoveries_of, requests_met
 from gong.harness.timeline.responses import Responses
@@ -118,12 +118,16 @@ class Service:
     @cached_property
     def outages(self) -> Unavailability:
         """The periods in which clients waited, and no operation of any kind was served."""
-        return self._outages([wait for wait, _ in self._waits(self.responses.served)])
+        return self._outages(self._overall)
+
+    @cached_property
+    def _overall(self) -> list[Wait]:
+        return [each.wait for each in self._waits(self.responses.served, ())]
 
     @cached_property
     def by_kind(self) -> dict[str, Availability]:
         """The availability of each of `KINDS` that the load has."""
-        return self._with_failovers(None, self._availabilities(self.kinds))
+        return self._with_failovers(None, self._availabilities(self.kinds, self._overall))
 
     @cached_property
     def by_shard(self) -> dict[str, dict[str, Availability]]:
@@ -163,14 +167,16 @@ class Service:
         if reading:
             pairs = zip(places, accesses, strict=True)
             accesses = bytes(Access.READ if place in reading else each for place, each in pairs)
-        return self._availabilities(_split(self.responses.served.at(places), accesses))
+        timings = self.responses.served.at(places)
+        of_any_kind = [each.wait for each in self._waits(timings, self._overall)]
+        return self._availabilities(_split(timings, accesses), of_any_kind)
 
     @cached_property
     def refused_writes(self) -> Availability | None:
         """The availability of writes if `doubtful` refusals are errors. It is None without any."""
         if not (self.responses.doubtful and self.timeline.history.has_times):
             return None
-        return self._availability(self._parts.writes[None])
+        return self._availability(self._parts.writes[None], self._overall)
 
     def overlong(self, limit_s: float) -> Iterator[Overlong]:
         """Yield the outages of the system, of each kind and of each shard that exceed a limit.
@@ -302,14 +308,16 @@ class Service:
         """The part of `Responses.served` for each of `KINDS` that the load has."""
         return _split(self.responses.served, self.responses.accesses)
 
-    def _availabilities(self, kinds: Mapping[str, Timings]) -> dict[str, Availability]:
+    def _availabilities(
+        self, kinds: Mapping[str, Timings], wider: Sequence[Wait]
+    ) -> dict[str, Availability]:
         if not self.timeline.history.has_times:
             return {}
-        return {kind: self._availability(timings) for kind, timings in kinds.items()}
+        return {kind: self._availability(timings, wider) for kind, timings in kinds.items()}
 
-    def _availability(self, timings: Timings) -> Availability:
+    def _availability(self, timings: Timings, wider: Sequence[Wait]) -> Availability:
         faults, threshold_s = self.timeline.faults, self.threshold_s
-        found = self._waits(timings)
+        found = self._waits(timings, wider)
         waits = [wait for wait, _ in found]
         recoveries = recoveries_of(faults, waits, timings.ok_returns, threshold_s=threshold_s)
         met = requests_met(faults, timings, threshold_s=threshold_s)
@@ -328,13 +336,13 @@ class Service:
             ],
         )
 
-    def _waits(self, timings: Timings) -> list[tuple[Wait, float]]:
+    def _waits(self, timings: Timings, wider: Sequence[Wait]) -> list[Found]:
         if not self.timeline.history.has_times:
             return []
-        if not (waits := waits_of(timings, threshold_s=self.threshold_s, end=self.load.end)):
+        if not (gaps := waits_of(timings, threshold_s=self.threshold_s, end=self.load.end)):
             return []
-        lone = LoneFailures(timings, self._parts.sources)
-        return [*lone.without(waits, self.threshold_s * NS_PER_S)]
+        search = OutageSearch(timings, self._parts.sources, threshold=self.threshold_s * NS_PER_S)
+        return [*search.outages(gaps, wider)]
 
     def _outages(self, waits: Sequence[Wait]) -> Unavailability:
         """Keep the parts that lie within the load. A run's start-up lasts until its first success."""

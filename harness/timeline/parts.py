@@ -6,7 +6,7 @@ from functools import cached_property
 from itertools import compress, count
 
 from gong.harness.timeline.access import TXN, Access
-from gong.harness.timeline.lone_failures import Sources, clients_of
+from gong.harness.timeline.clients import Sources, clients_of
 from gong.harness.timeline.responses import Responses
 from gong.harness.timeline.shards import in_order, recorded_shards, shards_of
 from gong.harness.timeline.steps import Steps, steps_of

@@ -17,7 +17,7 @@ from gong.harness.run.phases.retries import Retries
 from gong.harness.stats import limits
 from gong.harness.timeline import suspects
 from gong.harness.timeline.availability import Service
-from gong.harness.timeline.lone_failures import LoneFailures
+from gong.harness.timeline.outages import OutageSearch
 from gong.harness.timeline.parts import Parts
 from gong.harness.timeline.responses import Responses
 from gong.harness.timeline.timeline import Timeline
@@ -185,10 +185,10 @@ RULES = {
         (servers, "check_outages", "if each.is_confirmed", "if each.kind is None"),
     ],
     timeouts_that_outlast_an_outage_do_not_hide_it: [
-        (LoneFailures, "_is_outage", "(place, wait.start)", "(place, inf)"),
+        (OutageSearch, "_is_excused", "calls[place]) <= gap.start", "calls[place]) <= inf"),
     ],
     a_dead_follower_is_no_outage: [
-        (LoneFailures, "_is_alone", "return served < end", "return False and served < end"),
+        (OutageSearch, "outages", "if not self._is_excused(p, gap, down)", ""),
         (suspects._Search, "periods", "active and not is_of_node", "active"),
     ],
     errors_by_chance_make_no_suspect: [

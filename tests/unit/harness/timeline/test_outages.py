@@ -55,3 +55,22 @@ def test_an_election_remains_an_outage(routing, symptom, pause_ms):
         cases = {"routing": routing, "symptom": symptom, "has_election": True}
         outages = generated(seed, pause_ms=pause_ms, **cases)
         assert outages.longest_s > (ELECTED - DEAD - pause_ms) / 1000, seed
+
+
+@pytest.mark.parametrize("write_returns", [7_000, 7_006, 9_000])
+def test_a_write_that_waits_with_all_reads_is_an_outage_even_if_it_is_overtaken(write_returns):
+    rows = [
+        (0, "write", 4_000, write_returns),
+        (1, "read", 4_020, 7_001),
+        (2, "read", 4_040, 7_002),
+    ]
+    rows = [(1, "write", 3_980, 3_982), *rows, (1, "write", 7_003, 7_005)]
+    operations = [
+        Operation(
+            index=index, process=client, f=f, outcome=Outcome.OK, call=0, return_=None,
+            call_time=call * MS, return_time=end * MS, node=f"n{client}",
+        )
+        for index, (client, f, call, end) in enumerate(rows)
+    ]  # fmt: skip
+    writes = Figures(Timeline(History(operations=operations))).by_kind["writes"]
+    assert writes.outages.longest_s == pytest.approx(3, abs=0.01)

@@ -1,0 +1,84 @@
+"""The reported outages agree with a simulation that knows when its service was down."""
+
+from itertools import pairwise
+
+import pytest
+
+from gong.harness.timeline.availability import Service
+from gong.harness.timeline.timeline import Timeline
+from gong.history import Outcome
+from gong.history.analysis import NS_PER_S, UNAVAILABLE_S
+from tests.support.harness.known_outages import DOWN_AT_S, drawn, history_of
+
+pytestmark = pytest.mark.slow
+
+LATENCY_S = 0.01
+FOLLOWER = {"outage_s": (0,), "is_restarted_late": (True,)}
+
+
+def reported(scenario):
+    """Yield the operations and the outages of all requests, of the reads and of the writes."""
+    history = history_of(scenario)
+    service, origin_s = Service(Timeline(history)), history.operations[0].call_time / NS_PER_S
+    kinds = {kind[:-1]: each.outages for kind, each in service.by_kind.items()}
+    for f, outages in {None: service.outages, **kinds}.items():
+        windows = [(origin_s + each.begin_s, origin_s + each.end_s) for each in outages.windows]
+        yield [each for each in history.operations if f in (None, each.f)], windows
+
+
+def interval_s(operations, begin_s, end_s):
+    """Return the longest time without a new request in a period, plus the time of a response."""
+    calls = (each.call_time / NS_PER_S for each in operations)
+    times = [begin_s, *(call for call in calls if begin_s < call < end_s), end_s]
+    return max(right - left for left, right in pairwise(times)) + LATENCY_S
+
+
+def test_both_ends_of_an_outage_are_within_a_request_interval():
+    measured = 0
+    for seed in range(600):
+        scenario = drawn(seed)
+        begin_s, end_s = DOWN_AT_S, DOWN_AT_S + scenario.outage_s
+        for operations, windows in reported(scenario):
+            interval = interval_s(operations, begin_s, end_s)
+            successes = (o.return_time / NS_PER_S for o in operations if o.outcome is Outcome.OK)
+            served_s = min((time for time in successes if time > end_s), default=float("inf"))
+            assert all(begin >= begin_s for begin, _ in windows), scenario
+            if scenario.outage_s > 2 * interval + UNAVAILABLE_S:
+                measured += 1
+                begin, end = windows[0]
+                assert begin <= begin_s + interval, scenario
+                assert end_s - interval <= end <= served_s + LATENCY_S, scenario
+            if not scenario.is_restarted_late:
+                assert all(end <= served_s + LATENCY_S for _, end in windows), scenario
+    assert measured > 500
+
+
+@pytest.mark.parametrize("symptom", ["lost", "delayed"])
+def test_clients_that_all_wait_show_an_outage_of_each_kind_that_they_wait_for(symptom):
+    for seed in range(100):
+        choices = {"clients": (2, 3, 6), "rate": (50,), "timeout_s": (5,), "outage_s": (1.05, 3)}
+        scenario = drawn(seed, symptom=(symptom,), **choices)
+        for operations, windows in reported(scenario):
+            if any(0 <= each.call_time / NS_PER_S - DOWN_AT_S < 0.5 for each in operations):
+                longest_s = max((end - begin for begin, end in windows), default=0)
+                assert longest_s > scenario.outage_s - 0.15, scenario
+
+
+def test_a_dead_follower_is_no_outage():
+    for seed in range(100):
+        scenario = drawn(
+            seed, routing=("pinned",), clients=(2, 3, 6, 30), rate=(10, 50), **FOLLOWER
+        )
+        (_, windows), *_ = reported(scenario)
+        assert windows == [], scenario
+
+
+def test_a_dead_follower_counts_only_while_no_request_goes_to_another_node():
+    """At its death and at its return, such requests look just like those of a leader's outage."""
+    for seed in range(300):
+        scenario = drawn(seed, routing=("pinned", "random"), clients=(2, 3, 6, 30), **FOLLOWER)
+        for operations, windows in reported(scenario):
+            others = [each for each in operations if each.node != "n0"]
+            assert len(windows) <= 2, scenario
+            for begin, end in windows:
+                assert end - begin <= interval_s(others, begin, end), scenario
