@@ -112,6 +112,7 @@ class _Servers(Configurable):
     runs_remotely = False  # initdb runs on this machine
     start_timeout_s = 60.0  # a recovery syncs every file, which is slow with disk faults
     settings: Mapping[str, str] | None = {}
+    known_doubts: ClassVar[Sequence[str]] = ("no progress",)  # no standby takes over
 
     _initdb_options: Sequence[str] = ()
     _needs_templates = True

@@ -62,8 +62,8 @@ _USE_NAMESPACES: Final = "pass --network namespaces or --virtual-time"
 class _Watch:
     """The `Policy` of one cluster."""
 
-    def __init__(self, cluster: SystemCluster, warnings: list[str], on_refusal: OnRefusal) -> None:
-        self._cluster, self._warnings, self._on_refusal = cluster, warnings, on_refusal
+    def __init__(self, cluster: SystemCluster, hints: list[str], on_refusal: OnRefusal) -> None:
+        self._cluster, self._hints, self._on_refusal = cluster, hints, on_refusal
         self._network, self._bypasses = cluster.network, bypasses_of(cluster.network)
         self._numbers = {place.name: place.number for place in cluster.places}
         self._allowed: Sequence[str] = getattr(cluster.system, "allow_outside", ())
@@ -97,10 +97,10 @@ class _Watch:
 
     def note_unwatched(self, why: str) -> None:
         risk = "reached servers outside the test" if self._confines else "bypassed the proxies"
-        warning = f"gong cannot watch all connections, so they may have {risk}: {why}"
+        hint = f"gong cannot watch all connections, so they may have {risk}: {why}"
         is_relevant = self._confines or isinstance(self._network, Proxies)
-        if is_relevant and warning not in self._warnings:
-            self._warnings.append(warning)
+        if is_relevant and hint not in self._hints:
+            self._hints.append(hint)
 
     async def decide(self, name: str, attempt: Attempt) -> int | None:
         source, network = self._numbers.get(name, CLIENTS), self._network
@@ -179,10 +179,13 @@ class _Watch:
 
 @asynccontextmanager
 async def watching_connections(
-    cluster: SystemCluster, warnings: list[str], on_refusal: OnRefusal
+    cluster: SystemCluster, hints: list[str], bypasses: list[str], on_refusal: OnRefusal
 ) -> AsyncIterator[None]:
-    """Watch the servers that start within the block, which stops them at its end."""
-    watch = _Watch(cluster, warnings, on_refusal)
+    """Watch the servers that start within the block, which stops them at its end.
+
+    The traffic that has avoided a fault is described in `bypasses`, and all else in `hints`.
+    """
+    watch = _Watch(cluster, hints, on_refusal)
     with bare_errors():
         async with trio.open_nursery() as nursery:
             if (logs := watch.logs()) and sys.platform == "linux" and not is_sandboxed():
@@ -192,8 +195,8 @@ async def watching_connections(
             finally:
                 if watch.has_links and not is_sandboxed():
                     watch.note_datagram_sockets()
-                warnings += watch.dead_ends()
-                warnings += bypasses_of(cluster.network).warnings([n.name for n in cluster.places])
+                hints += watch.dead_ends()
+                bypasses += bypasses_of(cluster.network).describe([n.name for n in cluster.places])
                 with trio.CancelScope(shield=True):
                     await cluster.stop()
             nursery.cancel_scope.cancel()

@@ -33,6 +33,7 @@ _OF_A_BUG: Final = (
 )
 """Correct programs abandon the tasks of single requests, which then fail with their libraries' errors."""
 TRACEBACK: Final = "a Python traceback"
+SANITIZER: Final = "a sanitizer report"
 
 
 @dataclass(frozen=True, slots=True)
@@ -45,10 +46,16 @@ class Sign:
     pattern: str = ""
     dead_thread: str | None = None
     """What the start of the whole report must match to show that a thread or a task has died."""
+    is_crash: bool = False
+    """Whether the line shows a defect, even if the server has survived it."""
 
     def is_in(self, line: str) -> bool:
         """Whether the line has this sign."""
         return self.word in line and re.search(self.pattern, line) is not None
+
+
+def _crash(what: str, word: str, pattern: str = "") -> Sign:
+    return Sign(what, word, pattern, is_crash=True)
 
 
 _PYTHON_HEADERS: Final = (
@@ -57,8 +64,8 @@ _PYTHON_HEADERS: Final = (
     Sign(_UNCAUGHT, "Task exception was never retrieved", "", _OF_A_BUG),
     Sign(_UNCAUGHT, "Unhandled exception in client_connected_cb", "", _OF_A_BUG),
     Sign(_UNCAUGHT, "Process ", r"^Process \w*(Process|Worker)-[\d:]+:$", _ABOVE_TRACEBACK),
-    Sign(_UNCAUGHT, "Exception in callback "),
-    Sign(_UNCAUGHT, "exception calling callback for <"),
+    Sign(_UNCAUGHT, "Exception in callback ", "", _OF_A_BUG),
+    Sign(_UNCAUGHT, "exception calling callback for <", "", _OF_A_BUG),
     # Correct programs also abandon futures, and may fail them later.
     Sign("an unretrieved exception", "Future exception was never retrieved"),
 )
@@ -68,35 +75,37 @@ SIGNS: Final = (
     *_PYTHON_HEADERS,
     # A Go program that recovers may print the same lines, but from within debug.Stack.
     Sign("a panic", "panic: ", r"^panic: ", r"(?s)(?!.*debug\.Stack).*\ngoroutine \d+ "),
-    Sign("a panic", ": panic serving ", r"http2?: panic serving "),
+    _crash("a panic", ": panic serving ", r"http2?: panic serving "),
     Sign("a panic", " panicked at ", r"' (\(\d+\) )?panicked at ", _ANY),  # Rust
-    Sign("a fatal runtime error", "fatal ", r"^fatal (runtime )?error: "),  # Go, Rust
-    Sign("a fatal runtime error", "A fatal error has been detected by the Java Runtime"),
-    Sign("a fatal runtime error", "Fatal Python error: "),
-    Sign("a fatal signal", " signal", r"(terminated by|crashed by|\] \S+ got) signal:? (6|11)\b"),
+    _crash("a fatal runtime error", "fatal ", r"^fatal (runtime )?error: "),  # Go, Rust
+    _crash("a fatal runtime error", "A fatal error has been detected by the Java Runtime"),
+    _crash("a fatal runtime error", "Fatal Python error: "),
+    _crash("a fatal signal", " signal", r"(terminated by|crashed by|\] \S+ got) signal:? (6|11)\b"),
     # These are the words of gunicorn, nginx, Apache, PHP-FPM and shells for a dead child.
-    Sign(
+    _crash(
         "a fatal signal",
         " SIG",
         r"(was sent|died of|killed by|terminated by) SIG(SEGV|BUS|ILL|FPE)",
     ),
-    Sign("a fatal signal", "exited on signal ", r"exited on signal (4|6|7|8|11)\b"),
-    Sign("a fatal signal", "Segmentation fault", r"(^|exit signal |\d )Segmentation fault"),
-    Sign("a failed assertion", "Assertion ", r"Assertion ([`'].{1,500}' failed|failed:|failure)"),
-    Sign("a failed assertion", "java.lang.AssertionError"),
-    Sign("a failed assertion", "] Check failed: "),  # glog, Abseil
-    Sign("a failed assertion", "=== ASSERTION FAILED"),  # Redis
-    Sign("a failed assertion", "TRAP: ", r"^TRAP: "),  # PostgreSQL
-    Sign("a sanitizer report", "Sanitizer: ", r"(ERROR|WARNING): \w+Sanitizer: "),
-    Sign("a sanitizer report", ": runtime error: ", r":\d+:\d+: runtime error: "),
-    Sign("a sanitizer report", "WARNING: DATA RACE"),
+    _crash("a fatal signal", "exited on signal ", r"exited on signal (4|6|7|8|11)\b"),
+    _crash("a fatal signal", "Segmentation fault", r"(^|exit signal |\d )Segmentation fault"),
+    _crash("a failed assertion", "Assertion ", r"Assertion ([`'].{1,500}' failed|failed:|failure)"),
+    _crash("a failed assertion", "java.lang.AssertionError"),
+    _crash("a failed assertion", "] Check failed: "),  # glog, Abseil
+    _crash("a failed assertion", "=== ASSERTION FAILED"),  # Redis
+    _crash("a failed assertion", "TRAP: ", r"^TRAP: "),  # PostgreSQL
+    _crash(SANITIZER, "Sanitizer: ", r"(ERROR|WARNING): \w+Sanitizer: "),
+    _crash(SANITIZER, ": runtime error: ", r":\d+:\d+: runtime error: "),
+    _crash(SANITIZER, "WARNING: DATA RACE"),
     Sign(_UNCAUGHT, 'Exception in thread "', "", 'Exception in thread "'),  # Java
     Sign(_UNCAUGHT, "terminate called ", r"^terminate called ", _ANY),  # libstdc++
     Sign(_UNCAUGHT, "uncaught exception of type ", "", r"libc\+\+"),
     Sign(_UNCAUGHT, "Unhandled exception. ", r"^Unhandled", _ANY),  # .NET
     Sign(_UNCAUGHT, "terminated with exception (report_on_exception", "", _ANY),  # Ruby
     Sign(_UNCAUGHT, _NODE_FOOTER, r"^Node\.js v[\d.]+$", r"(?s).*(\n +at |trace-uncaught)"),
-    Sign("an unhandled rejection", "UnhandledPromiseRejectionWarning: ", r"Warning: (?!Unhandled)"),
+    _crash(
+        "an unhandled rejection", "UnhandledPromiseRejectionWarning: ", r"Warning: (?!Unhandled)"
+    ),
     # The main thread's uncaught exception looks exactly like one that was handled and printed.
     Sign(TRACEBACK, _TRACEBACK, r"^(  \+ Exception Group )?Traceback"),
 )
@@ -139,7 +148,16 @@ def shows_dead_thread(sign: Sign, report: Sequence[str]) -> bool:
         return False
     if _TRACEBACK in text and not _MESSAGE.match(report[-1]):  # a kill has cut off the message
         return False
-    return not any(_BROKEN_CONNECTION.search(line) for line in report if not _FRAME.match(line))
+    return not _is_of_connection(report)
+
+
+def shows_crash(sign: Sign, report: Sequence[str]) -> bool:
+    """Return whether a whole report shows a defect other than a dead thread."""
+    return sign.is_crash and (sign.what == SANITIZER or not _is_of_connection(report))
+
+
+def _is_of_connection(report: Sequence[str]) -> bool:
+    return any(_BROKEN_CONNECTION.search(line) for line in report if not _FRAME.match(line))
 
 
 def _traceback_at(lines: Sequence[str], sign: int) -> int | None:

@@ -13,10 +13,9 @@ from typing import Final, NamedTuple
 VARIABLE: Final = "GONG_SIGNALS"
 _SUFFIX: Final = ".signals"
 
-CRASHES: Final = frozenset({"SIGSEGV", "SIGBUS", "SIGFPE", "SIGILL"})
-"""No program chooses these ends."""
-ABORTS: Final = frozenset({"SIGABRT", "SIGTRAP", "SIGSYS"})
-"""These are crashes too, but some runtimes end with one of them at any error."""
+CRASHES: Final = frozenset(
+    {"SIGSEGV", "SIGBUS", "SIGFPE", "SIGILL", "SIGABRT", "SIGTRAP", "SIGSYS"}
+)
 
 
 class FatalSignal(NamedTuple):
@@ -42,7 +41,7 @@ def file_for(log: Path) -> Path:
 
 def record_crash(log: Path, status: int | None, program: str) -> None:
     """Record the exit status of a main process in real time, if it is that of a crash."""
-    if status is not None and _name_of(-status) in CRASHES | ABORTS:
+    if status is not None and _name_of(-status) in CRASHES:
         with file_for(log).open("a") as file:
             file.write(f"{time.monotonic_ns()} {-status} itself {program}\n")
 

@@ -213,7 +213,10 @@ class System(ABC):
     closed."""
     progress_within_s: ClassVar[float | None] = None
     """The promise that a connected majority serves writes within this time while the other nodes
-    are down, paused or cut off. Without a promise, a stall is only a warning."""
+    are down, paused or cut off. Without a promise, a stall of ten seconds leaves the run undecided."""
+    known_doubts: ClassVar[Sequence[str]] = ()
+    """The undecided findings that the system has by design, in the form of `--known-failure`, such as
+    `["no progress"]` if it has no failover. They excuse no failure."""
     trust_stamps: ClassVar[bool] = False
     """The declaration that the numbers which clients pass to `gong.set_stamp` give the order in which
     the operations took effect."""

@@ -8,20 +8,22 @@ from pathlib import Path
 from typing import Final, TypeAlias
 
 from gong.harness.cluster.crash_signs import (
+    SANITIZER,
     SIGNS,
     TRACEBACK,
     Sign,
     report_at,
+    shows_crash,
     shows_dead_thread,
     whole_report,
 )
 from gong.harness.cluster.log_excerpt import WIDTH_MAX, plain_text
 from gong.harness.formatting.plurals import times
 
-Excuse: TypeAlias = Callable[[Path, int], str | None]
-"""Returns the fault that allowed a server to crash when it wrote this byte of its log, if any."""
+Excuse: TypeAlias = Callable[[Path, int, Sign], str | None]
+"""Returns the fault that allowed a server to write a sign at this byte of its log, if any."""
 Counts: TypeAlias = Callable[[Path, int, str], bool]
-"""Returns whether a dead thread counts, given the offset and the text of its report in this log."""
+"""Returns whether a dead thread or a crash counts, given the offset and the text of its report in this log."""
 
 OF_COMMANDS: Final = ".commands.log"
 """The ending of the logs of test commands. A command may print errors that it has handled."""
@@ -53,6 +55,8 @@ class LogFinding:
     count: int = 0
     is_dead_thread: bool = False
     """Whether the lines show that a thread has died, and nothing excuses that."""
+    is_crash: bool = False
+    """The same for another defect, such as a failed assertion."""
 
     @property
     def exception(self) -> str:
@@ -72,7 +76,7 @@ def scan_logs(
     directory: Path,
     patterns: Sequence[str] = (),
     excuse: Excuse | None = None,
-    counts: Counts | None = None,
+    counts: Counts = lambda *_: True,
     *,
     apart: Sequence[str] = (),
 ) -> list[LogFinding]:
@@ -85,24 +89,31 @@ def scan_logs(
     for log in sorted(filter(Path.is_file, directory.glob("*.log"))):
         reported_until, reports = 0, Counter[Sign]()
         for number, offset, match in _matches(log, compiled):
-            during, is_dead, quote, report = None, False, [], []
+            during, quote, report = None, [], []
+            is_dead = is_crash = False
             if isinstance(match, Sign):
                 if match.what == TRACEBACK and number <= reported_until:
                     continue
-                what, during = match.what, None if excuse is None else excuse(log, offset)
+                what, during = match.what, None if excuse is None else excuse(log, offset, match)
                 reports[match] += 1
                 if what != TRACEBACK and reports[match] <= _REPORTS_MAX:
                     lines, index = _lines_around(log, offset)
                     whole = whole_report(lines, index)
                     reported_until = number + whole[-1] - index
                     report = lines[whole.start : whole.stop]
-                    is_dead = during is None and shows_dead_thread(match, report)
-                    is_dead = is_dead and (counts is None or counts(log, offset, "\n".join(report)))
+                    # A sanitizer reports leaks while its server stops.
+                    if during is None and (
+                        what == SANITIZER or counts(log, offset, "\n".join(report))
+                    ):
+                        is_dead, is_crash = (
+                            shows_dead_thread(match, report),
+                            shows_crash(match, report),
+                        )
             else:
                 what, quote = f'"{match.re.pattern}"', [_matching_part(match)]
             text = "\n".join(quote or report)
             matches = tuple(bool(re.search(each, text)) for each in apart)
-            if (key := (log, what, during, is_dead, matches)) not in found:
+            if (key := (log, what, during, is_dead, is_crash, matches)) not in found:
                 found[key] = LogFinding(
                     log=log.name,
                     what=what,
@@ -112,6 +123,7 @@ def scan_logs(
                     line=number,
                     quote=quote or _quote(log, offset),
                     is_dead_thread=is_dead,
+                    is_crash=is_crash,
                 )
             found[key].count += 1
     return list(found.values())

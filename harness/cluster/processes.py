@@ -19,7 +19,7 @@ import trio
 
 from gong.harness.cluster.assertions import VARIABLE
 from gong.harness.cluster.clocks.offsets import Clock
-from gong.harness.cluster.fatal_signals import ABORTS, CRASHES
+from gong.harness.cluster.fatal_signals import CRASHES
 from gong.harness.cluster.lifetimes import Lifetimes, OwnExit
 from gong.harness.cluster.log_excerpt import Exit, LastWords
 from gong.harness.cluster.polling import polling
@@ -39,7 +39,7 @@ _RESTART_S: Final = (0.5, 10.0)
 _START_DELAYS_S: Final = (0.5, 1.0, 2.0, 4.0, 8.0)
 """The delays before the further tries to start a container, while others are still starting."""
 _SIGNALS: Final = {-each: f" ({each.name})" for each in Signals}
-_CRASHES: Final = {-Signals[name] for name in CRASHES | ABORTS}
+_CRASHES: Final = {-Signals[name] for name in CRASHES}
 """Exit statuses that a removal does not excuse."""
 
 

@@ -28,6 +28,9 @@ from gong.harness.formatting.secret_values import Secrets
 from gong.harness.workloads.steering import Steering
 from gong.history import Recorder
 
+NOT_REJOINED: Final = "trials"
+"""The key in `caveats` for a node that has stayed out after its fault was healed."""
+
 BOUND_DEFAULT_S: Final = 10.0
 """How long gong waits for the progress of a system that promises none."""
 
@@ -65,9 +68,9 @@ class FaultStats:
     errors: dict[str, list[str]] = field(default_factory=dict)
     """For each fault, the error of each injection that the system refused or did not answer."""
     caveats: dict[str, str] = field(default_factory=dict)
-    """What a fault says that it has left untested, as a warning."""
+    """What a fault says that it has left untested, by the name of the fault or NOT_REJOINED."""
     missed: dict[str, str] = field(default_factory=dict)
-    """A warning for each stored point that a replay has not reached."""
+    """A message for each stored point that a replay has not reached."""
     crash_points: CrashCoverage = field(default_factory=CrashCoverage)
     survey: Survey = field(default_factory=Survey)
     """Which kinds of work have led to which crash points in the run's drills."""
@@ -122,14 +125,14 @@ class FaultStats:
         *,
         is_late: bool = False,
     ) -> None:
-        """Warn that a replay has not reached these points, with `is_late` because its time was up."""
+        """Note that a replay has not reached these points, with `is_late` because its time was up."""
         if crashes:
             place = crashes[0].place
             text = f"the replay did not reach {place}{' in time' if is_late else ''}{advice}"
-            self.missed[place] = warning = Obstacle(text, needs_time=is_late, place=place)
+            self.missed[place] = obstacle = Obstacle(text, needs_time=is_late, place=place)
             # If a whole wait was in vain, more time for the later steps would not help.
             if not (advice or is_late) or fault not in self.not_injected:
-                self.not_injected[fault] = warning
+                self.not_injected[fault] = obstacle
 
 
 class Cluster(Protocol):

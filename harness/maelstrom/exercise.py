@@ -37,7 +37,7 @@ from gong.harness.maelstrom.repertoire import FOR_MAELSTROM
 from gong.harness.maelstrom.running import Running
 from gong.harness.planning.options import PartialOptions, RunOptions, validate
 from gong.harness.run.checks.coverage import why_faults_proved_nothing
-from gong.harness.run.checks.findings import EndedRun, Finding, Level, findings
+from gong.harness.run.checks.findings import EndedRun, Finding, Level, findings, hints
 from gong.harness.run.factories.adapter import Adapted
 from gong.harness.run.factories.configuration import (
     refuse_isolation,
@@ -86,8 +86,6 @@ class _Seen(msgspec.Struct, frozen=True, kw_only=True):
 class Exercise(Adapted):
     """The nodes of one test, with Maelstrom's defaults, its rhythm of faults and its requirements."""
 
-    requires_stress = False
-
     def __init__(self, test: Test) -> None:
         with as_input_error(ValueError, where="--system"):
             self._command = shlex.split(str(test.system).partition(":")[2])
@@ -97,7 +95,7 @@ class Exercise(Adapted):
                 "made it, use the command under `replay` in its result.json"
             )
         super().__init__(test, Program(self._command))
-        self.checks = (self._implements_workload, self._requirements, self._warnings)
+        self.checks = (self._implements_workload, self._requirements, self._hints)
         self.varied_faults = (SWARM,)  # `configure` leaves out the rest, and says why
         self.repertoire = FOR_MAELSTROM
         self._reactions = Reactions()
@@ -243,20 +241,20 @@ class Exercise(Adapted):
             why = why and advised(why, run.more_time)
             yield from findings(Level.INCONCLUSIVE, [why], kind=FindingKind.TOO_QUIET)
 
-    def _warnings(self, run: EndedRun) -> Iterator[Finding]:
+    def _hints(self, run: EndedRun) -> Iterator[Finding]:
         """Point at the usual causes of a disappointing result."""
         observed, sent, rate = run.observed, len(run.history.operations), self.settings.rate
         if crash := _Seen.of(run).crash:
             advice = "if the node was written for another workload, pass that one with -w"
-            yield Finding(Level.WARNING, f"{crash}; {advice}")
+            yield from hints([f"{crash}; {advice}"])
         load_s = observed.load.load_s
         is_slow = rate * load_s >= _REQUESTS_MIN and sent < rate * load_s / 2
         if is_slow and not run.options.vary:
-            yield Finding(
-                Level.WARNING,
+            text = (
                 f"the clients sent only {sent / load_s:,.0f} of {rate:g} requests per "
-                "second, because they waited for responses or for the CPU",
+                "second, because they waited for responses or for the CPU"
             )
+            yield from hints([text])
         # A node that survived an exception usually explains a missing response. `check_logs` quotes
         # most of them, but not a traceback that the node has wrapped in a line of its own.
         logs = (run.directory.path / "logs" / f"{node}.log" for node in self.settings.nodes)
@@ -264,7 +262,7 @@ class Exercise(Adapted):
         log = next(filter(_has_traceback, unquoted), None)
         if log and not observed.ends.unexpected_ends and not scan_logs(log.parent):
             text = f"{log.stem} logged an exception: {excerpt(log)}"
-            yield Finding(Level.WARNING, text, outcomes=["failed", "undecided"])
+            yield from hints([text], ["failed", "undecided"])
 
     def complete(self, run: EndedRun, result: RunResult) -> RunResult:
         """Add the counts of messages and the availability."""

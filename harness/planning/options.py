@@ -14,7 +14,7 @@ from typing import Any, Final, Literal, Self, TypeAlias, TypedDict, cast
 
 import msgspec
 
-from gong.harness.adapters.catalogue import OWN
+from gong.harness.adapters.catalogue import MAELSTROM_TEST, OWN
 from gong.harness.errors import InputError
 from gong.harness.faults.coverage.handover import Handover
 from gong.harness.faults.selection import ALL, SWARM
@@ -209,14 +209,14 @@ class Options:
         VERDICT,
         "Fail the run if a connected majority serves no write for this many seconds while the "
         "other nodes are broken.",
-        shown_default="what the adapter declares, or else a warning after 10",
+        shown_default="what the adapter declares, or else undecided after 10",
     )
     known_failure: Sequence[str] | str | None = option(
         None,
         VERDICT,
-        "List this failure, but do not fail because of it, as in 'lost write after power-cut' or "
-        "'G2-item'. A regular expression accepts the dead threads and broken assertions whose "
-        "reports match it. The option may be repeated.",
+        "Accept a finding that would fail the run or leave it undecided, as in 'no progress', "
+        "'G2-item' or 'lost write after power-cut'. A regular expression accepts the crash reports "
+        "and broken assertions that match it. The option may be repeated.",
         metavar="FAILURE",
     )
     expect_losses: bool = option(
@@ -427,6 +427,11 @@ class RunOptions(Options):
         """The values of `known_failure`, of which a test may give a single one."""
         given = self.known_failure or ()
         return [each for each in ([given] if isinstance(given, str) else given) if each]
+
+    @property
+    def is_maelstrom_test(self) -> bool:
+        """Whether the run is one of `gong maelstrom test`."""
+        return self.system.startswith(f"{MAELSTROM_TEST}:")
 
     @property
     def mixes_faults(self) -> bool:

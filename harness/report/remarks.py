@@ -1,12 +1,22 @@
 """Collect what is shown next to a verdict, so that the terminal, reports and suites agree."""
 
+import shlex
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any, Final, Literal, NamedTuple, TypeAlias
 
 from gong.harness.formatting.text import quoting, visible_lines
 
-Label: TypeAlias = Literal["also failed", "not tested", "warning", "note"]
-"""From the most serious to the least."""
+Label: TypeAlias = Literal["also failed", "doubt", "to accept", "not tested", "note"]
+"""In the order in which they are shown."""
+DOUBTS: Final = ("suspect", "inconclusive")
+"""The levels of the findings that leave a run undecided, although its evidence is valid."""
+WITHOUT_VERDICT: Final = frozenset(
+    {
+        *("not checked", "unconfirmed violation", "cut short"),
+        *("hung run", "needs real time", "mistake in the test"),
+    }
+)
+"""The kinds of finding that cannot be accepted, because the pass would then rest on nothing."""
 _LISTED_MAX: Final = 5
 
 
@@ -31,11 +41,25 @@ def remarks_of(result: Mapping[str, Any], *, is_brief: bool = False) -> list[Rem
         skipped.setdefault(why, []).append(kind)
     found = [
         *(Remark("also failed", each) for each in _other_failures(result)),
+        *(Remark("doubt", each) for each in result.get("warnings", ())),
+        *(Remark("to accept", each) for each in _how_to_accept(result)),
         *(Remark("not tested", f"{listed(kinds)}: {why}") for why, kinds in skipped.items()),
-        *(Remark("warning", each) for each in result.get("warnings", ())),
         *(Remark("note", each) for each in result.get("notes", ())),
     ]
     return list(dict.fromkeys(Remark(label, visible_lines(str(text))) for label, text in found))
+
+
+def _how_to_accept(result: Mapping[str, Any]) -> Iterator[str]:
+    """Yield the declaration that accepts the findings which have decided the outcome."""
+    found = [
+        each for each in result.get("findings", ()) if each["level"] not in {"note", "warning"}
+    ]
+    deciding = ("failure",) if result.get("outcome") == "failed" else DOUBTS
+    if not found or found[0]["level"] not in deciding:
+        return
+    names = dict.fromkeys(each["kind"] for each in found if each["level"] in deciding)
+    if WITHOUT_VERDICT.isdisjoint(names):
+        yield f"if you expect this, pass --known-failure {shlex.quote(','.join(names))}"
 
 
 def _by_kind(faults: Sequence[str]) -> str:

@@ -62,35 +62,35 @@ _PROSE: Final = (
 
 
 async def show_progress(progress: Progress) -> None:
-    """Show `progress` until cancelled, with the warnings of the streaming checker."""
+    """Show `progress` until cancelled, with the notes of the streaming checker."""
     await show_line(
         lambda: progress_line(progress, trio.current_time()),
         phase=lambda: progress.phase,
-        warnings=progress.streaming.notes,
+        notes=progress.streaming.notes,
     )
 
 
 async def show_line(
-    line: Callable[[], str], *, phase: Callable[[], str] = str, warnings: Sequence[str] = ()
+    line: Callable[[], str], *, phase: Callable[[], str] = str, notes: Sequence[str] = ()
 ) -> None:
     """Until cancelled, update a line on a terminal, or else print it now and then.
 
-    It is also printed when the phase changes. Warnings are printed as they are appended.
+    It is also printed when the phase changes. Notes are printed as they are appended.
     """
     console, shown = Console(stderr=True), 0
     try:
         if console.is_terminal:
             with Live(console=console, auto_refresh=False, transient=True) as live:
                 while True:
-                    for warning in warnings[shown:]:
-                        console.print(Text(f"warning: {visible(warning)}"))
-                    shown = len(warnings)
+                    for note in notes[shown:]:
+                        console.print(Text(f"note: {visible(note)}"))
+                    shown = len(notes)
                     live.update(Text(line(), no_wrap=True, overflow="ellipsis"), refresh=True)
                     await trio.sleep(REFRESH_S)
         while True:
-            for warning in warnings[shown:]:
-                echo(f"warning: {visible(warning)}", err=True)
-            shown = len(warnings)
+            for note in notes[shown:]:
+                echo(f"note: {visible(note)}", err=True)
+            shown = len(notes)
             echo(line(), err=True)
             printed = phase()
             with trio.move_on_after(LINE_EVERY_S):
@@ -259,16 +259,21 @@ def _remarks(result: RunResult, detail: _Detail) -> list[str]:
     remarks = remarks_of(result.as_json(), is_brief=True)
     if detail.is_verbose:
         return [f"  {remark}" for remark in remarks]
+    accepted = [each.text for each in result.known_failures]  # they have a row of their own
+    prominent = [
+        visible_lines(each.message)
+        for each in result.findings
+        if each.is_prominent and not any(text and text in each.text for text in accepted)
+    ]
     if result.outcome == "passed":
-        warnings = (each.message for each in result.findings_of("warning") if not each.untested)
-        return [f"  warning: {visible_lines(each)}" for each in dict.fromkeys(warnings)]
+        return [f"  note: {each}" for each in dict.fromkeys(prominent)]
     limits = {visible_lines(f.text) for f in result.findings if f.kind == FindingKind.COVERAGE}
     if result.layout.story_has_fault:  # the story has the logged errors that concern the request
-        errors = (f for f in result.findings if f.kind == FindingKind.LOGGED_ERROR)
-        limits |= {visible_lines(f.text) for f in errors if f.level == "note"}
+        errors = (f for f in result.findings if f.kind == FindingKind.ERROR_IN_FAULT)
+        limits |= {visible_lines(f.text) for f in errors}
     if result.outcome == "failed":
         remarks = [r for r in remarks if r.label != "not tested" and r.text not in limits]
-    notes = [r for r in remarks if r.label == "note" and r.text not in limits]
+    notes = [r for r in remarks if r.label == "note" and r.text not in {*limits, *prominent}]
     hidden = notes[: max(len(notes) - detail.notes, 0)]
     lines = [f"  {remark}" for remark in remarks if remark not in hidden]
     if hidden:

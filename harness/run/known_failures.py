@@ -1,4 +1,4 @@
-"""Accept the failures that a test declares with `--known-failure`, and only those.
+"""Accept the failures and the doubts that a test declares with `--known-failure`, and only those.
 
 A history cannot prove that a fault has caused a failure. "After" means that it can have: the fault
 began before the failure was seen, and was not over before the failure began, if that time is known.
@@ -7,7 +7,7 @@ An accepted violation must not hide another, so `rest_of_history` goes on checki
 
 import re
 import warnings
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, field, replace
 from math import inf
 from typing import Final
@@ -19,7 +19,8 @@ from gong.checker.explain.explanation import Anomaly
 from gong.checker.input.suspect_answers import placeholders_as_values
 from gong.harness.diagnosis.failure import locate_failure
 from gong.harness.faults.kinds import KINDS
-from gong.harness.run.checks.findings import UNLESS_FAILED, EndedRun, Finding, Level
+from gong.harness.report.remarks import DOUBTS, WITHOUT_VERDICT
+from gong.harness.run.checks.findings import UNLESS_FAILED, EndedRun, Finding, Level, hints
 from gong.harness.run.checks.hangs import calm_since
 from gong.harness.run.checks.history import model_used
 from gong.harness.run.checks.judged import Account
@@ -31,7 +32,12 @@ from gong.history.analysis import NS_PER_S
 
 _ONLY_BY_NAME: Final = (Anomaly.LOST_WRITE, UNDECIDED)
 """Declaring a `violation` does not accept these."""
-_IN_LOGS: Final = (FindingKind.LOG_PATTERN, FindingKind.DEAD_THREAD)
+_IN_LOGS: Final = (
+    FindingKind.LOG_PATTERN,
+    FindingKind.DEAD_THREAD,
+    FindingKind.SANITIZER,
+    FindingKind.CRASH,
+)
 
 
 @dataclass(slots=True)
@@ -39,12 +45,14 @@ class KnownFailures:
     """Compares the failures of one run with the declarations of its test."""
 
     run: EndedRun
+    of_adapter: Sequence[str] = ()
+    """The doubts that the adapter declares. It cannot excuse a limit that the user has set."""
     accepted: list[KnownFailure] = field(default_factory=list)
     account: Account | None = None
     """If a violation has been accepted, what the further checks have covered."""
     _refused: list[str] = field(default_factory=list)
     _doubts: dict[tuple[str, str], str] = field(default_factory=dict)
-    """The warnings about accepted failures, by their declaration and their topic."""
+    """The hints about accepted failures, by their declaration and their topic."""
 
     def accept_violation(self) -> bool:
         """Accept the violation of the history, if it has one and all its anomalies are declared."""
@@ -84,7 +92,7 @@ class KnownFailures:
             return all(self._known(s, FindingKind.VIOLATION) for each in searches for s in each)
 
     def excused(self, found: Iterable[Finding]) -> Iterator[Finding]:
-        """Yield the findings of the run, with a note in place of each failure that is declared."""
+        """Yield the findings of the run, with a note in place of each one that is declared."""
         run = self.run
         if self.accepted and run.observed.streaming.alarm:
             text = "--fail-fast stopped the run at a known failure, so the rest was not tested"
@@ -94,22 +102,35 @@ class KnownFailures:
         for each in found:
             if each.level is Level.FAILURE and run.options.known_failures:
                 yield from self._excused(each)
+            elif each.level.name.lower() in DOUBTS and each.kind not in WITHOUT_VERDICT:
+                yield self._excused_doubt(each)
             else:
                 yield each
-        for text in self._doubts.values():
-            yield Finding(Level.WARNING, text, UNLESS_FAILED)
+        yield from hints(self._doubts.values(), UNLESS_FAILED)
         if self._refused:
             listed = "; ".join(dict.fromkeys(self._refused))
             yield Finding(Level.NOTE, f"No known failure covers this: {listed}.", ["failed"])
 
-    def _excused(self, failure: Finding) -> Iterator[Finding]:
-        sighting = Sighting(
-            anomaly=failure.kind,
-            text=failure.text,
-            seen_at=self._seen_at(failure),
-            since=-inf if failure.since is None else failure.since,
+    def _sighting(self, finding: Finding) -> Sighting:
+        return Sighting(
+            anomaly=finding.kind,
+            text=finding.text,
+            seen_at=self._seen_at(finding),
+            since=-inf if finding.since is None else finding.since,
         )
-        if (known := self._known(sighting, failure.kind)) is None:
+
+    def _excused_doubt(self, doubt: Finding) -> Finding:
+        sighting = self._sighting(doubt)
+        if known := self._covering(sighting, doubt.kind, self._declarations()):
+            self.accepted.append(known)
+            return replace(doubt, level=Level.NOTE, text=f"Known failure: {doubt.text}")
+        if self._covering(sighting, doubt.kind, declarations_in(self.of_adapter)):
+            text = doubt.text.partition("\n")[0]
+            return Finding(Level.NOTE, f"As the adapter expects: {text}", UNLESS_FAILED)
+        return doubt
+
+    def _excused(self, failure: Finding) -> Iterator[Finding]:
+        if (known := self._known(self._sighting(failure), failure.kind)) is None:
             yield replace(failure, reason=None)  # that may list failures which are known
             return
         self.accepted.append(known)
@@ -119,14 +140,15 @@ class KnownFailures:
                 "the known failure has prevented the final reads and the check of the recovery "
                 "from finishing, so lost data may have gone unnoticed"
             )
-            yield Finding(Level.WARNING, text, UNLESS_FAILED)
+            yield from hints([text], UNLESS_FAILED)
 
     def _declarations(self) -> list[Declaration]:
         return declarations_in(self.run.options.known_failures)
 
-    def _known(self, failure: Sighting, kind: str) -> KnownFailure | None:
-        """Return the entry for a failure if it is declared, or else remember that it is not."""
-        for each in self._declarations():
+    def _covering(
+        self, failure: Sighting, kind: str, declarations: Iterable[Declaration]
+    ) -> KnownFailure | None:
+        for each in declarations:
             if not (_names(each, failure, kind) and re.search(each.pattern, failure.text)):
                 continue
             faults = self._explaining(failure, self._faults_of(each))
@@ -138,6 +160,12 @@ class KnownFailures:
                     fault=str(faults[-1]) if faults else "",
                     text=failure.text.partition("\n")[0],
                 )
+        return None
+
+    def _known(self, failure: Sighting, kind: str) -> KnownFailure | None:
+        """Return the entry for a failure if it is declared, or else remember that it is not."""
+        if known := self._covering(failure, kind, self._declarations()):
+            return known
         faults = self.run.timeline.faults
         when = "before any fault"
         if names := [each.exact_name for each in self._explaining(failure, faults)]:
@@ -191,7 +219,7 @@ class KnownFailures:
     def _seen_at(self, finding: Finding) -> float:
         """Return the time by which a failure had occurred. It is infinite if only the end shows it."""
         run = self.run
-        if finding.kind in _IN_LOGS:
+        if finding.kind in _IN_LOGS and finding.quotes:
             stored = structs.asdict(finding.stored(run.observed.ends.last_words))
             judged = {"findings": [{name: stored[name] for name in ("kind", "quotes")}]}
             return locate_failure(run.directory.path, run.history, judged).time or inf

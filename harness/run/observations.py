@@ -196,6 +196,11 @@ class Remarks:
     warnings: list[str] = field(default_factory=list)
     disk_warnings: list[str] = field(default_factory=list)
     """What the disk faults could not show. Beside a failure, that would be a wrong lead."""
+    unreached_files: list[str] = field(default_factory=list)
+    unreached_traffic: list[str] = field(default_factory=list)
+    """Why the disk faults may have reached no node's data, and the traffic that has avoided a fault."""
+    earlier_crashes: list[str] = field(default_factory=list)
+    """The crashes in the runs that have prepared this one, whose logs are not kept."""
     notes: list[str] = field(default_factory=list)
     """Sentences that are shown with any verdict, such as what a power cut lost."""
     coverage_notes: list[str] = field(default_factory=list)

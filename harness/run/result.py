@@ -13,6 +13,7 @@ from gong.harness.faults.coverage.handover import Handover
 from gong.harness.faults.interface import Kill
 from gong.harness.faults.plan import FaultTimes
 from gong.harness.formatting.plurals import count_of
+from gong.harness.report.remarks import DOUBTS
 from gong.harness.timeline.client_errors import ErrorGroup
 from gong.harness.timeline.coverage import Coverage
 from gong.harness.timeline.failovers import Failover
@@ -40,6 +41,7 @@ class FindingKind(StrEnum):
     LOG_PATTERN = "log pattern"
     SERVER_EXITED = "server exited"
     CRASH = "crash"
+    SANITIZER = "sanitizer report"
     LOST_DATA = "lost data"
     STUCK = "stuck"
     UNAVAILABLE = "unavailable"
@@ -53,6 +55,8 @@ class FindingKind(StrEnum):
     HUNG_RUN = "hung run"
     NOT_CHECKED = "not checked"
     UNJUDGED = "unjudged operations"
+    UNEXPLAINED_REPLY = "unexplained reply"
+    UNREAD_ASSERTIONS = "unread assertions"
     SKIPPED_CHECK = "skipped check"
     UNCONFIRMED = "unconfirmed violation"
     NEVER_WORKED = "never worked"
@@ -68,8 +72,13 @@ class FindingKind(StrEnum):
     UNTRIED_FAILURE = "untried failure"
     INCOMPLETE_ROUNDS = "incomplete rounds"
     REPLAY_DIVERGED = "replay diverged"
+    ERROR_IN_FAULT = "error during a fault"
     COVERAGE = "coverage"
+    HINT = "hint"
     REMARK = "remark"
+
+
+_ROUTINE: Final = (FindingKind.REMARK, FindingKind.COVERAGE, FindingKind.ERROR_IN_FAULT)
 
 
 class Found(Struct, frozen=True, kw_only=True):
@@ -77,7 +86,8 @@ class Found(Struct, frozen=True, kw_only=True):
 
     level: str
     """How serious the finding is. From the most serious on, the levels are "meaningless",
-    "violation", "incomplete", "failure", "suspect", "inconclusive", "warning" and "note"."""
+    "violation", "incomplete", "failure", "suspect", "inconclusive" and "note". Results that were
+    stored by 0.10.0 or earlier also have "warning"."""
     kind: str
     """What the finding is about: a `FindingKind`, or one that a later version has added."""
     subject: str = ""
@@ -117,12 +127,21 @@ class Found(Struct, frozen=True, kw_only=True):
             runs += f" ({self.example})" if self.runs == 1 else f", such as {self.example}"
         return f"{'no verdict for' if self.left_undecided else 'in'} {runs}: {self.text}"
 
+    @property
+    def is_prominent(self) -> bool:
+        """Whether this is a note that a short summary has too, because the user can act on it."""
+        return self.level == "note" and not self.untested and self.kind not in _ROUTINE
+
     def __hash__(self) -> int:
         return hash((self.kind, self.subject, self.text))
 
 
-_PRINTED: Final = {"failure": "failures", "warning": "warnings", "note": "notes"}
-"""The field of a result that has the messages of the findings of each level."""
+_PRINTED: Final = {
+    "failures": ("failure",),
+    "warnings": (*DOUBTS, "warning"),
+    "notes": ("note",),
+}
+"""The fields of a result that have the messages of findings, each with the levels of those."""
 MISSED_WRITE: Final = frozenset({"stale read", "lost write", "lost update"})
 """The anomalies in which an operation misses a write. The nearby operations decide which it is."""
 
@@ -452,7 +471,8 @@ class RunResult(Struct, frozen=True, kw_only=True):
     """Those of them for which the run has only lacked the time."""
     warnings: list[str] = []
     notes: list[str] = []
-    """Signs of crashes and gaps in the test, and facts that help to interpret the verdict."""
+    """The doubts in addition to the `reason`, of which a pass has none, and facts that help to
+    interpret the verdict."""
     errors: list[ErrorGroup] = []
     tracebacks: str | None = None
     """Up to 100 groups of similar client errors, each with a `label` and its first `message`, and the
@@ -504,8 +524,8 @@ class RunResult(Struct, frozen=True, kw_only=True):
         """Replace the findings. This is the only way to change `failures`, `warnings` and `notes`."""
         found = sorted(findings, key=lambda each: (each.level == "note", each.level == "warning"))
         printed = {
-            field: [each.message for each in found if each.level == level]
-            for level, field in _PRINTED.items()
+            field: [each.message for each in found if each.level in levels]
+            for field, levels in _PRINTED.items()
         }
         printed["warnings"] = [text for text in printed["warnings"] if text != self.reason]
         return replace(self, findings=found, **printed)
@@ -515,7 +535,7 @@ class RunResult(Struct, frozen=True, kw_only=True):
         return self.with_findings([*map(Found.warning, texts), *self.findings])
 
     def findings_of(self, level: str) -> list[Found]:
-        """Return the findings of one level, such as "warning"."""
+        """Return the findings of one level, such as "note"."""
         return [each for each in self.findings if each.level == level]
 
     def as_json(self) -> dict[str, Any]:

@@ -151,12 +151,12 @@ class SystemFactory(ABC):
 
     own_options: ClassVar[tuple[str, ...]] = ()
     """The options of gong's own store that this system accepts."""
-    requires_stress: ClassVar[bool] = True
-    """Whether a light load or an ineffective fault makes a run undecided, or is only a warning."""
     checks: Sequence[Check] = ()
     """The checks that apply in addition to those of every run."""
     log_patterns: Sequence[str] = ()
     """The regular expressions for log lines that fail a run."""
+    known_doubts: Sequence[str] = ()
+    """The undecided findings that the system has by design."""
     operation_timeout_s: float = 5.0
     """The longest time for which a client waits for a response."""
     topology: Topology = REPLICAS

@@ -124,7 +124,7 @@ def _judge(
     began, setting = time.monotonic(), observed.setting
     ended = _ended_run(run, directory, observed, history, by_model, scratch=scratch)
     verdict, options, skipped = ended.verdict, run.options, observed.faults.skipped
-    known = KnownFailures(ended)
+    known = KnownFailures(ended, run.system.known_doubts)
     # Some checks leave a run with a violation alone, but an accepted one must not hide what they find.
     rest = dataclasses.replace(ended, verdict=Valid(ended.checked.guarantee, Tally()))
     checked = rest if known.accept_violation() else ended
@@ -135,7 +135,7 @@ def _judge(
         found += check_images(run.system.images, is_replay=setting.original is not None)
     found += check_judged(history, verdict, known.account)
     evidence = [*evidence_of(ended, found), *run.system.evidence(ended)]
-    found = [*known.excused(found), *skipped_checks(evidence)]
+    found = [*known.excused([*found, *skipped_checks(evidence, ended.level_of_gap)])]
     errors = error_groups(history.operations)
     has_tracebacks = any(each.pattern in observed.ends.tracebacks for each in errors)
     result = replace(
@@ -194,7 +194,6 @@ def _ended_run(
         options=options,
         directory=directory,
         observed=dataclasses.replace(observed, faults=faults),
-        requires_stress=run.system.requires_stress,
         log_patterns=run.system.log_patterns,
         topology=run.system.topology,
         nodes=run.system.node_names(options)[: options.replicas],
@@ -254,7 +253,7 @@ def _conclusion(verdict: Verdict, found: list[Finding], observed: Observed) -> R
     ]
     result = RunResult(
         outcome=outcome,
-        verdict="undecided" if outcome == "undecided" else verdict.kind.value,
+        verdict="undecided" if worst.level is Level.MEANINGLESS else verdict.kind.value,
         reason=reason,
         summary=[*map(str, summary)],
         layout=Layout(routine=routine),

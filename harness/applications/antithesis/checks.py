@@ -134,7 +134,7 @@ def check_commands(run: EndedRun, commands: Sequence[Command]) -> Iterator[Findi
 
 
 def _hung_commands(run: EndedRun) -> Iterator[Finding]:
-    """A command that gong had to kill leaves the run undecided, unless a fault may have caused that."""
+    """A command that gong had to kill leaves the run undecided."""
     hung = [each for each in run.history.operations if str(each.error).startswith(TIMED_OUT)]
     first: dict[tuple[str, bool], Operation] = {}
     for each in hung if run.observed.problem is None else ():
@@ -143,7 +143,7 @@ def _hung_commands(run: EndedRun) -> Iterator[Finding]:
     for (f, met_fault), each in first.items():
         when = "even after the faults had been healed" if met_fault else "without any fault"
         text = f"{f} hung on {each.node} {when}: {each.error}. {remedy_for(each.error)}"
-        level = Level.WARNING if met_fault else Level.INCONCLUSIVE
+        level = Level.SUSPECT if met_fault else Level.INCONCLUSIVE
         kind = FindingKind.HUNG if met_fault else FindingKind.HUNG_RUN
         yield Finding(level, text, UNLESS_FAILED, kind=kind, subject=f)
 

@@ -25,7 +25,7 @@ from gong.harness.planning.draft import Draft
 from gong.harness.planning.options import PartialOptions, RunOptions
 from gong.harness.run.checks.evidence import Evidence
 from gong.harness.run.checks.findings import EndedRun, Finding, Level
-from gong.harness.run.result import RunResult
+from gong.harness.run.result import FindingKind, RunResult
 from gong.harness.run.user_tests.definition import Test
 from gong.harness.streams import stream
 
@@ -147,7 +147,8 @@ class Templated(Stacked):
     def _remark_on_ignored(self, _run: EndedRun) -> Iterator[Finding]:
         if self._ignored:
             yield Finding(
-                Level.WARNING,
+                Level.NOTE,
                 f"these files of the templates are no commands: {', '.join(self._ignored)}; if "
                 "that is intended, begin their names with helper_",
+                kind=FindingKind.HINT,
             )

@@ -19,14 +19,21 @@ from gong.history.analysis import NS_PER_S
 
 _REQUESTS_MIN: Final = 10
 _SUCCESSES_MIN: Final = 0.2
-"""The share of successes below which a run warns."""
+"""The share of successes below which a run gets a note."""
 
 _START_S: Final = 10.0
 """A process that runs for longer has probably started to work."""
 _CRASHES: Final = {
-    status: name for name in CRASHES for status in (-Signals[name], 128 + Signals[name])
+    status: name
+    for name in CRASHES - {"SIGABRT"}
+    for status in (-Signals[name], 128 + Signals[name])
 }
-"""A shell reports the signal of its child in the second form."""
+"""A shell reports the signal of its child in the second form. C++ and .NET abort at any uncaught
+error, such as a lost database, so a service that is meant to be restarted may do that after a fault."""
+_KINDS: Final = {
+    Level.INCONCLUSIVE: FindingKind.NEVER_WORKED,
+    Level.SUSPECT: FindingKind.SERVER_EXITED,
+}
 
 
 def check_refusals(run: EndedRun) -> Iterator[Finding]:
@@ -46,7 +53,7 @@ def check_refusals(run: EndedRun) -> Iterator[Finding]:
             is_empty = not served and (f in counted or not any(map(has_succeeded, later)))
             prefix = "too quiet: " if is_empty else ""
             yield Finding(
-                Level.INCONCLUSIVE if is_empty else Level.WARNING,
+                Level.INCONCLUSIVE if is_empty else Level.NOTE,
                 f"{prefix}{f'only {served:,}' if served else 'none'} of "
                 f"{len(sent):,} requests of {f} succeeded{since}; the most common error was "
                 f"{errors.most_common(1)[0][0]}",
@@ -62,11 +69,12 @@ def check_services(run: EndedRun) -> Iterator[Finding]:
     for suspect in run.observed.ends.suspects if run.history.operations else ():
         if crash := _crash_of(suspect, faults):
             yield crash
-        elif found := why_suspect(suspect, faults, until=until):
+        elif found := why_suspect(
+            suspect, faults, since=run.timeline.timings.calls[0], until=until
+        ):
             level, text = found
-            kind = FindingKind.UNUSED_ROLE if suspect.is_silent else FindingKind.REMARK
-            if level is Level.INCONCLUSIVE:
-                kind = FindingKind.NEVER_WORKED
+            kind = FindingKind.UNUSED_ROLE if suspect.is_silent else FindingKind.HINT
+            kind = _KINDS.get(level, kind)
             yield Finding(level, text, UNLESS_FAILED, kind=kind, subject=suspect.role)
 
 
@@ -74,7 +82,7 @@ def check_roles(run: EndedRun) -> Iterator[Finding]:
     """A role whose address no service uses is not a part of the test."""
     for role in run.observed.ends.unused if run.history.operations else ():
         yield Finding(
-            Level.WARNING,
+            Level.NOTE,
             f"no service connected to {role}, so faults there test nothing; check that the "
             f"application reads the variable or the argument that holds {{{role}.url}}",
             kind=FindingKind.UNUSED_ROLE,
@@ -96,11 +104,11 @@ def _crash_of(suspect: Suspect, faults: Sequence[Fault]) -> Finding | None:
 
 
 def why_suspect(
-    suspect: Suspect, faults: Sequence[Fault], *, until: float = inf
+    suspect: Suspect, faults: Sequence[Fault], *, since: float = -inf, until: float = inf
 ) -> tuple[Level, str] | None:
     """Say why a service may never have worked, or has exited without a reason.
 
-    After `until`, gong has caused outages that are not among the faults.
+    The load has begun at `since`. After `until`, gong has caused outages that are not among the faults.
     """
     name, exits, words = suspect.name, suspect.lifetimes.exits, suspect.last_words
     crashes = [each for each in exits if each.status]
@@ -110,10 +118,10 @@ def why_suspect(
         if not any(fault.start <= crash.ended and crash.launched <= fault.end for fault in faults)
     ]
     if not crashes and exits and suspect.serves:  # a worker may exit after each batch
-        return Level.WARNING, f"{name} exited by itself {times(len(exits))}, with status 0: {words}"
+        return Level.NOTE, f"{name} exited by itself {times(len(exits))}, with status 0: {words}"
     if not crashes:
         silent = f"{name} never connected to another role, so it may have done no work: {words}"
-        return (Level.WARNING, silent) if suspect.is_silent else None
+        return (Level.NOTE, silent) if suspect.is_silent else None
     exited = f"exited {times(len(crashes))}, first with status {crashes[0].status}"
     if suspect.is_silent:
         return Level.INCONCLUSIVE, f"{name} never connected to another role, and {exited}: {words}"
@@ -125,11 +133,14 @@ def why_suspect(
     )
     if unprovoked and len(crashes) > 1 and not has_stayed_up:
         return Level.INCONCLUSIVE, f"{name} never stayed up, and {exited}: {words}"
+    in_load = [each for each in crashes if each.ended >= since]
     # A later crash may be an after-effect, such as that of a database which is still recovering.
-    if all(crashes[0].ended < fault.start for fault in faults):
-        return Level.WARNING, f"{name} exited with an error before any fault: {words}"
+    if in_load and all(in_load[0].ended < fault.start for fault in faults):
+        return Level.SUSPECT, f"{name} exited with an error before any fault: {words}"
     # A service must get over its own earlier kill.
     others = [fault for fault in faults if not (fault.is_crash and fault.nodes == (name,))]
-    if any(calm_since(others, each.ended) <= each.ended < until for each in crashes):
-        return Level.WARNING, f"{name} exited with an error that no fault explains: {words}"
+    if any(calm_since(others, each.ended) <= each.ended < until for each in in_load):
+        return Level.SUSPECT, f"{name} exited with an error that no fault explains: {words}"
+    if len(in_load) < len(crashes):  # it may have started before a service that it needs
+        return Level.NOTE, f"{name} exited with an error before the load: {words}"
     return None

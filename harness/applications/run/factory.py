@@ -162,7 +162,7 @@ def _check_stand_ins(run: EndedRun) -> Iterator[Finding]:
             text = f"the test has a mistake: {missed.text}"
             yield Finding(Level.MEANINGLESS, text, kind=FindingKind.MISTAKE, subject=role)
         else:
-            yield Finding(Level.WARNING, missed.text, ["failed", "undecided"])
+            yield Finding(Level.NOTE, missed.text, ["failed", "undecided"], kind=FindingKind.HINT)
 
 
 def _remark_on_real_time(run: EndedRun) -> Iterator[Finding]:

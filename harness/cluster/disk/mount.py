@@ -22,9 +22,10 @@ from gong.harness.cluster.disk.notes import (
     describe_failure,
     describe_loss,
     describe_losses,
+    describe_luck,
+    describe_unreached,
     describe_unsupported,
     describe_usage,
-    warn_of_usage,
 )
 from gong.harness.cluster.disk.process import backing_directory
 from gong.harness.cluster.disk.tripwire import BELL
@@ -309,13 +310,16 @@ async def open_disks(
     log: Path,
     model: str = "ext4",
     notes: list[str] | None = None,
-    warnings: list[str] | None = None,
+    *,
+    hints: list[str] | None = None,
+    unreached: list[str] | None = None,
 ) -> AsyncIterator[dict[int, Disk]]:
     """Create each node's directory, which must not exist, and mount a disk on it.
 
     Leaving the block unmounts the disks and leaves their files in the directories. It also adds
     sentences to `notes` about what power cuts lost under the crash `model`, and what was unsupported,
-    and then to `warnings` about what a pass does not show.
+    and then to `hints` about what a pass does not show. That goes to `unreached`
+    instead if no node has synced any data.
 
     Raises:
         DiskError: a disk could not be mounted, or its process ended within the block.
@@ -340,8 +344,10 @@ async def open_disks(
                 notes += describe_losses(model, losses, log.name)
                 notes += describe_unsupported(ChainMap(*denied))
                 notes += describe_usage(usages)
-                if warnings is not None:
-                    warnings += warn_of_usage(usages)
+                if hints is not None and unreached is not None:
+                    is_reached = any(each.is_synced for each in usages.values())
+                    (hints if is_reached else unreached).extend(describe_unreached(usages))
+                    hints += describe_luck(usages)
 
 
 @asynccontextmanager

@@ -78,13 +78,13 @@ def describe_usage(usages: Mapping[str, Usage]) -> list[str]:
     return notes
 
 
-def warn_of_usage(usages: Mapping[str, Usage]) -> list[str]:
-    """Warn of data that the faults did not reach, and of data that survived only by luck."""
+def describe_unreached(usages: Mapping[str, Usage]) -> list[str]:
+    """Name the nodes whose data the faults may not have reached."""
     if not any(usage.faults for usage in usages.values()):
         return []
-    warnings = []
+    found = []
     if unused := [node for node, usage in usages.items() if not usage.is_written]:
-        warnings.append(
+        found.append(
             f"{', '.join(unused)} wrote no data under node.data during the load, so disk faults "
             "could not reach any; make the server keep its files in that directory"
         )
@@ -93,18 +93,24 @@ def warn_of_usage(usages: Mapping[str, Usage]) -> list[str]:
         for node, usage in usages.items()
         if usage.is_written and not usage.is_synced and "power-cut" in usage.faults
     ]:
-        warnings.append(
+        found.append(
             f"{', '.join(unsynced)} synced no file under node.data; if the server keeps its data "
             "in another directory, the power cuts did not reach it"
         )
+    return found
+
+
+def describe_luck(usages: Mapping[str, Usage]) -> list[str]:
+    """Name the files that have survived a power cut only because of the disk model."""
+    found = []
     for how, (pattern, remedy) in _REPLACEMENTS.items():
         if node := next((node for node in usages if how in usages[node].replacements), None):
-            warnings.append(
+            found.append(
                 f"{node} replaced {printable(usages[node].replacements[how])} by {pattern}, and "
                 "read it after a power cut; gong kept the data, but on ext4 with dioread_nolock "
                 f"(the default since Linux 5.6) the file can be all zeros; {remedy}"
             )
-    return warnings
+    return found
 
 
 def printable(text: str) -> str:

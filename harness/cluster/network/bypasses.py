@@ -29,7 +29,7 @@ class Bypasses:
         if CLIENTS not in {source, target}:
             self._disturbed |= {*permutations((source, target, ANY_NODE), 2)}
 
-    def warnings(self, names: Sequence[str]) -> list[str]:
+    def describe(self, names: Sequence[str]) -> list[str]:
         """Describe the traffic that has avoided a fault, given the names of the nodes."""
         by_remedy: dict[str, list[str]] = {}
         for (source, target, how), remedy in sorted(self._ways.items()):

@@ -17,7 +17,7 @@ from gong.harness.cluster.nodes import SystemCluster
 from gong.harness.concurrency.waiting import until
 from gong.harness.faults.execution.progress import RECOVERY_S, ProgressWait
 from gong.harness.faults.fault import Kind, Role
-from gong.harness.faults.interface import ActiveFault, Target
+from gong.harness.faults.interface import NOT_REJOINED, ActiveFault, Target
 from gong.harness.faults.plan import Plan, PlannedFault
 from gong.harness.faults.when import is_standing
 from gong.harness.workloads.steering import is_served
@@ -191,7 +191,7 @@ class Trials:
                         await trio.sleep(_LOOK_AGAIN_S)
             self._note_wait("")
             if rejoining.cancelled_caught:
-                self._target.fault_stats.caveats["trials"] = (
+                self._target.fault_stats.caveats[NOT_REJOINED] = (
                     f"{self._names(out[:1])} had not rejoined {_REJOIN_MAX_S:.0f} s after a fault "
                     "was healed, so gong injected no further faults; look at its log"
                 )

@@ -25,15 +25,17 @@ def check_assertions(run: EndedRun) -> Iterator[Finding]:
             broken.setdefault(each.message, []).append(each)
         elif each.result == "unreadable":
             yield Finding(
-                Level.WARNING,
+                Level.INCONCLUSIVE,
                 f"gong may have missed assertions of {each.node}, whose SDK output has a line that "
                 f"gong cannot read: {each.details[:80]!r}. If the node has several processes, give "
                 "each its own file; see docs/running/assertions.md",
+                kind=FindingKind.UNREAD_ASSERTIONS,
             )
     if is_sdk_unknown():
         yield Finding(
-            Level.WARNING,
+            Level.INCONCLUSIVE,
             "gong cannot read the assertions of clients with this version of the Antithesis SDK",
+            kind=FindingKind.UNREAD_ASSERTIONS,
         )
     faults = run.timeline.faults if broken else []
     known = patterns_in(run.options.known_failures)
@@ -50,7 +52,7 @@ def check_assertions(run: EndedRun) -> Iterator[Finding]:
         else:
             text = _describe(reports, run.timeline.timings.calls)
             yield Finding(
-                Level.WARNING,
+                Level.NOTE,
                 f"{excuses[reports[0]]}: {text}",
                 kind=FindingKind.BROKEN_ASSERTION,
                 subject=message,

@@ -1,4 +1,4 @@
-"""Warn about the calls between services that no fault has hit, in one run or in a whole search."""
+"""Name the calls between services that no fault has hit, in one run or in a whole search."""
 
 from collections.abc import Iterable, Iterator, Mapping
 from typing import Any, Final
@@ -17,7 +17,7 @@ def check_calls(run: EndedRun) -> Iterator[Finding]:
 
 
 def untried_calls(of_runs: Iterable[Mapping[str, Any] | None]) -> Finding | None:
-    """Return a warning about the calls that no fault has hit, given the field `calls` of results."""
+    """Return a note about the calls that no fault has hit, given the field `calls` of results."""
     was_hit: dict[str, bool] = {}
     polls: set[str] = set()
     calls = (call for each in of_runs if each for call in each["calls"] if call["may_write"])
@@ -43,7 +43,7 @@ def untried_calls(of_runs: Iterable[Mapping[str, Any] | None]) -> Finding | None
     if more > 0:
         lines.append(f"and {more} more")
     return Finding(
-        Level.WARNING,
+        Level.NOTE,
         "\n    ".join(lines),
         ["passed"],
         kind=FindingKind.UNTRIED_CALLS,

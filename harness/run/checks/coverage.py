@@ -1,20 +1,29 @@
 """Check that the load and the faults proved something. Otherwise a pass says too little."""
 
 from bisect import bisect_left
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from math import inf
 from typing import Final, NamedTuple
 
-from gong.harness.adapters.catalogue import MAELSTROM, MAELSTROM_TEST
+from gong.harness.adapters.catalogue import MAELSTROM
 from gong.harness.cluster.clocks.offsets import UNHANDLED_CALLS
+from gong.harness.cluster.network.interface import Ability
 from gong.harness.faults.injected import Injected
+from gong.harness.faults.interface import NOT_REJOINED
 from gong.harness.faults.kinds import KINDS
 from gong.harness.faults.obstacle import Obstacle, advised
 from gong.harness.faults.traits import Need, Placement, Traits
 from gong.harness.formatting.plurals import times
 from gong.harness.planning.options import RunOptions
 from gong.harness.run.checks.failovers import check_failovers
-from gong.harness.run.checks.findings import UNLESS_FAILED, EndedRun, Finding, Level, findings
+from gong.harness.run.checks.findings import (
+    UNLESS_FAILED,
+    EndedRun,
+    Finding,
+    Level,
+    findings,
+    hints,
+)
 from gong.harness.run.checks.unexpected_replies import check_unexpected_replies
 from gong.harness.run.result import FindingKind
 from gong.harness.run.topology import REPLICAS, Topology
@@ -57,24 +66,8 @@ def check_coverage(run: EndedRun) -> Iterator[Finding]:
         or too_slow_before(operations, first if is_paced else None, rate=rate_min)
         or why_faults_proved_nothing(options, stats)
     )
-    has_served_by = "served_by" in run.observed.start.client
-    gaps = run_warnings(
-        run.timeline,
-        has_served_by=has_served_by,
-        topology=run.topology,
-        launches=run.observed.ends.launches,
-    )
-    without_failover = {each.subject for each in check_failovers(run)}  # that explains their gaps
-    gaps = [each for each in gaps if each.subject not in without_failover or not each.untested]
-    yield from drill_warnings(options, stats)
-    for name, why in run.observed.load.failed_maintenance.items():
-        text = f"the admin operation {name} never succeeded: {why}"
-        yield _gap_in(maintenance_subject(name), text, "")
-    yield from (*gaps, *effect_warnings(options, stats, run.more_time))
-    for at, why in stats.missed.items():
-        text = advised(why, run.more_time)
-        yield Finding(Level.WARNING, text, UNLESS_FAILED, kind=FindingKind.NOT_REACHED, subject=at)
-    level = Level.INCONCLUSIVE if run.requires_stress else Level.WARNING
+    # Maelstrom's commands fix the load and the faults, which need not meet any message of the nodes.
+    level = Level.NOTE if options.is_maelstrom_test else Level.INCONCLUSIVE
     if too_light and run.observed.problem is None:  # a run that was cut short had no chance
         subject = SPECIAL_FAULTS if _has_only_special_faults(options) else ""
         subject = Obstacle.of(too_light).place or subject
@@ -85,19 +78,44 @@ def check_coverage(run: EndedRun) -> Iterator[Finding]:
         untested = "faults that had no effect" if is_gap else ""
         kind = FindingKind.TOO_QUIET
         yield Finding(level, text, UNLESS_FAILED, kind=kind, subject=subject, untested=untested)
-    is_meant = options.vary or options.test == PYTEST
-    if run.requires_stress and not (options.nemesis or run.timeline.coverage or is_meant):
+    yield from _gaps(run)
+    is_meant = options.vary or options.test == PYTEST or options.is_maelstrom_test
+    if not (options.nemesis or run.timeline.coverage or is_meant):
         yield Finding(
-            Level.WARNING,
+            Level.NOTE,
             "no fault was injected, so this run does not show that the system tolerates faults; "
             "pass --faults all to inject many kinds of fault",
             outcomes=["passed"],
             kind=FindingKind.TOO_QUIET,
         )
     yield from findings(Level.NOTE, stats.points.notes, kind=FindingKind.COVERAGE)
-    yield from findings(Level.WARNING, stats.points.warnings)
+    yield from hints(stats.points.warnings)
     if run.is_violated and stats.had(Need.CLOCK) and not options.virtual_time:
         yield Finding(Level.NOTE, UNHANDLED_CALLS)
+
+
+def _gaps(run: EndedRun) -> Iterator[Finding]:
+    """Report what each kind of fault has left untested."""
+    options, stats = run.options, run.observed.faults
+    has_served_by = "served_by" in run.observed.start.client
+    gaps = gaps_in_faults(
+        run.timeline,
+        has_served_by=has_served_by,
+        level_of=run.level_of_gap_in,
+        topology=run.topology,
+        launches=run.observed.ends.launches,
+    )
+    without_failover = {each.subject for each in check_failovers(run)}  # that explains their gaps
+    gaps = [each for each in gaps if each.subject not in without_failover or not each.untested]
+    yield from gaps_in_drills(options, stats)
+    for name, why in run.observed.load.failed_maintenance.items():
+        text = f"the admin operation {name} never succeeded: {why}"
+        yield _gap_in(maintenance_subject(name), text, "")
+    yield from (*gaps, *gaps_in_effects(options, stats, run.more_time), *_unreached(run))
+    for at, why in stats.missed.items():
+        text = advised(why, run.more_time)
+        kind = FindingKind.NOT_REACHED
+        yield Finding(run.level_of_gap, text, UNLESS_FAILED, kind=kind, subject=at)
 
 
 def _without_success(run: EndedRun) -> Iterator[Finding]:
@@ -110,9 +128,24 @@ def _without_success(run: EndedRun) -> Iterator[Finding]:
     served = {is_read(f) for f, why in reasons.items() if not why}
     for f, why in reasons.items():
         if why and run.is_in_search and is_read(f) in served:
-            yield Finding(Level.WARNING, why, UNLESS_FAILED, kind=FindingKind.NO_SUCCESS, subject=f)
+            yield Finding(Level.NOTE, why, UNLESS_FAILED, kind=FindingKind.NO_SUCCESS, subject=f)
         elif why:
             yield Finding(Level.INCONCLUSIVE, why, kind=FindingKind.NO_SUCCESS, subject=f)
+
+
+def _unreached(run: EndedRun) -> Iterator[Finding]:
+    """Report the files and the traffic that were out of reach of the faults."""
+    remarks, kinds = (
+        run.observed.remarks,
+        {n: KINDS.get(n.partition(":")[0]) for n in run.observed.faults.faults},
+    )
+    for texts, is_needed in (
+        (remarks.unreached_files, lambda need: need is Need.DISK),
+        (remarks.unreached_traffic, lambda need: isinstance(need, Ability)),
+    ):
+        faults = [name for name, kind in kinds.items() if kind and any(map(is_needed, kind.needs))]
+        level = run.level_of_gap_in(faults)
+        yield from findings(level, texts, UNLESS_FAILED, kind=FindingKind.FAULT_GAP)
 
 
 def _has_only_special_faults(options: RunOptions) -> bool:
@@ -164,9 +197,9 @@ def faults_without_effect(options: RunOptions, stats: Injected) -> list[str]:
     return [name for name in stats.faults if _why_no_effect(name, options, stats)]
 
 
-def effect_warnings(options: RunOptions, stats: Injected, more_time: str) -> list[Finding]:
-    """Return a warning for each kind of fault that had no effect, or that failed at times."""
-    gaps, warnings = [], []
+def gaps_in_effects(options: RunOptions, stats: Injected, more_time: str) -> list[Finding]:
+    """Report each kind of fault that had no effect, failed at times, or could not go on."""
+    gaps, remarks = [], []
     for name, count in stats.faults.items():
         if why := _why_no_effect(name, options, stats):
             if name not in options.named_faults:  # otherwise it is the reason for the verdict
@@ -175,12 +208,15 @@ def effect_warnings(options: RunOptions, stats: Injected, more_time: str) -> lis
                 text = f"{why}; this fault does not count as tested"
                 gaps.append(_gap_in(name, text, untested))
         elif errors := stats.errors.get(name):
-            warnings.append(f"{name} failed in {len(errors)} of {count} attempts: {errors[-1]}")
-    warnings += (advised(each, more_time) for each in stats.caveats.values())
-    return [*gaps, *findings(Level.WARNING, warnings, UNLESS_FAILED)]
+            remarks.append(f"{name} failed in {len(errors)} of {count} attempts: {errors[-1]}")
+    caveats = {name: advised(each, more_time) for name, each in stats.caveats.items()}
+    absent = findings(
+        Level.SUSPECT, [caveats.pop(NOT_REJOINED, None)], kind=FindingKind.NO_RECOVERY
+    )
+    return [*gaps, *absent, *hints([*remarks, *caveats.values()], UNLESS_FAILED)]
 
 
-def drill_warnings(options: RunOptions, stats: Injected) -> Iterator[Finding]:
+def gaps_in_drills(options: RunOptions, stats: Injected) -> Iterator[Finding]:
     """Say which maintenance has always failed in a drill, and that snapshots may be untested."""
     drills = stats.drills
     for name, why in drills.failed_maintenance.items():
@@ -205,9 +241,9 @@ def maintenance_subject(name: str) -> str:
     return f"the maintenance {name}"
 
 
-def _gap_in(fault: str, text: str, untested: str) -> Finding:
+def _gap_in(fault: str, text: str, untested: str, level: Level = Level.NOTE) -> Finding:
     kind = FindingKind.FAULT_GAP
-    return Finding(Level.WARNING, text, UNLESS_FAILED, kind=kind, subject=fault, untested=untested)
+    return Finding(level, text, UNLESS_FAILED, kind=kind, subject=fault, untested=untested)
 
 
 def _why_no_effect(name: str, options: RunOptions, stats: Injected) -> str:
@@ -248,7 +284,7 @@ def do_nodes_talk(options: RunOptions, stats: Injected) -> bool | None:
 
 
 def _is_maelstrom(options: RunOptions) -> bool:
-    return options.system.startswith((f"{MAELSTROM}:", f"{MAELSTROM_TEST}:"))
+    return options.is_maelstrom_test or options.system.startswith(f"{MAELSTROM}:")
 
 
 def _cause(options: RunOptions) -> str:
@@ -264,19 +300,20 @@ def _cause(options: RunOptions) -> str:
     return f": {_BYPASS}" if options.network == "proxies" else ""
 
 
-def run_warnings(
+def gaps_in_faults(
     timeline: Timeline,
     *,
     has_served_by: bool = False,
+    level_of: Callable[[Sequence[str]], Level] = lambda _: Level.NOTE,
     topology: Topology = REPLICAS,
     launches: Sequence[tuple[str, int]] = (),
 ) -> list[Finding]:
-    """Return a warning for each kind of fault that left something untested in a run."""
+    """Return a finding for each kind of fault that left something untested in a run."""
     history = timeline.history
     size = history.header.get("nodes", history.header.get("replicas"))
     unread, unstopped = timeline.unread_clocks, _unstopped(timeline, launches)
     of_failovers = {fault.name for fault in timeline.faults if fault.declared.tests_failover}
-    warnings = []
+    found = []
     for kind, faults in by_kind(timeline.coverage).items():
         gaps: list[_Gap] = []
         # Nothing can succeed while all nodes are down. Such a fault tests the recovery.
@@ -301,8 +338,10 @@ def run_warnings(
             reasons, parts = zip(*gaps, strict=True)
             text = f"{kind} was injected {times(len(faults))}: {'; '.join(reasons)}"
             untested = f"{' and '.join(parts)} during {kind}" if all(parts) else ""
-            warnings.append(_gap_in(kind, text, untested))
-    return warnings
+            # If gong has ended the process itself, a client that hides its node is the likely cause.
+            is_doubtful = kind in unstopped and (has_served_by or not launches)
+            found.append(_gap_in(kind, text, untested, level_of([kind] if is_doubtful else [])))
+    return found
 
 
 def _unstopped(timeline: Timeline, launches: Sequence[tuple[str, int]]) -> set[str]:

@@ -3,7 +3,7 @@
 from collections.abc import Iterator, Sequence
 from signal import SIGKILL
 
-from gong.harness.cluster.fatal_signals import ABORTS, CRASHES, FatalSignal, read_fatal_signals
+from gong.harness.cluster.fatal_signals import CRASHES, FatalSignal, read_fatal_signals
 from gong.harness.cluster.log_excerpt import excerpt
 from gong.harness.formatting.plurals import times
 from gong.harness.formatting.text import quoting
@@ -73,11 +73,8 @@ def _is_known_exit(signal: FatalSignal, run: EndedRun) -> bool:
 def _level_of(signal: FatalSignal, run: EndedRun) -> Level:
     """A master may end its workers, and a pipeline ends with SIGPIPE. Those signals get a note."""
     is_excused = any(f.excuses_crash(signal.node, signal.time) for f in run.timeline.faults)
-    if is_excused or not signal.is_own:
-        return Level.NOTE
-    if signal.name in CRASHES:
-        return Level.FAILURE
-    return Level.WARNING if signal.name in ABORTS else Level.NOTE
+    is_crash = signal.is_own and signal.name in CRASHES
+    return Level.FAILURE if is_crash and not is_excused else Level.NOTE
 
 
 def _finding(group: Sequence[FatalSignal], level: Level, run: EndedRun) -> Finding:
@@ -86,8 +83,7 @@ def _finding(group: Sequence[FatalSignal], level: Level, run: EndedRun) -> Findi
     text = f"process {first.program} of {first.node} died of {first.name}{count} "
     text += _when(first.time, run)
     if level is Level.NOTE:
-        is_crash = first.name in CRASHES | ABORTS
-        why = ", while its disk was failing" if is_crash else ""
+        why = ", while its disk was failing" if first.name in CRASHES else ""
         text = f"The {text}{why if first.is_own else '; another process had sent that signal'}."
         return Finding(level, text, kind=FindingKind.COVERAGE)
     words = excerpt(run.directory.path / "logs" / f"{first.node}.log")

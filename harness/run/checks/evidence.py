@@ -1,7 +1,7 @@
 """Record which of a test's checks have run. This is what a pass rests on.
 
 Every kind of system reports its checks as `Evidence`, and the result stores that as `checks`. A run
-warns about a check that it had to skip, a search is undecided if all its runs skipped one, and the
+is undecided if it had to skip a check, a search is undecided if all its runs skipped one, and the
 check of a fix counts only the runs in which the checks that had failed ran again.
 """
 
@@ -85,12 +85,10 @@ def states_of(evidence: Iterable[Evidence]) -> dict[str, CheckState]:
     return states
 
 
-def skipped_checks(evidence: Sequence[Evidence]) -> Iterator[Finding]:
-    """Warn about each check that was due, and has not run."""
+def skipped_checks(evidence: Sequence[Evidence], level: Level) -> Iterator[Finding]:
+    """Report each check that was due, and has not run."""
     states = states_of(evidence)
     for check, _, why in evidence:
         if states[check] == "skipped":
             text = f"{check} did not run to its end, because {why}"
-            yield Finding(
-                Level.WARNING, text, UNLESS_FAILED, kind=FindingKind.SKIPPED_CHECK, subject=check
-            )
+            yield Finding(level, text, UNLESS_FAILED, kind=FindingKind.SKIPPED_CHECK, subject=check)

@@ -6,7 +6,7 @@ from typing import Final
 
 from gong.harness.faults.interface import Kill
 from gong.harness.formatting.text import name_text
-from gong.harness.run.checks.findings import UNLESS_FAILED, EndedRun, Finding, Level
+from gong.harness.run.checks.findings import UNLESS_FAILED, EndedRun, Finding, Level, hints
 from gong.harness.run.result import FindingKind
 from gong.harness.timeline.bands import NUMBERED_SHARD
 from gong.harness.timeline.failovers import Failover, never_failed_over
@@ -32,7 +32,7 @@ def with_elections(kills: Sequence[Kill], figures: Figures) -> Iterator[Kill]:
 
 
 def check_failovers(run: EndedRun) -> Iterator[Finding]:
-    """Report each kind of fault once if a failover is missing. A shard without any is undecided."""
+    """Report each kind of fault once if a failover is missing, although gong has waited for it."""
     stats, failovers = run.observed.faults, run.figures.service.failovers
     # The history of a pytest fixture lists no named faults, so the options decide about the kills.
     kills = [replace(f, is_required=_is_named_kill_without_election(run, f)) for f in failovers]
@@ -49,8 +49,7 @@ def check_failovers(run: EndedRun) -> Iterator[Finding]:
         text += ". If it needs more time, raise --progress-within"
         if not (run.options.extends_load or run.options.vary):
             text += ", and leave out --time-limit"
-        is_untested = missing[0] in never and run.requires_stress
-        level = Level.INCONCLUSIVE if is_untested else Level.WARNING
+        level = Level.NOTE if run.options.is_maelstrom_test else Level.SUSPECT  # it has no `leads`
         yield Finding(level, text, UNLESS_FAILED, kind=FindingKind.NO_FAILOVER, subject=name)
 
 
@@ -61,7 +60,7 @@ def _is_named_kill_without_election(run: EndedRun, failover: Failover) -> bool:
 
 
 def check_isolated_leaders(run: EndedRun) -> Iterator[Finding]:
-    """Warn if the clients use other nodes only, from which a partition cuts the leader off."""
+    """The clients must not use only other nodes, from which a partition cuts the leader off."""
     faults = [each for each in run.timeline.faults if each.cut and each.value.get("leader")]
     losses = [each.leader_loss for each in faults if each.leader_loss]
     if not losses or run.options.vary or run.observed.faults.replica_sets.shards:
@@ -72,7 +71,8 @@ def check_isolated_leaders(run: EndedRun) -> Iterator[Finding]:
             f"no request reached the leader that {faults[0].name} had isolated, so a split brain "
             "could not show; if the clients use routers, declare those with `replicated_shards`"
         )
-        yield Finding(Level.WARNING, text, UNLESS_FAILED)
+        level = run.level_of_gap_in(each.name for each in faults)
+        yield Finding(level, text, UNLESS_FAILED, kind=FindingKind.FAULT_GAP)
 
 
 def check_shards(run: EndedRun) -> Iterator[Finding]:
@@ -90,7 +90,7 @@ def check_shards(run: EndedRun) -> Iterator[Finding]:
             is_owed = run.options.extends_load and not is_numbered
             is_owed &= name in run.observed.faults.on_leaders
             yield Finding(
-                Level.INCONCLUSIVE if is_owed else Level.WARNING,
+                Level.INCONCLUSIVE if is_owed else Level.NOTE,
                 f"{name} never hit {place}; {run.more_time}",
                 UNLESS_FAILED,
                 kind=FindingKind.FAULT_GAP,
@@ -102,7 +102,7 @@ def check_shards(run: EndedRun) -> Iterator[Finding]:
             f"{' and '.join(in_order(first_leaders.values()))} claimed to lead at the same time, "
             "before any fault. If they lead different shards, let `leads` return those"
         )
-        yield Finding(Level.WARNING, text)
+        yield Finding(Level.SUSPECT, text, kind=FindingKind.TWO_LEADERS)
     elif not of_keys:
         yield Finding(
             Level.NOTE,
@@ -116,7 +116,7 @@ def check_shards(run: EndedRun) -> Iterator[Finding]:
             f"the keys are in {_listed(of_keys)}, but the adapter's `leads` names "
             f"{_listed(shards)}; use the same names, so that each recovery has its leader"
         )
-        yield Finding(Level.WARNING, text, UNLESS_FAILED)
+        yield from hints([text], UNLESS_FAILED)
 
 
 def _listed(shards: Collection[str]) -> str:

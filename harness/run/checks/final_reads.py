@@ -33,11 +33,13 @@ _REMOVALS: Final = ("delete", "delete-range", "remove")
 
 
 class Extent(Enum):
-    """How much is known to be missing."""
+    """What is known about the data that the reads have not returned."""
 
-    EVERY_NODE = auto()
-    SOME_NODES = auto()
-    UNKNOWN = auto()
+    ACKNOWLEDGED = auto()
+    """A node lacks acknowledged data."""
+    DOUBTFUL = auto()
+    """A read keeps failing, but the node may be right to refuse it."""
+    NOTHING = auto()
     """A read keeps failing, but that may be how the client says that there is no such key."""
 
 
@@ -50,7 +52,7 @@ class Loss(NamedTuple):
 
 
 def check_final_reads(run: EndedRun) -> Iterator[Finding]:
-    """Some node must return each acknowledged write, unless the test expects losses."""
+    """Each node that serves reads must return each acknowledged write, unless the test expects losses."""
     reads = run.observed.final_reads
     if reads is None or run.is_violated or run.observed.lacks_final_reads:
         return
@@ -66,14 +68,16 @@ def check_final_reads(run: EndedRun) -> Iterator[Finding]:
     history = _without(run.history, predicted_reads(run))
     for extent, subject, text in losses_in(history, reads, model, options):
         kind = FindingKind.LOST_DATA
-        if extent is not Extent.UNKNOWN and run.options.expect_losses:
-            yield Finding(Level.NOTE, f"As the test expects, {text}.", kind=kind, subject=subject)
-        elif (
-            extent is Extent.EVERY_NODE and subject == UNREADABLE and (doubt := _doubt(run, reads))
-        ):
+        if extent is Extent.NOTHING:
+            yield Finding(Level.NOTE, text, kind=kind, subject=subject)
+        elif run.options.expect_losses:
+            yield Finding(Level.NOTE, f"As the test expects, {text}.", subject=subject)
+        elif extent is Extent.DOUBTFUL:
+            yield Finding(Level.SUSPECT, text, kind=kind, subject=subject)
+        elif subject == UNREADABLE and (doubt := _doubt(run, reads)):
             doubtful = f"{text}. {doubt}. {IF_LIMITED}"
-            yield Finding(Level.INCONCLUSIVE, doubtful, kind=kind, subject=subject)
-        elif extent is Extent.EVERY_NODE:
+            yield Finding(Level.SUSPECT, doubtful, kind=kind, subject=subject)
+        else:
             advice = (
                 f"{waited}If the system needs longer to catch up, raise its `settle_s`. If it is "
                 "allowed to lose acknowledged data, pass --expect-losses."
@@ -81,8 +85,6 @@ def check_final_reads(run: EndedRun) -> Iterator[Finding]:
             yield Finding(
                 Level.FAILURE, f"lost data: {text}\n    {advice}", kind=kind, subject=subject
             )
-        else:
-            yield Finding(Level.WARNING, text, kind=kind, subject=subject)
 
 
 def _doubt(run: EndedRun, reads: FinalReads) -> str:
@@ -133,7 +135,7 @@ def _request_of(operation: Operation) -> str:
 
 
 def _unread(run: EndedRun) -> Iterator[Finding]:
-    """Warn if a key was left failing. Without final reads, nothing shows that it works again."""
+    """Say so if a key was left failing. Without final reads, nothing shows that it works again."""
     predictions = predictions_of(run.test.own_workload, run.history, run.verdict)
     for last in Service(run.timeline).left_unserved():
         if not (predictions and predictions.refuses_alike(last)):
@@ -144,7 +146,7 @@ def _unread(run: EndedRun) -> Iterator[Finding]:
                 "`final=` to gong.Workload"
             )
             kind = FindingKind.LOST_DATA
-            yield Finding(Level.WARNING, text, UNLESS_FAILED, kind=kind, subject="not read")
+            yield Finding(Level.NOTE, text, UNLESS_FAILED, kind=kind, subject="not read")
             return
 
 
@@ -184,8 +186,7 @@ def losses_in(
     ):
         yield loss
     if _is_weak(model, options) and (missing := missing_writes(operations, finals)):
-        extent = Extent.EVERY_NODE if missing[0].is_gone else Extent.SOME_NODES
-        yield Loss(extent, "missing", describe(missing))
+        yield Loss(Extent.ACKNOWLEDGED, "missing", describe(missing))
 
 
 def _is_weak(model: Model | None, options: RunOptions) -> bool:
@@ -207,26 +208,34 @@ def _unreadable(
     for each in finals:
         if each.f != "acquire":  # it may wait for a lock whose holder has crashed
             attempts.setdefault(_request_of(each), []).append(each)
-    found: dict[Extent, list[list[Operation]]] = {}
+    found: dict[tuple[Extent, bool], list[list[Operation]]] = {}
     for tries in attempts.values():
         served = {each.node for each in tries if each.outcome is Outcome.OK}
         failed = [each for each in tries if each.node not in served]
         is_retried = len(failed) >= (FAILURES_MAX if served else attempts_min)
         if not is_retried or (served and reads.has_secondaries):
             continue
-        # An application may respond with an error such as 404 for reasons that only its test knows.
-        may_be_absent = not has_built_in_model and failed[-1].outcome is Outcome.FAILED
-        if served:
-            extent = Extent.SOME_NODES
-        elif may_be_absent or not _has_data(operations, failed[0].key):
-            extent = Extent.UNKNOWN
+        if not _has_data(operations, failed[0].key):
+            extent = Extent.DOUBTFUL if served else Extent.NOTHING
+        elif served:
+            is_sure = not _has_only_refused(operations, failed[-1], until=reads.began)
+            extent = Extent.ACKNOWLEDGED if is_sure else Extent.DOUBTFUL
         else:
-            extent = Extent.EVERY_NODE
-        found.setdefault(extent, []).append(failed)
+            # An application may respond with an error such as 404 for reasons that only its test knows.
+            is_sure = has_built_in_model or failed[-1].outcome is not Outcome.FAILED
+            extent = Extent.ACKNOWLEDGED if is_sure else Extent.DOUBTFUL
+        found.setdefault((extent, bool(served)), []).append(failed)
     if not found:
         return None
-    extent = min(found, key=lambda each: each.value)
-    return Loss(extent, UNREADABLE, _describe_unreadable(found[extent], extent))
+    extent, is_on_one = min(found, key=lambda each: (each[0].value, each[1]))
+    text = _describe_unreadable(found[extent, is_on_one], extent, is_on_one=is_on_one)
+    return Loss(extent, UNREADABLE, text)
+
+
+def _has_only_refused(operations: Sequence[Operation], read: Operation, *, until: float) -> bool:
+    """Return whether a node has never served the key of a read, so that it may not be its replica."""
+    own = (each for each in operations if (each.node, each.key) == (read.node, read.key))
+    return not any(each.outcome is Outcome.OK and each.call_time < until for each in own)
 
 
 def _has_data(operations: Sequence[Operation], key: object) -> bool:
@@ -243,12 +252,14 @@ def _has_data(operations: Sequence[Operation], key: object) -> bool:
     return written > removed
 
 
-def _describe_unreadable(failures: Sequence[Sequence[Operation]], extent: Extent) -> str:
+def _describe_unreadable(
+    failures: Sequence[Sequence[Operation]], extent: Extent, *, is_on_one: bool
+) -> str:
     first, last = failures[0][0], failures[0][-1]
     argument = first.value if first.key is None else first.key
     read = first.f if argument is None else f"{first.f} {show(argument)}"
-    place = f" on {last.node}" if extent is Extent.SOME_NODES else ""
-    data = " of acknowledged data" if extent is Extent.EVERY_NODE else ""
+    place = f" on {last.node}" if is_on_one else ""
+    data = " of acknowledged data" if extent is Extent.ACKNOWLEDGED else ""
     return (
         f"{count_of(len(failures), 'final read')}{data} never succeeded{place}; {read} failed "
         f"{times(len(failures[0]))}, finally (line {last.line}) with "

@@ -8,6 +8,7 @@ from typing import Final, TypeAlias
 from msgspec import UNSET
 
 from gong.checker import Invalid, NotLinearizable, Verdict
+from gong.checker.doubts import Doubt, DoubtKind
 from gong.harness.cluster.assertions import Assertion
 from gong.harness.cluster.log_excerpt import LastWords
 from gong.harness.planning.options import RunOptions
@@ -33,6 +34,8 @@ class Checked:
     invariants: dict[str, bool] = field(default_factory=dict)
     """The invariants that have been checked, each with whether it held."""
     warnings: list[str] = field(default_factory=list)
+    doubts: list[Doubt] = field(default_factory=list)
+    hints: list[str] = field(default_factory=list)
     notes: list[str] = field(default_factory=list)
 
 
@@ -44,7 +47,6 @@ class EndedRun:
     options: RunOptions
     directory: RunDirectory
     observed: Observed
-    requires_stress: bool
     log_patterns: Sequence[str]
     topology: Topology
     nodes: Sequence[str]
@@ -59,6 +61,15 @@ class EndedRun:
     more_time: str
     """The advice for a test that has lacked time."""
     is_in_search: bool = False
+
+    @property
+    def level_of_gap(self) -> "Level":
+        """The level of a gap in what the user asked for. A search decides that for all its runs."""
+        return Level.NOTE if self.is_in_search else Level.INCONCLUSIVE
+
+    def level_of_gap_in(self, faults: Iterable[str]) -> "Level":
+        """The level of a gap in these faults, which is a note if gong has chosen them itself."""
+        return Level.NOTE if {*faults}.isdisjoint(self.options.named_faults) else self.level_of_gap
 
     @property
     def is_violated(self) -> bool:
@@ -83,6 +94,8 @@ class Level(IntEnum):
     """Undecided: the checker could not decide, or too little happened. Other runs may make up for it."""
     WARNING = auto()
     NOTE = auto()
+    """Information. If the system could be broken for the reason that a message gives, and in the
+    way that the test is meant to find, that message is no note."""
 
     @property
     def outcome(self) -> Outcome:
@@ -99,11 +112,11 @@ class Finding:
     level: Level
     text: str
     outcomes: Collection[Outcome] = tuple(CODES)
-    """The outcomes with which a warning or a note is shown."""
+    """The outcomes with which the finding is shown."""
     reason: str | None = None
     """The run's reason if this finding decides its outcome. By default, it is the text."""
     _: KW_ONLY
-    kind: FindingKind = FindingKind.REMARK
+    kind: FindingKind | DoubtKind = FindingKind.REMARK
     subject: str = ""
     """See `Found`. It contains no node, time or count, because those differ between runs."""
     quotes: Mapping[str, str] = field(default_factory=dict, compare=False)
@@ -149,3 +162,10 @@ def findings(
 ) -> Iterator[Finding]:
     """Return a finding for each text that is not empty or None."""
     return (Finding(level, text, outcomes, kind=kind) for text in texts if text)
+
+
+def hints(
+    texts: Iterable[str | None], outcomes: Collection[Outcome] = tuple(CODES)
+) -> Iterator[Finding]:
+    """Return notes on which the user can act, so that even a short summary has them."""
+    return findings(Level.NOTE, texts, outcomes, kind=FindingKind.HINT)

@@ -55,7 +55,8 @@ def check_hangs(run: EndedRun) -> Iterator[Finding]:
             f"{ending}If the system is only slow, lower --rate or raise the client's timeout"
         )
         is_proven = is_virtual and must_respond and first.call_time < first_fault
-        level = Level.INCONCLUSIVE if is_proven else Level.WARNING
+        # Otherwise a busy machine, an election or a lock may explain the timeouts.
+        level = Level.SUSPECT if is_proven or (is_lasting and not may_wait) else Level.NOTE
         yield Finding(level, text, UNLESS_FAILED, kind=FindingKind.HUNG, subject=f)
 
 

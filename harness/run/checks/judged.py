@@ -46,4 +46,4 @@ def check_judged(history: History, verdict: Verdict, rest: Account | None) -> It
             f"{len(rest.unjudged):,} of {total:,} operations were not checked, because the check "
             f"cannot go on after the known failure, so they may hide another. The first is {place}"
         )
-        yield Finding(Level.WARNING, text, UNLESS_FAILED, kind=kind)
+        yield Finding(Level.NOTE, text, UNLESS_FAILED, kind=kind)  # the user has chosen that

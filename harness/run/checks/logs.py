@@ -6,7 +6,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from math import inf
 from pathlib import Path
 
-from gong.harness.cluster.crash_signs import TRACEBACK
+from gong.harness.cluster.crash_signs import SANITIZER, TRACEBACK, Sign
 from gong.harness.cluster.log_findings import OF_COMMANDS, LogFinding, scan_logs
 from gong.harness.cluster.roles import MIGRATE
 from gong.harness.files.log_times import read_arrivals
@@ -18,10 +18,7 @@ from gong.harness.timeline.faults import Fault
 
 
 def check_logs(run: EndedRun) -> Iterator[Finding]:
-    """No log may match a pattern of the adapter, and in a search no thread may die.
-
-    Other signs of a crash are warnings.
-    """
+    """No log may match a pattern of the adapter, or report a crash or a dead thread."""
     observed = run.observed
     logged = log_findings(
         run.directory.path / "logs",
@@ -42,20 +39,22 @@ def check_logs(run: EndedRun) -> Iterator[Finding]:
             continue
         elif found.during:
             if not run.topology.errors_spread:
-                yield Finding(Level.NOTE, str(found), kind=FindingKind.LOGGED_ERROR)
+                yield Finding(Level.NOTE, str(found), kind=FindingKind.ERROR_IN_FAULT)
         elif _is_quoted(found, run):
             continue
-        elif found.is_dead_thread and run.options.vary:
-            text, kind = f"dead thread: {found}", FindingKind.DEAD_THREAD
+        elif found.is_dead_thread or found.is_crash:
+            kind = FindingKind.SANITIZER if found.what == SANITIZER else FindingKind.CRASH
+            kind = FindingKind.DEAD_THREAD if found.is_dead_thread else kind
+            text = f"{kind}: {found}"
             yield Finding(Level.FAILURE, text, kind=kind, subject=found.exception, quotes=quotes)
-        else:
+        else:  # the server may have handled the error
             kind = FindingKind.LOGGED_ERROR
-            yield Finding(Level.WARNING, str(found), kind=kind, subject=found.exception)
+            yield Finding(Level.NOTE, str(found), kind=kind, subject=found.exception)
     if run.topology.errors_spread:
         summary = _during_faults(
             [e for e in logged if e.during and not e.log.endswith(OF_COMMANDS)]
         )
-        yield from findings(Level.NOTE, [summary], kind=FindingKind.LOGGED_ERROR)
+        yield from findings(Level.NOTE, [summary], kind=FindingKind.ERROR_IN_FAULT)
 
 
 def _is_quoted(found: LogFinding, run: EndedRun) -> bool:
@@ -94,7 +93,7 @@ def log_findings(
 ) -> list[LogFinding]:
     """Return what the logs in this directory show, given the faults of the run.
 
-    A dead thread does not count if its report matches a pattern in `known`, or if gong was stopping its server.
+    A dead thread or a crash does not count if its report matches a pattern in `known`, or if gong was stopping its server.
     If `errors_spread`, a fault may cause errors in any node and much later, but none before it.
     """
     accepted = patterns_in(known)
@@ -116,8 +115,8 @@ def log_findings(
                 return fault.name
         return None
 
-    def excuse(log: Path, offset: int) -> str | None:
-        if first and time_of(log, offset) >= first.start:
+    def excuse(log: Path, offset: int, sign: Sign) -> str | None:
+        if first and sign.what != SANITIZER and time_of(log, offset) >= first.start:
             return first.name
         return active(excusing, log, offset)
 

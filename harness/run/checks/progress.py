@@ -27,7 +27,7 @@ from gong.history.analysis import NS_PER_MS, NS_PER_S
 
 _KIND: Final = FindingKind.NO_PROGRESS
 PROMISE: Final = "the promise of progress"
-"""The subject of the note that a run has tested the promise, and of the warning that no fault could."""
+"""The subject of the note that a run has tested the promise, and of the finding that it has not."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -44,7 +44,7 @@ class _Period:
 
 
 def check_progress(run: EndedRun) -> list[Finding]:
-    """Look for a stall. It is a failure if the system promises a bound, and otherwise a warning."""
+    """Look for a stall. It is a failure if the system promises a bound, and otherwise a doubt."""
     timeline, promised_s = run.timeline, run.options.progress_within_s
     timings, bound_s = timeline.timings, promised_s or BOUND_DEFAULT_S
     failovers = run.figures.service.failovers
@@ -71,14 +71,19 @@ def check_progress(run: EndedRun) -> list[Finding]:
             f"left {len(period.majority)} of {len(run.nodes)} nodes up and connected"
         )
         if promised_s is None:
-            advice = "if the system promises to serve then, declare progress_within_s"
-            return [Finding(Level.WARNING, f"{stall}; {advice}", UNLESS_FAILED, kind=_KIND)]
+            advice = (
+                "Look in their logs for what they waited for. If the system only needs longer, "
+                "pass its limit as --progress-within"
+            )
+            text, time = f"{stall}\n    {advice}", int(end) - 1
+            return [Finding(Level.SUSPECT, text, UNLESS_FAILED, kind=_KIND, time=time)]
         text = f"{stall}; the promise is {bound_s:g} s"
         return [Finding(Level.FAILURE, text, kind=_KIND, time=int(end) - 1)]
     if promised_s is None:
         return []
     doubts = () if run.options.vary else unconfirmed_delays(failovers, promised_s)
-    return [_evidence(run, periods, bound_s), *findings(Level.WARNING, doubts, ["passed"])]
+    unconfirmed = findings(Level.INCONCLUSIVE, doubts, UNLESS_FAILED, kind=_KIND)
+    return [_evidence(run, periods, bound_s), *unconfirmed]
 
 
 def _explains_stall(failover: Failover, bound_s: float) -> bool:
@@ -92,7 +97,7 @@ def _late_failovers(
     run: EndedRun, periods: Sequence[_Period], bound_s: float
 ) -> Iterator[Failover]:
     """A search seldom asks for the leader, and gong only guesses that of Maelstrom nodes."""
-    if run.options.vary or not run.requires_stress:
+    if run.options.vary or run.options.is_maelstrom_test:
         return
     ends = {period.start: period.end for period in periods}
     for each in run.figures.service.failovers:
@@ -131,8 +136,8 @@ def _evidence(run: EndedRun, periods: Sequence[_Period], bound_s: float) -> Find
             "the nodes"
         )
     text = f"the promise of progress was not tested: {why}"
-    subject = "" if periods else PROMISE
-    return Finding(Level.WARNING, text, UNLESS_FAILED, kind=_KIND, subject=subject)
+    level = run.level_of_gap if periods else Level.NOTE  # the user has chosen the faults
+    return Finding(level, text, UNLESS_FAILED, kind=_KIND, subject=PROMISE)
 
 
 def _periods(run: EndedRun) -> Iterator[_Period]:

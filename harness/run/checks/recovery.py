@@ -1,7 +1,7 @@
 """Check that each kind of operation, shard, node and key that has worked before still works.
 
 The run fails only if the probes after healing were not served although they should have been. Any
-other set of requests that has stopped gets a warning.
+other set of requests that has stopped leaves it undecided.
 """
 
 from collections.abc import Iterator
@@ -22,10 +22,12 @@ from gong.history import Outcome
 _KIND: Final = FindingKind.NO_RECOVERY
 _LEVELS: Final = {
     "broken": Level.FAILURE,
-    "unclear": Level.INCONCLUSIVE,
-    "suspect": Level.WARNING,
-    "untested": Level.WARNING,
+    "unclear": Level.SUSPECT,
+    "suspect": Level.SUSPECT,
+    "untested": Level.NOTE,
 }
+_REFUSALS_MIN: Final = 10
+"""Fewer refusals in a row may be chance, such as those of a few sold-out items."""
 
 
 def check_recovery(run: EndedRun) -> Iterator[Finding]:
@@ -39,7 +41,7 @@ def check_recovery(run: EndedRun) -> Iterator[Finding]:
         elif not _is_refused(each, predictions, run.observed.healing.probed):
             yield _finding(each, run)
         elif not each.keys and each.state != "suspect":  # no request of its kind has been served
-            yield _finding(replace(each, state="untested"), run)
+            yield replace(_finding(replace(each, state="untested"), run), level=Level.NOTE)
 
 
 def _unused_keys(each: Unserved) -> Finding:
@@ -89,7 +91,8 @@ def _finding(each: Unserved, run: EndedRun) -> Finding:
     workload = run.test.own_workload
     if each.state == "unclear" and workload and workload.model is None and not each.node:
         text += ". If a working system may respond so, give the workload a model that predicts it"
-    level = _LEVELS[each.state]
+    is_gap = each.state == "untested" and each.attempts >= _REFUSALS_MIN
+    level = run.level_of_gap if is_gap else _LEVELS[each.state]
     outcomes = (*UNLESS_FAILED, level.outcome)
     time = _first_failure(each, run)
     return Finding(level, text, outcomes, kind=_KIND, subject=each.f, untested=untested, time=time)
@@ -105,7 +108,7 @@ def _first_failure(unserved: Unserved, run: EndedRun) -> int | None:
 
 
 def check_suspects(run: EndedRun) -> Iterator[Finding]:
-    """Warn about the sets of requests that stopped in the history, unless the probes have decided."""
+    """Report the sets of requests that stopped in the history, unless the probes have decided."""
     suspects = [each for each in Service(run.timeline).suspects() if not _is_decided(each, run)]
     if not suspects:
         return
@@ -113,7 +116,7 @@ def check_suspects(run: EndedRun) -> Iterator[Finding]:
     if predictions is not None:
         suspects = [each for each in suspects if not predictions.refuses(each.last)]
     for suspect, text in describe(suspects):
-        yield Finding(Level.WARNING, text, UNLESS_FAILED, kind=_KIND, subject=suspect.last.f)
+        yield Finding(Level.SUSPECT, text, UNLESS_FAILED, kind=_KIND, subject=suspect.last.f)
 
 
 def _is_decided(suspect: Suspect, run: EndedRun) -> bool:

@@ -12,6 +12,7 @@ from gong.harness.run.checks.findings import (
     Finding,
     Level,
     findings,
+    hints,
 )
 from gong.harness.run.checks.refusals import IF_LIMITED, has_own_operations, predictions_of
 from gong.harness.run.result import FindingKind
@@ -39,7 +40,7 @@ def check_completion(run: EndedRun) -> Iterator[Finding]:
         yield Finding(Level.INCONCLUSIVE, text, ["undecided"], kind=FindingKind.CUT_SHORT)
     busy = run.observed.setting.busy
     if busy and not busy.is_hung and busy.cpu_s >= _BUSY_MIN_S and run.observed.healing.stuck:
-        yield Finding(Level.WARNING, str(busy))
+        yield from hints([str(busy)])
     if defects := run.observed.ends.defects:
         yield Finding(
             Level.INCOMPLETE,
@@ -142,13 +143,12 @@ def check_outages(run: EndedRun) -> Iterator[Finding]:
     if found:
         return
     doubts = [service.without_success(limit_s), *unconfirmed_delays(service.failovers, limit_s)]
-    yield from findings(Level.WARNING, doubts, ["passed"])
+    yield from findings(Level.INCONCLUSIVE, doubts, UNLESS_FAILED, kind=FindingKind.UNAVAILABLE)
     if is_suspect:  # without their shards, it is unknown whether these keys exceed the limit
         others = service.suspects()
         stopped = [s for s in service.suspects(under_faults_s=limit_s) if s not in others]
-        level = Level.WARNING if _may_be_refused(run) else Level.INCONCLUSIVE
         texts = (f"{text}; --max-unavailable allows {limit_s:g} s" for _, text in describe(stopped))
-        yield from findings(level, texts, UNLESS_FAILED, kind=FindingKind.UNAVAILABLE)
+        yield from findings(Level.SUSPECT, texts, UNLESS_FAILED, kind=FindingKind.UNAVAILABLE)
 
 
 def _may_be_refused(run: EndedRun) -> bool:
@@ -170,7 +170,12 @@ def _unavailable(found: Overlong, run: EndedRun, limit_s: float) -> Finding:
         f"unavailable: {what} for {outage.seconds:.2f} s, starting at {outage.begin_s:.1f} s; "
         f"--max-unavailable allows {limit_s:g} s"
     )
-    level = Level.WARNING if found.kind and _may_be_refused(run) else Level.FAILURE
+    level = Level.FAILURE
+    if found.kind and _may_be_refused(run):
+        level = Level.SUSPECT
+        text += (
+            ". If the errors were correct responses, give the workload a model that predicts them"
+        )
     since = int(run.figures.load.start + outage.begin_s * NS_PER_S)
     exceeded = since + int(limit_s * NS_PER_S)
     return Finding(level, text, kind=FindingKind.UNAVAILABLE, time=exceeded, since=since)
@@ -179,15 +184,17 @@ def _unavailable(found: Overlong, run: EndedRun, limit_s: float) -> Finding:
 def pass_on_remarks(run: EndedRun) -> Iterator[Finding]:
     """Pass on what the load, the disks and the streaming checker have remarked."""
     observed, remarks = run.observed, run.observed.remarks
-    warnings = [*remarks.warnings, *run.checked.warnings, *observed.streaming.notes]
-    yield from findings(Level.WARNING, warnings)
-    yield from findings(Level.WARNING, remarks.disk_warnings, UNLESS_FAILED)
+    yield from findings(Level.SUSPECT, remarks.earlier_crashes, kind=FindingKind.CRASH)
+    yield from hints(
+        [*remarks.warnings, *run.checked.warnings, *run.checked.hints, *observed.streaming.notes]
+    )
+    yield from hints(remarks.disk_warnings, UNLESS_FAILED)
     if links := observed.ends.half_open:
         text = (
             "connections that had died in silence were still open at the end of the run: "
             f"{', '.join(links)}. They have no keepalives, so a caller that waits "
             "there without a timeout waits forever"
         )
-        yield Finding(Level.WARNING, text, IF_FAILED)
+        yield from hints([text], IF_FAILED)
     yield from findings(Level.NOTE, remarks.coverage_notes, kind=FindingKind.COVERAGE)
     yield from findings(Level.NOTE, [*remarks.notes, *run.checked.notes])

@@ -6,10 +6,11 @@ tell them apart, so these findings never fail a run.
 
 from collections import Counter
 from collections.abc import Iterator, Sequence
+from math import inf
 from typing import Final
 
 from gong.harness.adapters.text_clients import UnexpectedReply
-from gong.harness.run.checks.findings import EndedRun, Finding, Level
+from gong.harness.run.checks.findings import UNLESS_FAILED, EndedRun, Finding, Level
 from gong.harness.run.result import FindingKind
 from gong.harness.timeline.client_errors import error_groups, pattern
 from gong.history import Operation, Outcome
@@ -22,7 +23,7 @@ a failover are rarer."""
 
 
 def check_unexpected_replies(run: EndedRun) -> Iterator[Finding]:
-    """List the unexpected replies to reads, and warn of one that may hide stale reads."""
+    """List the unexpected replies to reads, and doubt the pass if one may hide a missed write."""
     is_read = run.timeline.accesses.is_read
     operations = run.history.operations
     unexpected = [each for each in operations if each.error and _is_unexpected(each)]
@@ -35,8 +36,11 @@ def check_unexpected_replies(run: EndedRun) -> Iterator[Finding]:
         reply = group.message.removeprefix(_PREFIX)
         lines.append(f"    {group.count:,} such as {reply!r:.100}")
     untested = "reads with an unexpected reply"
-    yield Finding(Level.WARNING, "\n".join(lines), ["passed"], untested=untested)
+    yield Finding(Level.NOTE, "\n".join(lines), ["passed"], untested=untested)
 
+    if not (unchecked := _after_a_write(unchecked, run)):
+        return
+    kind = FindingKind.UNEXPLAINED_REPLY
     served = [each for each in operations if each.outcome is Outcome.OK and is_read(each.f)]
     knows_absent = run.observed.start.knows_absent or any(each.output is None for each in served)
     refusals = {_form(each) for each in unexpected if not is_read(each.f)}
@@ -47,16 +51,22 @@ def check_unexpected_replies(run: EndedRun) -> Iterator[Finding]:
             f"(line {read.line}).\n    If that means an absent key, let ABSENT match it. If it is "
             "a refusal, raise OSError for it in `get`."
         )
-        if knows_absent:  # the server says "absent" in other words, so this is probably a refusal
-            yield Finding(Level.WARNING, text, ["passed"])
-        else:
-            yield Finding(Level.INCONCLUSIVE, text, kind=FindingKind.UNJUDGED)
+        yield Finding(Level.SUSPECT, text, UNLESS_FAILED, kind=kind)
     elif not knows_absent:
         text = (
             "no read reported an absent key, so a node that lacks or has lost a key may have gone "
             "unnoticed\n    Give that case a reply that no error has, and let ABSENT match it."
         )
-        yield Finding(Level.WARNING, text, ["passed"])
+        yield Finding(Level.INCONCLUSIVE, text, UNLESS_FAILED, kind=kind)
+
+
+def _after_a_write(reads: Sequence[Operation], run: EndedRun) -> list[Operation]:
+    """Return the reads of keys that had an acknowledged write. The others cannot have missed one."""
+    written: dict[str, float] = {}
+    for each in run.history.operations:
+        if each.outcome is Outcome.OK and not run.timeline.accesses.is_read(each.f):
+            written.setdefault(repr(each.key), each.return_time or inf)
+    return [each for each in reads if written.get(repr(each.key), inf) < each.call_time]
 
 
 def _is_unexpected(operation: Operation) -> bool:

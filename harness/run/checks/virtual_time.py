@@ -16,7 +16,7 @@ def remark_on_virtual_time(run: EndedRun) -> Iterator[Finding]:
         return
     if (virtual := run.observed.setting.virtual_time) and virtual.difference is not None:
         yield Finding(
-            Level.WARNING,
+            Level.NOTE,
             f"{virtual.comparison}: {virtual.difference}",
             kind=FindingKind.REPLAY_DIVERGED,
         )

@@ -35,7 +35,7 @@ from gong.harness.planning.faults import (
 )
 from gong.harness.planning.options import PartialOptions, RunOptions, partial_options, validate
 from gong.harness.planning.recipes.servers import FOR_DATABASES
-from gong.harness.run.checks.findings import IF_FAILED, EndedRun, Finding, Level, findings
+from gong.harness.run.checks.findings import IF_FAILED, EndedRun, Finding, Level, findings, hints
 from gong.harness.run.checks.first_loss import long_value_hints
 from gong.harness.run.checks.leftovers import leftover_hint
 from gong.harness.run.factories.assembly import assembly_for
@@ -64,12 +64,12 @@ def _hints(run: EndedRun, value_bytes_max: int = System.value_bytes_max) -> Iter
     """Point out if the test may have caused a failure, by data from before the run or long values."""
     # gong's disks begin empty, so unknown data on them is more likely to be damaged than old.
     if run.is_violated and not run.observed.faults.had(Need.DISK):
-        yield from findings(Level.WARNING, [leftover_hint(run.history.operations)], IF_FAILED)
+        yield from hints([leftover_hint(run.history.operations)], IF_FAILED)
     if run.options.write_once_keys and (run.is_violated or _has_server_failed(run)):
-        hints = long_value_hints(
+        texts = long_value_hints(
             run.history, has_server_failed=_has_server_failed(run), value_bytes_max=value_bytes_max
         )
-        yield from findings(Level.NOTE, hints, IF_FAILED)
+        yield from findings(Level.NOTE, texts, IF_FAILED)
 
 
 def _has_server_failed(run: EndedRun) -> bool:
@@ -133,6 +133,7 @@ class Adapted(SystemFactory):
         """Give the adapter its settings and its isolation level."""
         configure_adapter(self.adapter, options)
         self.log_patterns = self.adapter.log_patterns
+        self.known_doubts = self.adapter.known_doubts
         has_own_code = options.test or options.workload_file or options.fault_files
         is_included = type(self.adapter).__module__.startswith("gong.")
         if is_included and options.virtual_time and not has_own_code:
@@ -285,7 +286,9 @@ class Adapted(SystemFactory):
                     cluster.kill(node)  # a crash at the refusal would count against it
 
         try:
-            async with watching_connections(cluster, remarks.warnings, note_refusal):
+            async with watching_connections(
+                cluster, remarks.warnings, remarks.unreached_traffic, note_refusal
+            ):
                 with running:
                     yield
         except Exception as error:  # a test that drives the system by hand has met the refusal

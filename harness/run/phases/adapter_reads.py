@@ -156,11 +156,11 @@ class AdapterReads(AdapterHealing):
         return problem
 
     async def _losses(self) -> list[Loss]:
-        """Return the data that no node has returned."""
+        """Return the acknowledged data that some node has not returned."""
         assert self._reads is not None
         history = await trio.to_thread.run_sync(self._context.history)
         losses = losses_in(history, self._reads, model_of(self.workload), self._context.options)
-        return [each for each in losses if each.extent is Extent.EVERY_NODE]
+        return [each for each in losses if each.extent is Extent.ACKNOWLEDGED]
 
     async def _has_unreadable_data(self, final: FinalReads) -> bool:
         if not final.has_failures:
@@ -188,7 +188,7 @@ class AdapterReads(AdapterHealing):
                 break
             history = await trio.to_thread.run_sync(context.history)
             losses = losses_in(history, final, model, context.options, attempts_min=1)
-            if all(each.extent is Extent.UNKNOWN for each in losses):
+            if all(each.extent is Extent.NOTHING for each in losses):
                 break
             await trio.sleep(min(pause_s, patience_s - final.waited_s))
             self._reads = replace(final, waited_s=trio.current_time() - began)

@@ -68,7 +68,12 @@ async def open_testbed(system: SystemFactory, context: RunContext) -> AsyncItera
         async with (
             collecting_assertions(run),
             open_disks(
-                places, run / "disks.log", model, remarks.notes, remarks.disk_warnings
+                places,
+                run / "disks.log",
+                model,
+                remarks.notes,
+                hints=remarks.disk_warnings,
+                unreached=remarks.unreached_files,
             ) as disks,
             system.open(context) as tested,
         ):

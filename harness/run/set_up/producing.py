@@ -231,9 +231,8 @@ def _shown_to_search(run: Path, out: Path) -> Iterator[None]:
 
 
 def _crashes_in(result: RunResult) -> list[str]:
-    return [
-        f.text for f in result.findings if f.kind in {FindingKind.CRASH, FindingKind.SERVER_EXITED}
-    ]
+    kinds = {FindingKind.CRASH, FindingKind.SANITIZER, FindingKind.SERVER_EXITED}
+    return [each.text for each in result.findings_of("failure") if each.kind in kinds]
 
 
 def _reason_of(result: RunResult) -> str:

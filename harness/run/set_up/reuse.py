@@ -76,7 +76,9 @@ class Start:
         remarks = observed.remarks
         if not remarks.problem:  # otherwise the set-up has probably met the same problem
             remarks.notes += self.notes
-        remarks.warnings += (f"in a separate run of the set-up: {each}" for each in self.crashes)
+        remarks.earlier_crashes += (
+            f"in a separate run of the set-up: {each}" for each in self.crashes
+        )
         if self.description.why_unrepeatable:
             remarks.warnings.append(f"in the set-up, {self.description.why_unrepeatable}")
         stage = None if self.archive is None else self.run.options.start_from

@@ -46,12 +46,9 @@ def observed_with(*, fault_stats=None, faults_skipped=(), **fields):
     return Observed(**parts)
 
 
-def result_of_run(
-    options, directory, observed, *, requires_stress=True, log_patterns=(), workload=None
-):
+def result_of_run(options, directory, observed, *, log_patterns=(), workload=None):
     """Return what `gong run --json` prints for the history in this directory, and the exit code."""
     run = prepared(options, workload=workload)
-    run.system.requires_stress = requires_stress
     run.system.log_patterns = log_patterns
     result = judge(run, directory, observed)
     return result.as_json(), CODES[result.outcome]

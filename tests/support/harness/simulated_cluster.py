@@ -155,7 +155,6 @@ class Cluster:
             verdict=gong.check(self.history, self._workload.model) if self.truth.shop else None,
             timeline=timeline,
             figures=Figures(timeline),
-            requires_stress=True,
             more_time="",
         )
         checks = [check_outages, check_recovery, check_suspects]

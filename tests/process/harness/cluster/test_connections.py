@@ -144,7 +144,7 @@ async def test_traffic_that_bypasses_a_fault_is_reported(tmp_path, kind):
     async with (
         open_network(kind, nodes=2, random=Random(1)) as network,
         open_system(Pair(), directory=tmp_path, random=Random(), network=network) as cluster,
-        watching_connections(cluster, warnings, lambda _, problem: pytest.fail(problem)),
+        watching_connections(cluster, warnings, warnings, lambda _, problem: pytest.fail(problem)),
     ):
         await cluster.start_all()
         first, second = cluster.places

@@ -16,8 +16,8 @@ from gong.harness.faults.injected import Injected
 from gong.harness.faults.selection import never_injected, registry_with, requested, unavailable
 from gong.harness.planning.options import RunOptions
 from gong.harness.run.checks.coverage import (
-    effect_warnings,
-    run_warnings,
+    gaps_in_effects,
+    gaps_in_faults,
     why_faults_proved_nothing,
 )
 from gong.harness.timeline.timeline import Timeline
@@ -106,7 +106,7 @@ def test_a_partition_that_cut_nothing_is_not_credited(place, said):
     stats = FaultStats(dict.fromkeys(effects, 1), effects=effects, traits=KINDS)
     reason = why_faults_proved_nothing(options, Injected.of(stats))
     assert said in reason if said else reason is None
-    (warning,) = effect_warnings(options, Injected.of(stats), "wait")
+    (warning,) = gaps_in_effects(options, Injected.of(stats), "wait")
     assert warning.text.startswith("partition-one affected no traffic")
 
 
@@ -127,7 +127,7 @@ def test_a_fault_must_succeed_at_least_once():
     )
     stats.count("mine")
     assert why_faults_proved_nothing(options, Injected.of(stats)) is None
-    (warning,) = effect_warnings(options, Injected.of(stats), "wait")
+    (warning,) = gaps_in_effects(options, Injected.of(stats), "wait")
     assert warning.text == "mine failed in 1 of 2 attempts: refused"
 
 
@@ -141,10 +141,10 @@ def test_a_killed_node_that_never_stops_answering_gets_a_warning(tmp_path, down_
             recorder.ok(recorder.invoke(0, "get", key="k", node=node), None)
         recorder.annotate("nemesis", "restart", {"node": "n1", "ends": 1})
     history = load(tmp_path / "history.jsonl")
-    assert ("kept answering" in str(run_warnings(Timeline(history)))) == (
+    assert ("kept answering" in str(gaps_in_faults(Timeline(history)))) == (
         not down_for and not at_point
     )
-    assert "should set" not in str(run_warnings(Timeline(history), has_served_by=True))
+    assert "should set" not in str(gaps_in_faults(Timeline(history), has_served_by=True))
 
 
 async def test_a_partition_drops_every_address_that_only_the_source_host_has(monkeypatch):

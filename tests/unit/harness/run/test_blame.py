@@ -96,7 +96,6 @@ async def result_of(attributes, out, workload=None, *, is_in_search=False, **giv
     options = RunOptions(**options | given, replicas=1, seed=1, out=out)
     run = prepared(options, type("Changed", (Store,), attributes)(), workload=workload)
     run = replace(run, allowance=Allowance(is_in_search=is_in_search))
-    run.system.requires_stress = False  # the history is on the real clock
     directory = RunDirectory.create(options, model="kv")
     return judge(run, directory, await run_cluster(run, directory, Progress()))
 

@@ -93,7 +93,6 @@ def recorded(out, write, model="kv", **options):
     with Recorder(directory.history, ticks.__next__, header=header) as recorder:
         write(recorder)
     run = prepared(options)
-    run.system.requires_stress = False
     return run, directory
 
 

@@ -34,14 +34,13 @@ def covered(run):
     return [(c[0], c[1], *c[4:8]) for c in map(astuple, Timeline(load(run.history)).coverage)]
 
 
-def result_of(run, observed=None, requires_stress=True, **options):
+def result_of(run, observed=None, **options):
     observed = observed or Observed()
     observed = replace(observed, load=replace(observed.load, asked=("get", "put")))
     return result_of_run(
         RunOptions(seed=1, **options),
         RunDirectory(run.path),
         observed,
-        requires_stress=requires_stress,
     )
 
 

@@ -5,7 +5,7 @@ from itertools import count
 import pytest
 import trio
 
-from gong.harness.run.checks.coverage import run_warnings
+from gong.harness.run.checks.coverage import gaps_in_faults
 from gong.harness.timeline.timeline import Timeline
 from gong.history import Recorder, load
 from tests.support.harness.sharded_cluster import Sharded, Truth
@@ -41,4 +41,4 @@ def test_a_node_may_serve_between_the_steps_of_a_fault(tmp_path):
             recorder.annotate("nemesis", "resume", {"node": "n1", "ends": 1})
             for _ in range(20):
                 recorder.ok(recorder.invoke(0, "get", key="k", node="n1"), None)
-    assert "kept answering" not in str(run_warnings(Timeline(load(tmp_path / "history.jsonl"))))
+    assert "kept answering" not in str(gaps_in_faults(Timeline(load(tmp_path / "history.jsonl"))))

@@ -41,7 +41,7 @@ def test_a_crash_is_excused_only_while_its_disk_fails(tmp_path, at_s, node, hits
     (run.path / f"logs/{node}.log").touch()
     (run.path / f"logs/{node}.signals").write_text(f"{time} 11 itself helper\n")
     options = replace(OPTIONS, nemesis=())
-    result, _ = result_of_run(options, run, observed(asked=()), requires_stress=False)
+    result, _ = result_of_run(options, run, observed(asked=()))
     assert result["outcome"] == ("passed" if is_excused else "failed")
 
     lifetimes = Lifetimes(exits=[(-11, 0, time)])
@@ -63,5 +63,5 @@ def test_a_crash_is_excused_only_while_its_disk_fails(tmp_path, at_s, node, hits
 def test_only_a_fault_with_an_effect_excuses_an_exit(tmp_path, fault, hits, status, outcome):
     run, seen = run_with_disk_fault(tmp_path, hits, fault), observed(asked=())
     seen.ends.last_words.allowed_exits.append(Exit(status, "goodbye", "n1", int(REPAIRED) + 1))
-    result, _ = result_of_run(replace(OPTIONS, nemesis=()), run, seen, requires_stress=False)
+    result, _ = result_of_run(replace(OPTIONS, nemesis=()), run, seen)
     assert result["outcome"] == outcome

@@ -58,7 +58,6 @@ def findings(tmp_path):
             timeline=Timeline(history),
             figures=Figures(Timeline(history)),
             observed=Observed(),
-            requires_stress=True,
             options=options,
             nodes=NODES,
             topology=Topology(),

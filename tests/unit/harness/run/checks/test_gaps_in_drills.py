@@ -11,15 +11,15 @@ from gong.harness.faults.drills.work import Work
 from gong.harness.faults.injected import Injected
 from gong.harness.faults.interface import FaultStats
 from gong.harness.planning.options import RunOptions
-from gong.harness.run.checks.coverage import drill_warnings
+from gong.harness.run.checks.coverage import gaps_in_drills
 
 
 def test_a_pass_does_not_claim_that_snapshots_were_tested():
     stats = FaultStats(survey=Survey(presumes_snapshots=True))
-    (plain,) = drill_warnings(RunOptions(), Injected.of(stats))
+    (plain,) = gaps_in_drills(RunOptions(), Injected.of(stats))
     assert plain.untested.startswith("snapshots")
     assert "declare `varied_maintenance`" in plain.text
-    (tuned,) = drill_warnings(RunOptions(settings=("kept=1",)), Injected.of(stats))
+    (tuned,) = gaps_in_drills(RunOptions(settings=("kept=1",)), Injected.of(stats))
     assert tuned.untested == "whether a snapshot was sent"
 
 
@@ -28,4 +28,4 @@ def test_maintenance_gets_a_warning_until_it_has_succeeded():
     cluster = Mock(stats=stats, maintain=AsyncMock(side_effect=[StartError("refused"), None]))
     for expected in ["the admin operation compact never succeeded in the scenario: refused"], []:
         trio.run(Work(cluster, Mock(), 1).perform, "compact", 1, Random(0))
-        assert [each.text for each in drill_warnings(RunOptions(), Injected.of(stats))] == expected
+        assert [each.text for each in gaps_in_drills(RunOptions(), Injected.of(stats))] == expected
