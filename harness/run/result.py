@@ -364,7 +364,8 @@ class RunResult(Struct, frozen=True, kw_only=True):
     outcome: Outcome
     """The outcome of the run: "passed", "failed" or "undecided"."""
     verdict: str = "undecided"
-    """The verdict on the history alone, which can be "linearizable" in a run that failed."""
+    """The verdict on the history alone, which can be "linearizable" in a run that did not pass. It is
+    "undecided" if the run was cut short or too quiet."""
     consistency: str = "linearizable"
     """The guarantee that was checked."""
     run: str | None = None

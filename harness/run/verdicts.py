@@ -41,7 +41,7 @@ from gong.harness.run.checks.stalls import with_stalls
 from gong.harness.run.known_failures import KnownFailures
 from gong.harness.run.observations import Observed
 from gong.harness.run.preparation import PreparedRun
-from gong.harness.run.result import FailFast, Latency, Layout, RunResult, Violation
+from gong.harness.run.result import FailFast, FindingKind, Latency, Layout, RunResult, Violation
 from gong.harness.run.signatures import signature_of
 from gong.harness.run.stored import observations
 from gong.harness.run.stored.directory import RunDirectory
@@ -253,7 +253,7 @@ def _conclusion(verdict: Verdict, found: list[Finding], observed: Observed) -> R
     ]
     result = RunResult(
         outcome=outcome,
-        verdict="undecided" if worst.level is Level.MEANINGLESS else verdict.kind.value,
+        verdict="undecided" if _proves_nothing(worst) else verdict.kind.value,
         reason=reason,
         summary=[*map(str, summary)],
         layout=Layout(routine=routine),
@@ -263,6 +263,13 @@ def _conclusion(verdict: Verdict, found: list[Finding], observed: Observed) -> R
         each.stored(observed.ends.last_words) for each in found if outcome in each.outcomes
     )
     return _with_violation(result, verdict) if worst.level is Level.VIOLATION else result
+
+
+def _proves_nothing(deciding: Finding) -> bool:
+    """Return whether the history was cut short or too quiet. Other doubts leave its verdict alone."""
+    is_quiet = deciding.kind in {FindingKind.TOO_QUIET, FindingKind.NO_SUCCESS}
+    is_invalid = deciding.level in {Level.MEANINGLESS, Level.INCOMPLETE}
+    return is_invalid or (is_quiet and deciding.level is Level.INCONCLUSIVE)
 
 
 def _with_violation(result: RunResult, verdict: Verdict) -> RunResult:
