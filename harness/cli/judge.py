@@ -82,6 +82,7 @@ def judge_stored(run: Path, given: PartialOptions) -> RunResult:
     observed = observations.read(directory)
     with as_input_error(OSError, HistoryError):
         history = load(directory.history)
+        observations.require_whole(history, directory)
     with chdir(project or Path.cwd()):
         observed = _relocated(observed, directory)
         prepared = _load_test(directory, given)

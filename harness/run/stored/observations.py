@@ -5,6 +5,8 @@ A part of `Observed` may get a new field with a default. Any other change needs 
 
 import json
 import shlex
+from functools import partial
+from pathlib import Path
 from typing import Any, Final
 
 import msgspec
@@ -16,9 +18,15 @@ from gong.harness.formatting.secret_values import Secrets
 from gong.harness.run.observations import Observed
 from gong.harness.run.stored.directory import EXPECTED, RunDirectory
 from gong.harness.run.stored.masking import masked_observations
+from gong.history import History, Outcome
 from gong.history.files.atomic_file import written_whole
 
 VERSION: Final = 1
+
+
+class _Lengths(msgspec.Struct):
+    history_lines: int = 0
+    """gong 0.10 did not store it."""
 
 
 def as_json(observed: Observed) -> dict[str, Any]:
@@ -43,10 +51,40 @@ def _decoded(kind: type, fields: dict[str, Any]) -> object:
 def store(directory: RunDirectory, observed: Observed, secrets: Secrets) -> Observed:
     """Write the file, and return its contents without the masks, which must not affect a verdict."""
     fields = as_json(observed)
-    stored = {"observations": VERSION, **masked_observations(fields, secrets)}
+    stored = {
+        "observations": VERSION,
+        "history_lines": _lines_in(directory.history) if directory.history.exists() else 0,
+        **masked_observations(fields, secrets),
+    }
     with written_whole(directory.observations) as file:
         file.write(json.dumps(stored, ensure_ascii=False).encode(errors="replace") + b"\n")
     return from_json(fields)
+
+
+def _lines_in(path: Path) -> int:
+    with path.open("rb") as file:
+        return sum(piece.count(b"\n") for piece in iter(partial(file.read, 1 << 20), b""))
+
+
+def require_whole(history: History, directory: RunDirectory) -> None:
+    """Raise InputError if the history has lost lines since the run."""
+    lines = _lines_in(directory.history)
+    written = read_json(directory.observations, _Lengths, expected=EXPECTED).history_lines
+    problem = ""
+    if not lines:
+        problem = "it is empty"
+    elif lines < written:
+        problem = f"it has {lines:,} of the {written:,} lines that the run wrote"
+    elif not written and (directory.path / "result.json").exists():
+        result = directory.read_result()
+        unknown = sum(each.outcome is Outcome.UNKNOWN for each in history.operations)
+        if len(history.operations) < result.operations or unknown > result.info:
+            problem = f"it lacks some of the {result.operations:,} operations in result.json"
+    if problem:
+        raise InputError(
+            f"{directory.history}: {problem}. A part of a history may pass although the run has "
+            "failed, so copy the whole file again"
+        )
 
 
 def read(directory: RunDirectory) -> Observed:

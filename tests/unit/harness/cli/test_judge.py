@@ -204,3 +204,20 @@ def test_the_test_is_found_beside_a_run_that_has_moved_with_it(gong, tmp_path):
     done = gong("judge", "copy/runs/first")
     assert (done.code, "has no `return`" in done.out) == (2, True)
     assert os.path.samefile(".", tmp_path)  # noqa: PTH121
+
+
+@pytest.mark.medium
+@pytest.mark.parametrize("has_count", [True, False])
+@pytest.mark.parametrize("lines", [0, 1, -2, -1])
+def test_a_history_that_has_lost_lines_is_refused(gong, monkeypatch, lines, has_count):
+    run = RunDirectory(Path(perform(monkeypatch, read_finally="v1")["run"]))
+    if has_count:
+        (run.path / "result.json").unlink()
+    else:
+        stored = json.loads(run.observations.read_text())
+        del stored["history_lines"]
+        run.observations.write_text(json.dumps(stored))
+    assert gong("judge", run.path).code == 1
+    run.history.write_bytes(b"".join(run.history.read_bytes().splitlines(True)[:lines]))
+    done = gong("judge", run.path)
+    assert (done.code, "copy the whole file again" in done.err) == (254, True)
