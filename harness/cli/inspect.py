@@ -15,6 +15,7 @@ from gong.harness.errors import as_input_error
 from gong.harness.formatting.plurals import count_of
 from gong.harness.formatting.terminal import echo
 from gong.harness.formatting.text import visible
+from gong.harness.run.stored.directory import RunDirectory
 from gong.harness.run.stored.replay import replay_notices
 from gong.harness.shrink.stopping import Stop, prepare_stop, replay_until
 
@@ -58,6 +59,7 @@ def command(*, run: Path, at_s: float, out: Path | None) -> ExitCode:
         cleanup.callback(shutil.rmtree, target)
         cleanup.callback(termination.begin_clean_up)
         replay_until(stop, target)
+        RunDirectory(target).close_data()
         if out is not None:
             cleanup.pop_all()
         with suppress(KeyboardInterrupt):

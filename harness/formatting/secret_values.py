@@ -108,14 +108,26 @@ def _masked_across(
 
 
 class Secrets:
-    """The secrets of one test."""
+    """The secrets of one test. Some become known only when a server starts."""
 
     def __init__(self, values: Iterable[str] = ()) -> None:
-        self.values: Final = _longest_first(values)
-        spellings = _longest_first(each for value in self.values for each in _spellings(value))
-        self.spellings: Final = [each.encode(errors="surrogateescape") for each in spellings]
+        self.values: list[str] = []
+        self.spellings: list[bytes] = []
         """The values as they are, and as URLs, JSON, literals, HTML and base64 encode them."""
-        self._patterns: Final = [re.compile(re.escape(each)) for each in self.spellings if each]
+        self._patterns: list[re.Pattern[bytes]] = []
+        self.on_added: Callable[[list[str]], object] = lambda _: None
+        """It is called with the values that are new."""
+        self.add(values)
+
+    def add(self, values: Iterable[str]) -> None:
+        """Mask these values too from now on."""
+        if not (new := [each for each in values if each not in self.values]):
+            return
+        self.values = _longest_first([*self.values, *new])
+        spellings = _longest_first(each for value in self.values for each in _spellings(value))
+        self.spellings = [each.encode(errors="surrogateescape") for each in spellings]
+        self._patterns = [re.compile(re.escape(each)) for each in self.spellings if each]
+        self.on_added(new)
 
     def masked(self, data: bytes, mask: Mask = _asterisks) -> bytes:
         """Replace each secret with its mask. By default, that has an asterisk for each byte."""

@@ -262,6 +262,8 @@ def perform(
         except BaseException:
             mask_files(directory.path, run.secrets)  # `save` will not be called
             raise
+        finally:
+            directory.close_data()
         return directory, observed
 
 

@@ -117,6 +117,7 @@ class ManualRun:
 
     def remove_data_unless_failed(self) -> None:
         """Remove the data of the nodes, which must have stopped."""
+        self.context.directory.close_data()
         if self.finished is None or self.finished.outcome != "failed":
             shutil.rmtree(self.context.directory.path / "data", ignore_errors=True)
 

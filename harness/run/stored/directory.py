@@ -4,6 +4,7 @@
         run.json         options, versions and machine; written before anything starts
         plan.json        the planned faults; written again if the run lengthens them
         history.jsonl    written during the run
+        data/            the nodes' files, which other users cannot read
         logs/            one file for each server process
         assertions.jsonl what the servers reported through the Antithesis SDKs, if anything
         calls.json       the calls between the services of an application
@@ -21,6 +22,7 @@ import platform
 import re
 import shutil
 from collections.abc import Mapping
+from contextlib import suppress
 from dataclasses import asdict, replace
 from datetime import UTC, datetime
 from hashlib import sha256
@@ -115,6 +117,8 @@ class RunDirectory:
         name = f"{_name_of(options)}-{started:%Y%m%dT%H%M%SZ}-{options.seed}"
         run = cls(new_directory(options.out, name))
         run._write("run.json", run._description(options, model, started))
+        # Only root can start a server under another account, which must pass through until the end.
+        (run.path / "data").mkdir(0o711 if os.geteuid() == 0 else 0o700)
         run._link_latest()
         return run
 
@@ -185,6 +189,11 @@ class RunDirectory:
         if is_latest:
             moved._link_latest()
         return moved
+
+    def close_data(self) -> None:
+        """Keep other users from the data, whose secrets gong cannot mask. The servers have stopped."""
+        with suppress(FileNotFoundError):
+            (self.path / "data").chmod(0o700)
 
     def remove_data(self) -> None:
         """Remove the replicas' data directories, which are not needed after a run has passed."""

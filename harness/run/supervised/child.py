@@ -43,6 +43,8 @@ TEST: Final = "test.pickle"
 """A test that has no name under which it could be loaded."""
 PROGRESS: Final = "progress.json"
 ENDING: Final = "ending.json"
+SECRETS: Final = "secrets.jsonl"
+"""Those that the parent cannot know. It removes the file when the process has ended."""
 
 _PROGRESS_EVERY_S: Final = 0.5
 _PROGRESS_PAUSE_MAX_S: Final = 20.0
@@ -97,6 +99,21 @@ def read_ending(directory: Path) -> Observed | None:
     text = path.read_text().replace(str(MOUNT_POINT), json.dumps(str(directory))[1:-1])
     path.unlink()
     return observations.from_json(json.loads(text))
+
+
+def read_secrets(folder: Path) -> list[str]:
+    """Return the secrets that the process has given to its servers so far."""
+    if not (folder / SECRETS).exists():
+        return []
+    *lines, _torn = (folder / SECRETS).read_text().split("\n")
+    return [secret for line in lines for secret in json.loads(line)]
+
+
+def _pass_on_secrets(folder: Path, secrets: list[str]) -> None:
+    """This cannot wait for the end, because the parent masks the files of a killed process too."""
+    (folder / SECRETS).touch(0o600)
+    with (folder / SECRETS).open("a") as file:
+        file.write(f"{json.dumps(secrets)}\n")
 
 
 def _bind(folder: Path) -> PreparedRun:
@@ -163,6 +180,7 @@ def _perform() -> None:
     else:
         # If a client's import wrote bytecode, servers would see a new file, but not in a replay.
         sys.dont_write_bytecode = True
+        run.secrets.on_added = partial(_pass_on_secrets, folder)
         observed = trio.run(_run, run, folder)
     unfinished = folder / f"{ENDING}.new"
     unfinished.write_text(json.dumps(observations.as_json(observed)))

@@ -63,6 +63,8 @@ async def run_child(
         finally:
             process.kill()
             process.wait()
+            secrets.add(child.read_secrets(folder))
+            (folder / child.SECRETS).unlink(missing_ok=True)
     return signals
 
 
@@ -79,12 +81,12 @@ async def _follow(
             showing.start_soon(_show, folder, printed, progress, secrets)
             await trio.to_thread.run_sync(process.wait, abandon_on_cancel=True)
             showing.cancel_scope.cancel()
-    _pass_on(printed, secrets)
+    _pass_on(folder, printed, secrets)
 
 
 async def _show(folder: Path, printed: BinaryIO, progress: Progress, secrets: Secrets) -> None:
     while True:
-        _pass_on(printed, secrets)
+        _pass_on(folder, printed, secrets)
         if shown := child.read_progress(folder.parent):
             for name, value in shown.figures.items():
                 setattr(progress, name, value)
@@ -94,8 +96,9 @@ async def _show(folder: Path, printed: BinaryIO, progress: Progress, secrets: Se
         await trio.sleep(REFRESH_S)
 
 
-def _pass_on(printed: BinaryIO, secrets: Secrets) -> None:
+def _pass_on(folder: Path, printed: BinaryIO, secrets: Secrets) -> None:
     if text := printed.read():
+        secrets.add(child.read_secrets(folder))
         echo(secrets.masked(text).decode(errors="replace"), err=True, nl=False)
 
 

@@ -40,7 +40,6 @@ class FakeRun:
         assert isinstance(system, OwnReplicas) == (options.system == "gong")
         self.options = options
         directory.write_plan(plan)
-        (directory.path / "data").mkdir()
         times = iter(range(1000))
         with Recorder(
             directory.history, lambda: next(times), header=system.header(options)
