@@ -13,6 +13,7 @@ from gong.harness.cluster.interface import (
     NotExecuted,
     RateLimited,
     System,
+    Term,
     search_path,
 )
 from gong.harness.cluster.session import DualMethod
@@ -32,6 +33,7 @@ __all__ = [
     "RateLimited",
     "StartError",
     "System",
+    "Term",
     "search_path",
     "set_stamp",
 ]

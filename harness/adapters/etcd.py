@@ -27,7 +27,7 @@ from typing import Any, ClassVar, Final
 
 from gong.extras import install_command
 from gong.harness import adapters
-from gong.harness.adapters import Node, set_stamp
+from gong.harness.adapters import Node, Term, set_stamp
 from gong.harness.adapters.connection import (
     TIMEOUT_S,
     Declined,
@@ -346,13 +346,17 @@ class System(adapters.System):
         with closing(Client(node.address())) as client:
             return _try_asking(client, "/v3/kv/range", {"key": _encode("health")}) is not None
 
-    def leads(self, node: Node) -> bool:
-        """Return whether the member believes that it is the leader."""
+    def leads(self, node: Node) -> Term | bool:
+        """Return the member's term, if it believes that it is the leader."""
         client = self._idle.pop(address := node.address(), None) or Client(address)
         status = _try_asking(client, "/v3/maintenance/status", {})
         if self._idle.setdefault(address, client) is not client:  # calls may be concurrent
             client.close()
-        return status is not None and status.get("leader") == status["header"]["member_id"]
+        if status is None or status.get("leader") != status["header"]["member_id"]:
+            return False
+        # The status has the term of the last applied entry, which may be that of an earlier leader.
+        won = node.last_logged(r"(?<=became leader at term )\d+")
+        return Term(int(won)) if won else True
 
     @cached_property
     def _idle(self) -> dict[str, Client]:

@@ -15,7 +15,7 @@ from pathlib import Path
 from typing import ClassVar, Final
 
 from gong.harness import adapters
-from gong.harness.adapters import Node
+from gong.harness.adapters import Node, Term
 from gong.harness.adapters.connection import Declined, Unreachable
 from gong.harness.adapters.programs import find_program
 from gong.harness.adapters.settings import Configurable
@@ -144,9 +144,11 @@ class System(adapters.System):
         """Return whether the server reports a mode, such as leader or follower."""
         return any(line.startswith("Mode: ") for line in server_status(node.address()))
 
-    def leads(self, node: Node) -> bool:
-        """Return whether the server believes that it is the leader."""
-        return "Mode: leader" in server_status(node.address())
+    def leads(self, node: Node) -> Term | bool:
+        """Return the server's epoch, if it believes that it is the leader."""
+        status = dict(line.partition(": ")[::2] for line in server_status(node.address()))
+        # A leader begins by putting its epoch into the upper half of its last zxid.
+        return status.get("Mode") == "leader" and Term(int(status["Zxid"], 16) >> 32)
 
     def missing(self) -> str:
         """Say how to install the server if neither Debian's jars nor `zkServer.sh` are found."""

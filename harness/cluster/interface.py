@@ -18,10 +18,10 @@ import socket
 from abc import ABC, abstractmethod
 from collections.abc import Awaitable, Callable, Collection, Mapping, Sequence
 from contextlib import AbstractAsyncContextManager
-from dataclasses import dataclass, field
+from dataclasses import KW_ONLY, dataclass, field
 from pathlib import Path
 from random import Random
-from typing import Any, ClassVar, Final, Literal
+from typing import Any, ClassVar, Final, Literal, TypeAlias
 
 from gong.harness.cluster.network.interface import Ability, Network
 from gong.harness.cluster.node_log import NodeLog
@@ -69,6 +69,28 @@ def listens(host: str, port: int) -> bool:
     except OSError:
         return False
     return True
+
+
+@dataclass(frozen=True, slots=True)
+class Term:
+    """A result of `System.leads`: the node leads in this term, which no other node may ever win.
+
+    Protocols also call it an epoch or a view.
+    """
+
+    number: int
+    _: KW_ONLY
+    shard: str | int | None = None
+    """The shard that the node leads, if the system has several."""
+    is_guess: bool = False
+    """Whether the number may be something else. Two leaders with it then make a run undecided."""
+
+    def __post_init__(self) -> None:
+        if type(self.number) is not int:
+            raise TypeError(f"a term must be an integer, not {type(self.number).__name__}")
+
+
+Leads: TypeAlias = bool | Term | Collection[str | int | Term]
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -124,12 +146,16 @@ class Node:
         """The file with the standard output and error of the node's server, from all its starts."""
         return self.output.path
 
-    def last_logged(self, pattern: str) -> str:
+    def last_logged(self, pattern: str, *, whole_line: bool = False) -> str:
         """Return the last match of a regular expression in the log of the running server, or "".
 
-        Lines from before the server's latest start do not count.
+        Lines from before the server's latest start do not count. With `whole_line`, return the line
+        that has the match.
         """
-        return self.output.last_match(pattern)
+        found = self.output.last_match(pattern)
+        if found is None:
+            return ""
+        return found.string if whole_line else found[0]
 
     def port(self, name: str = MAIN) -> int:
         """Return a port on `host` that is reserved for this node. Each name gets its own port."""
@@ -322,11 +348,10 @@ class System(ABC):
         """
         return listens(node.host, node.port())
 
-    def leads(
-        self, node: Node
-    ) -> bool | Collection[str | int] | Awaitable[bool | Collection[str | int]]:
+    def leads(self, node: Node) -> Leads | Awaitable[Leads]:
         """Return whether the node believes that it is the leader, or the shards that it leads.
 
+        A `Term` may take the place of True or of a shard. Two leaders of one term then fail a run.
         Without this method, gong injects faults on the leader only if the test names one. It then
         takes the only node that acknowledges writes for the leader.
         """

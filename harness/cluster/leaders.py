@@ -13,29 +13,47 @@ from collections.abc import Callable, Collection, Iterator, Mapping
 from dataclasses import dataclass
 from typing import Final, NamedTuple, TypeAlias
 
+from gong.harness.cluster.interface import Term
 from gong.harness.timeline.bands import NUMBERED_SHARD
 
-Led: TypeAlias = tuple[str, ...]
+Led: TypeAlias = Collection[str]
 """The shards that a node claims to lead."""
+Claims: TypeAlias = Mapping[str, Term | None]
+"""Those shards, each with the node's term if the adapter has given one."""
 _UNNAMED: Final = ""
 
 
-def led_shards(answer: object) -> Led:
-    """Interpret a result of `leads`: a collection of names, or a truth value.
+def claims_in(answer: object) -> Claims:
+    """Interpret a result of `leads`: a collection of names and terms, a term, or a truth value.
 
     Raises TypeError for other collections. Both `{0: False}` and the rows `[(False,)]` are true.
     """
     if isinstance(answer, Iterator):  # even an empty one is true
         answer = [*answer]
+    if isinstance(answer, Term):
+        answer = [answer]
     if isinstance(answer, str | bytes) or not isinstance(answer, Collection):
-        return (_UNNAMED,) if answer else ()
-    if (isinstance(answer, Mapping) and answer) or not all(map(is_shard_name, answer)):
+        return {_UNNAMED: None} if answer else {}
+    claims = [_claim_in(each) for each in answer]
+    if (isinstance(answer, Mapping) and answer) or not all(is_shard_name(s) for s, _ in claims):
         # The value would make each poll's message a new one.
         raise TypeError(
-            f"gong cannot interpret this {type(answer).__name__}; return a boolean, or a list of "
-            "the shards that the node leads, as strings or integers"
+            f"gong cannot interpret this {type(answer).__name__}; return a boolean, a gong.Term, or "
+            "a list of the shards that the node leads, as strings or integers"
         )
-    return tuple(sorted({str(each) for each in answer}))
+    by_shard = {str(shard): term for shard, term in claims}
+    return {shard: by_shard[shard] for shard in sorted(by_shard)}
+
+
+def _claim_in(item: object) -> tuple[object, Term | None]:
+    if not isinstance(item, Term):
+        return item, None
+    return _UNNAMED if item.shard is None else item.shard, item
+
+
+def led_shards(answer: object) -> tuple[str, ...]:
+    """Like `claims_in`, but return only the shards."""
+    return tuple(claims_in(answer))
 
 
 def is_shard_name(value: object) -> bool:

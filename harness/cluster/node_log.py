@@ -12,7 +12,7 @@ class NodeLog:
     def __init__(self, path: Path) -> None:
         self.path = path
         self._start = 0
-        self._searches: dict[str, tuple[int, str]] = {}
+        self._searches: dict[str, tuple[int, re.Match[str] | None]] = {}
         """For each pattern, the offset up to which it was searched for, and its last match."""
 
     def forget(self) -> None:
@@ -20,13 +20,13 @@ class NodeLog:
         self._start = self.path.stat().st_size if self.path.exists() else 0
         self._searches = {}
 
-    def last_match(self, pattern: str) -> str:
-        """Return the last text that matches within a complete line, or "". Any thread may ask."""
+    def last_match(self, pattern: str) -> re.Match[str] | None:
+        """Return the last match within a complete line. Any thread may ask."""
         searches = self._searches  # a search that overlaps `forget` must not outlive it
-        offset, found = searches.get(pattern, (self._start, ""))
+        offset, found = searches.get(pattern, (self._start, None))
         expression = re.compile(pattern)
         if not self.path.exists():  # the server has not started yet
-            return ""
+            return None
         with self.path.open("rb") as file:
             file.seek(offset)
             for line in file:
@@ -34,6 +34,6 @@ class NodeLog:
                     break
                 offset += len(line)
                 for match in expression.finditer(plain_text(line)):
-                    found = match[0]
+                    found = match
         searches[pattern] = offset, found
         return found

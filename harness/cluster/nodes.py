@@ -30,7 +30,7 @@ from gong.harness.cluster.hosts.network import HostNetwork
 from gong.harness.cluster.hosts.server import RemoteServer
 from gong.harness.cluster.in_image import open_containers
 from gong.harness.cluster.interface import DEFECTS, MAIN, Node, System, listens
-from gong.harness.cluster.leaders import Leaders, Led, led_shards
+from gong.harness.cluster.leaders import Claims, Leaders, claims_in
 from gong.harness.cluster.leadership import Leadership, wait_leaders
 from gong.harness.cluster.listening import wrong_address
 from gong.harness.cluster.network.direct import Direct
@@ -46,9 +46,17 @@ from gong.harness.cluster.node_log import NodeLog
 from gong.harness.cluster.polling import polling
 from gong.harness.cluster.processes import ChangeRefused, Member, Supervisor
 from gong.harness.cluster.project_files import Project
+from gong.harness.cluster.rivals import Rivalries
 from gong.harness.cluster.roles import layout_of
 from gong.harness.cluster.run_keys import new_run_id
-from gong.harness.cluster.servers import Launch, LocalServer, Server, launch_of, prepare
+from gong.harness.cluster.servers import (
+    Launch,
+    LocalServer,
+    OnEnvironment,
+    Server,
+    launch_of,
+    prepare,
+)
 from gong.harness.cluster.session import Session
 from gong.harness.cluster.sole_writer import SoleWriter
 from gong.harness.cluster.start_advice import describe_launch
@@ -67,6 +75,7 @@ if TYPE_CHECKING:
 
 _T = TypeVar("_T")
 
+_SHARDING: Final = ("shard_of", "replicated_shards")
 _ANSWER_TIMEOUT_S: Final = 3.0
 """The time limit for one call of `is_healthy` or `leads`."""
 _PAUSE_S: Final = 0.05
@@ -95,20 +104,27 @@ class SystemCluster(Supervisor):
         network: Network,
         nursery: trio.Nursery,
     ) -> None:
-        self.system = system
+        self.system, self.logs = system, logs
         self.layout = layout_of(system, len(nodes))
-        self.logs = logs
         self.ports: Mapping[tuple[int, str], int] = {}
         """The ports allocated so far, by node number and port name."""
         self.containers: NodeContainers | None = None
         """The containers of an adapter that has an image."""
+        self.on_environment: OnEnvironment = lambda _: None
+        """It is called with the adapter's variables for a server, before that server starts."""
         self._nursery, self._restarting = nursery, trio.CancelScope()
         self._upgraded: set[int] = set()
         self._hooks: list[Hooks] = []
         servers: list[Server]
         if isinstance(network, HostNetwork):
             servers = [
-                RemoteServer(system, n, logs / f"{n.name}.log", network.hosts[n.number])
+                RemoteServer(
+                    system,
+                    n,
+                    logs / f"{n.name}.log",
+                    network.hosts[n.number],
+                    self._note_environment,
+                )
                 for n in nodes
             ]
         elif system.implements("command"):
@@ -123,8 +139,7 @@ class SystemCluster(Supervisor):
             servers = [HookedServer(hooks) for hooks in self._hooks]
             if not missing_hooks(system, "partition"):
                 network = HookedNetwork(self._hooks)
-        self.network = network
-        self.places = tuple(nodes)
+        self.network, self.places = network, tuple(nodes)
         self.client_places: tuple[Node, ...] = tuple(
             replace(
                 _as_seen(node, CLIENTS, network) if self.layout.has_port(node.number) else node,
@@ -136,6 +151,7 @@ class SystemCluster(Supervisor):
         links too."""
         self.known_leaders = Leaders(may_be_several=traffic_of(network) is None)
         """What the nodes have said about their lead. For Maelstrom nodes, gong guesses only one leader."""
+        self.rivalries = Rivalries(has_unnamed_shards=any(map(system.implements, _SHARDING)))
         self.asked_at = -inf
         """When gong last asked for the leaders and received the answer."""
         self.defects: list[str] = []
@@ -320,8 +336,16 @@ class SystemCluster(Supervisor):
     async def _describe(self, node: Node, *, is_first: bool) -> Launch:
         joins = self._members[node.number].is_joining
         return await launch_of(
-            self.system, node, is_first=is_first, joins=joins, containers=self.containers
+            self.system,
+            node,
+            is_first=is_first,
+            joins=joins,
+            containers=self.containers,
+            on_environment=self._note_environment,
         )
+
+    def _note_environment(self, variables: Mapping[str, str]) -> None:
+        self.on_environment(variables)
 
     async def _launch_all(self, nodes: Sequence[int]) -> None:
         async with trio.open_nursery() as starting:
@@ -444,12 +468,17 @@ class SystemCluster(Supervisor):
         self._members[node].server.kill()
         self._with_orphans.remove(node)
 
+    def note_fault(self) -> None:
+        """Note that faults have begun, after which a deposed leader may still claim to lead."""
+        self.known_leaders.stop_counting()
+        self.rivalries.note_fault()
+
     async def settle(self) -> None:
         """Wait until the kills, pauses, resumes, cuts and heals so far have taken effect.
 
         For local processes and gong's own networks they already have, and this returns at once.
         """
-        self.known_leaders.stop_counting()
+        self.note_fault()
         if isinstance(self.network, HookedNetwork):
             self.network.apply()
         elif isinstance(self.network, HostNetwork):
@@ -483,6 +512,10 @@ class SystemCluster(Supervisor):
             down += [n for n in running if not self.is_up(n)]  # it was killed while gong asked
             # A paused leader keeps its claim, because it is not a new leader when it resumes.
             self.known_leaders.update(answers | dict.fromkeys(paused), down=down)
+            if traffic_of(self.network) is None:  # the claims of Maelstrom nodes are gong's guesses
+                claims = answers | dict.fromkeys([*paused, *down])
+                named = {self._members[node].name: each for node, each in claims.items()}
+                self.rivalries.update(named, asked=asked_at, now=trio.current_time())
             self.asked_at = asked_at
             notify()
         return [n for n in running if (answers[n] if n in answers else self.leads(n))]
@@ -504,10 +537,10 @@ class SystemCluster(Supervisor):
         """Ask the adapter whether the node leads, whatever gong has done to it."""
         return bool(await self._led_by(node))
 
-    async def _led_by(self, node: int) -> Led | None:
+    async def _led_by(self, node: int) -> Claims | None:
         if self.sole_writer is not None:
-            return led_shards(self.sole_writer.leader == self._members[node].name)
-        return await self._probe(self.system.leads, node, led_shards)
+            return claims_in(self.sole_writer.leader == self._members[node].name)
+        return await self._probe(self.system.leads, node, claims_in)
 
     async def _can_connect(self, node: Node) -> bool:
         session = Session(self.system, node)

@@ -18,7 +18,7 @@ from dataclasses import dataclass, field, replace
 from inspect import ismethod
 from pathlib import Path
 from signal import SIGCONT, SIGKILL, SIGSTOP, SIGTERM
-from typing import TYPE_CHECKING, Any, Final, Protocol
+from typing import TYPE_CHECKING, Any, Final, Protocol, TypeAlias
 
 import trio
 
@@ -148,6 +148,15 @@ def container_of(system: System, node: Node) -> "Instance | None":
     return container
 
 
+OnEnvironment: TypeAlias = Callable[[Mapping[str, str]], object]
+
+
+async def environment_of(system: System, node: Node) -> dict[str, str]:
+    """Ask the adapter for the variables of the node's server; raises StartError."""
+    given = await prepare(system, system.environment, node)
+    return {str(name): str(value) for name, value in given.items()}
+
+
 async def launch_of(
     system: System,
     node: Node,
@@ -155,16 +164,17 @@ async def launch_of(
     is_first: bool,
     joins: bool = False,
     containers: "NodeContainers | None" = None,
+    on_environment: OnEnvironment = lambda _: None,
 ) -> Launch:
     """Ask the adapter how to start the node's server; raises StartError."""
     command = await command_of(system, node, is_first=is_first, joins=joins)
-    given = await prepare(system, system.environment, node)
+    on_environment(given := await environment_of(system, node))
     container, shutdown = container_of(system, node), shutdown_of(system, node)
     if containers is not None:
         container = containers.instance_for(node)
         assert container.container.image is not None
         shutdown = replace(shutdown, signal=container.container.image.config.stop_signal)
-    environment = environment_in(container) | {str(k): str(v) for k, v in given.items()}
+    environment = environment_in(container) | given
     if container is None:
         project = Project.of(system, node)
         command = project.resolve(command, environment.get("PATH"))

@@ -20,6 +20,7 @@ _LOSS: Final = r"follow|step\w* ?down|backup|secondary|demot|no longer|lost lead
 """The earlier words are preferred, because a server may have several reasons to step down."""
 _SHAPES: Final = ((2, 0), (1, 0), (2, 1), (1, 1), (0, 1), (0, 0))
 """The numbers of words before and after the nominating one. A short phrase may match by chance."""
+_BEFORE_TERM: Final = re.compile(r"(?i)(?:term|epoch|\bview)\W{1,3}(?=\d)")
 
 
 class Roles(NamedTuple):
@@ -27,11 +28,19 @@ class Roles(NamedTuple):
 
     gain: str
     loss: str
+    term: str | None = None
+    """See `term_in`."""
 
     @property
     def pattern(self) -> str:
         """A regular expression for both phrases."""
         return f"{escaped(self.gain)}|{escaped(self.loss)}"
+
+
+def term_in(line: str) -> str | None:
+    """Return a pattern for the number in a winner's line that looks like its term, if there is one."""
+    found = _BEFORE_TERM.search(line)
+    return rf"{escaped(found[0])}(\d+)" if found else None
 
 
 def may_log_roles(nodes: Sequence[Node]) -> bool:
@@ -58,9 +67,9 @@ async def find_roles(
     await trio.sleep(failover_s)
     second = [_logged(node) for node in nodes]
     successors = {
-        gain: found[0]
+        gain: new[0]
         for gain in own[old]
-        if len(found := [index for index in _in(gain, second) if index != old]) == 1
+        if len(new := [index for index in _in(gain, second) if index != old]) == 1
     }
     if not successors:
         return None
@@ -82,12 +91,17 @@ async def find_roles(
 
     # A node that is alone becomes a candidate, but must not log the phrase of a winner.
     alone = next(node for node in nodes if node.number - 1 not in (old, successors[pairs[0].gain]))
+    won = {
+        gain: nodes[new].last_logged(escaped(gain), whole_line=True)
+        for gain, new in successors.items()
+    }
     for node in alone.others:
         if cluster.is_up(node.number):
             cluster.kill(node.number)
     await trio.sleep(failover_s)
     last = _logged(alone)
-    return next((roles for roles in pairs if roles.gain not in last), None)
+    found = (each._replace(term=term_in(won[each.gain])) for each in pairs if each.gain not in last)
+    return next(found, None)
 
 
 def _logged(node: Node) -> str:

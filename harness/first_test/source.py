@@ -137,22 +137,35 @@ def _sending(call: str, request: Request) -> list[str]:
 
 def _leads(requests: Requests, lessons: Lessons) -> str:
     if lessons.leader is not None:
-        return _leads_by_pattern(lessons.leader)
+        return _leads_by_pattern(lessons.leader, lessons.term)
     if (roles := lessons.roles) is not None:
-        lines = [
-            "# During a failover, the nodes logged this when they gained and lost the lead.",
-            f"role = node.last_logged({raw_string(roles.pattern)})",
-            f"return role == {string(roles.gain)}",
-        ]
-        return _method("leads", lines)
+        remark = "# During a failover, the nodes logged this when they gained and lost the lead."
+        condition = f"node.last_logged(roles) == {string(roles.gain)}"
+        return _leads_by_log(
+            [remark, f"roles = {raw_string(roles.pattern)}"], condition, roles.term
+        )
     if not lessons.has_sole_writer:
         return _NO_LEADS
     redirects = "" if requests.api == "command" else ", follows_redirects=False"
     return _LEADS_BY_WRITE.format(redirects=redirects)
 
 
-def _leads_by_pattern(pattern: str) -> str:
-    return _method("leads", [f'return "leader" in node.last_logged({raw_string(pattern)}).lower()'])
+def _leads_by_pattern(pattern: str, term: str | None = None) -> str:
+    condition = '"leader" in node.last_logged(roles).lower()'
+    return _leads_by_log([f"roles = {raw_string(pattern)}"], condition, term)
+
+
+def _leads_by_log(lines: list[str], condition: str, term: str | None) -> str:
+    """The `lines` define `roles`, the pattern of the lines that may have the term."""
+    if term is None:
+        return _method("leads", [*lines, f"return {condition}"])
+    ending = [
+        f"is_leader = {condition}",
+        f"term = re.search({raw_string(term)}, node.last_logged(roles, whole_line=True))",
+        "# If this number is the term, delete `is_guess`. Two leaders of one term then fail a run.",
+        "return gong.Term(int(term[1]), is_guess=True) if is_leader and term else is_leader",
+    ]
+    return _method("leads", [*lines, *ending])
 
 
 def _file(

@@ -22,7 +22,7 @@ from gong.harness.cluster.nodes import open_system
 from gong.harness.first_test.patterns import matches_any, pattern_of, trial_value
 from gong.harness.first_test.probe import PAUSE_S, Exchange, Probe, TrialFailed, new_key, replies_of
 from gong.harness.first_test.requests import CLIENTS, Requests
-from gong.harness.first_test.roles import Roles, find_roles, may_log_roles
+from gong.harness.first_test.roles import Roles, find_roles, may_log_roles, term_in
 from gong.harness.workloads.write_once import VALUE_BYTES
 from gong.node.runtime.nursery import bare_errors
 
@@ -65,6 +65,8 @@ class Lessons:
     """The length of the longest value that worked, if a longer one did not."""
     leader: str | None = None
     """The user's pattern for the roles in the log."""
+    term: str | None = None
+    """A pattern for what may be the term in a line that matches `leader`."""
     roles: Roles | None = None
     """The phrases for them that gong has found."""
     notes: list[str] = field(default_factory=list)
@@ -198,7 +200,8 @@ async def _learn_replies(probe: Probe, leader: str | None) -> Lessons:
     )
     _add_notes(lessons, lost, reads)
     if leader is not None:
-        _require_one_leader(probe.nodes, leader, writers)
+        winner = _only_leader(probe.nodes, leader, writers)
+        lessons.term = term_in(winner.last_logged(leader, whole_line=True))
     await _learn_absent(probe, lessons, absent=replies_of(absent), reads=reads, lost=lost)
     if probe.requests.api == "command":
         await _try_without_servers(probe, lessons, found[-1])
@@ -242,7 +245,7 @@ def _require_shared_data(acknowledged: Sequence[Exchange], found: Sequence[Excha
         )
 
 
-def _require_one_leader(nodes: Sequence[Node], pattern: str, writers: set[str]) -> None:
+def _only_leader(nodes: Sequence[Node], pattern: str, writers: set[str]) -> Node:
     logged = {node.name: node.last_logged(pattern) for node in nodes}
     leaders = [name for name, text in logged.items() if "leader" in text.lower()]
     if len(leaders) != 1 or leaders[0] not in writers:
@@ -252,6 +255,7 @@ def _require_one_leader(nodes: Sequence[Node], pattern: str, writers: set[str]) 
             f"acknowledges writes, but the matches were {matches}. Match each role that a node "
             "logs, and let the server flush its output, as `python3 -u` does."
         )
+    return next(node for node in nodes if node.name in leaders)
 
 
 async def _learn_absent(
@@ -298,8 +302,8 @@ async def _learn_absent(
         lessons.notes.append(
             f"{doubtful[0].served_by.name} replied `{doubtful[0].reply}` for a key that exists. "
             "No write was refused with that reply, so gong cannot tell a refusal from a stale "
-            "read, and the test leaves such reads unknown. If the reply means that the node lacks "
-            "the key, let ABSENT match it."
+            "read, and a run is undecided. If the reply means that the node lacks the key, let "
+            "ABSENT match it. If it is a refusal, let `get` raise OSError for it."
         )
 
 

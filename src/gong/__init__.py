@@ -50,6 +50,7 @@ if TYPE_CHECKING:
         ContainerImage as ContainerImage,
         Node as Node,
         System as System,
+        Term as Term,
     )
     from gong.harness.adapters.database import Database as Database
     from gong.harness.adapters.embedded import Embedded as Embedded
@@ -119,7 +120,7 @@ else:
             "clients": "Client ClientError Indeterminate Rejected open_client",
             "clients.replicated": "connect_replicated",
             "harness.simulation.programs": "Simulation simulate",
-            "harness.adapters": "ContainerImage Node System",
+            "harness.adapters": "ContainerImage Node System Term",
             "harness.adapters.database": "Database",
             "harness.run.user_tests.definition": "Test",
             "harness.run.launch": "run FinishedRun",

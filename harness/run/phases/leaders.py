@@ -111,7 +111,7 @@ async def record_shards(cluster: SystemCluster, context: RunContext) -> None:
 async def _note_first_fault(cluster: SystemCluster, context: RunContext) -> None:
     """Any fault may leave a stale leader, including those that do not act through the cluster."""
     await until(lambda: bool(context.fault_stats.faults))
-    cluster.known_leaders.stop_counting()
+    cluster.note_fault()
 
 
 async def _record(cluster: SystemCluster, context: RunContext) -> None:
@@ -142,13 +142,13 @@ async def _record(cluster: SystemCluster, context: RunContext) -> None:
 
 
 async def _ask(cluster: SystemCluster, pause_s: float) -> None:
-    """Ask for the leader while a shard has none, and after each sign of a change."""
+    """Ask for the leader while a shard has none or may have two, and after each sign of a change."""
     known = cluster.known_leaders
     with polling(cluster.logs, pause_s / 2, share=0, quiet_s=_QUIET_PAUSES * pause_s) as pauses:
         await cluster.leaders()
         while True:
             await until(lambda: cluster.has_leaders or cluster.leader is not None)
-            with move_on_when(lambda: not known.is_complete):
+            with move_on_when(lambda: not known.is_complete or cluster.rivalries.is_in_doubt):
                 await pauses.pause()
             # The servers need a moment to react, and a fault that waits for them asks by itself.
             sign_at = trio.current_time()

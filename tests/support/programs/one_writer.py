@@ -1,5 +1,6 @@
-"""A store with a leader, for `gong init`. It is correct unless its style is "late", "lagging", "corrupt" or "stale…".
+"""A store with a leader, for `gong init`.
 
+It is correct unless its style is "late", "lagging", "corrupt", "one-term" or "stale…".
 The nodes share a directory in place of a replicated log, and the one that holds its lock leads.
 """
 
@@ -33,7 +34,8 @@ def campaign():
         fcntl.flock(lock, fcntl.LOCK_EX)
         access("leader", OPTIONS.listen)
         leads.set()
-        print("became leader", flush=True)  # noqa: T201 - its log
+        term = " in term 1" if OPTIONS.style == "one-term" else ""
+        print(f"became leader{term}", flush=True)  # noqa: T201 - its log
         threading.Event().wait()
 
 

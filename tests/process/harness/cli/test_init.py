@@ -53,7 +53,7 @@ def init(tmp_path, monkeypatch, capsys, request):
 
 def run(*options, status=0):
     """Run the test from another directory than its own."""
-    Path("elsewhere").mkdir()
+    Path("elsewhere").mkdir(exist_ok=True)
     command = [sys.executable, "-m", "gong.harness", "run", "../t.py", "--json", *options]
     done = subprocess.run(command, cwd="elsewhere", capture_output=True, text=True, check=False)
     assert done.returncode == status, done.stdout + done.stderr
@@ -139,7 +139,7 @@ def test_a_server_that_applies_long_values_late_still_gets_them(init):
 def test_the_roles_of_a_server_that_elects_are_learned_from_its_log(init, monkeypatch):
     monkeypatch.setattr(trial, "_CANDIDACY_S", 2)
     assert "first commit" not in init("elects", *HTTP)
-    assert 'last_logged(r"is now leader|is now follower")' in Path("t.py").read_text()
+    assert 'r"is now leader|is now follower"' in Path("t.py").read_text()
     assert run("--faults", "pause-leader", "--rate", "30", "--time-limit", "8")["leader_changes"]
 
 
@@ -148,6 +148,14 @@ def test_a_pattern_for_the_leader_must_find_the_writer(init):
     assert "--leader" in init("plain", *HTTP, "--leader", "(", status=254)
     assert "first commit" not in init("plain", *HTTP, "--leader", "became (leader|follower)")
     assert run(*KILLS)["leader_changes"]
+
+
+def test_a_term_from_the_log_fails_a_run_once_it_is_confirmed(init):
+    init("one-term", *HTTP, "--leader", "became (leader|follower)")
+    kills = (*KILLS[:-1], "9", "--rate", "30")
+    assert "each claimed to lead in term 1" in run(*kills, status=2)["reason"]
+    Path("t.py").write_text(Path("t.py").read_text().replace(", is_guess=True", ""))
+    assert "each claimed to lead in term 1" in run(*kills, status=1)["reason"]
 
 
 def test_separate_nodes_get_a_test_only_once_they_are_joined(init):
