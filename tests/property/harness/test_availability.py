@@ -101,21 +101,21 @@ def a_part_that_the_last_restart_breaks_fails_a_run(seed, directory):
     assert worst(Cluster(truth, directory).findings()) is Level.FAILURE, truth
 
 
-def a_node_that_stays_read_only_gets_a_warning(seed, directory):
+def a_node_that_stays_read_only_leaves_a_run_undecided(seed, directory):
     truth = drawn(seed, part=("node's writes",), period=("forever",), names_nodes=(True,))
     cluster = Cluster(truth, directory)
     assert cluster.stats(unavailable_s=100) == "undecided", truth
     (finding,) = cluster.findings()
-    assert (finding.level, "put at n1 still failed" in finding.text) == (Level.WARNING, True), truth
+    assert (finding.level, "put at n1 still failed" in finding.text) == (Level.SUSPECT, True), truth
 
 
-def a_part_that_only_a_later_fault_repairs_gets_a_warning(seed, directory):
+def a_part_that_only_a_later_fault_repairs_leaves_a_run_undecided(seed, directory):
     parts = "writes", "shard", "key", "node's writes"
     choices = {"names_nodes": (True,), "symptom": FAST}
     truth = drawn(seed, part=parts, period=("between faults",), **choices)
     cluster = Cluster(truth, directory)
     assert cluster.stats(unavailable_s=100) == "undecided", truth
-    assert worst(cluster.findings()) is Level.WARNING, truth
+    assert worst(cluster.findings()) is Level.SUSPECT, truth
 
 
 def a_part_that_recovers_after_healing_passes(seed, directory):
@@ -129,7 +129,7 @@ def a_key_that_is_down_during_a_fault_leaves_a_limit_undecided(seed, directory):
     truth = drawn(seed, part=("shard", "key"), period=("fault",), **choices)
     cluster = Cluster(truth, directory)
     assert cluster.stats(unavailable_s=5) == "undecided", truth
-    assert worst(cluster.findings(max_unavailable_s=5)) is Level.INCONCLUSIVE, truth
+    assert worst(cluster.findings(max_unavailable_s=5)) is Level.SUSPECT, truth
     assert cluster.stats(unavailable_s=12) == "passed", truth
 
 
@@ -160,7 +160,7 @@ def a_predicted_refusal_fails_no_run(seed, directory):
     choices = {"shop": shops, "rate": (5,), "names_shards": (False,), "down_s": (4, 25)}
     truth = drawn(seed, part=("nothing",), period=("fault",), **choices)
     findings = Cluster(truth, directory).findings(max_unavailable_s=15, progress_within_s=3)
-    found = [each.text for each in findings if each.level <= Level.WARNING]
+    found = [each.text for each in findings if each.level < Level.NOTE]
     assert all("was not tested" in text for text in found), truth
 
 
@@ -172,10 +172,10 @@ def a_shop_with_stock_must_sell(seed, directory):
     assert worst(Cluster(truth, directory).findings()) is Level.FAILURE, truth
 
 
-def test_a_key_that_is_refused_gets_a_warning_without_a_model(tmp_path):
+def test_a_key_that_is_refused_leaves_a_run_undecided_without_a_model(tmp_path):
     cluster = Cluster(Truth(part="key", period="between faults", symptom="refusal"), tmp_path)
     cluster._workload = gong.Workload(gong.Request("get"), invariants=[lambda _: None])
-    assert worst(cluster.findings()) is Level.WARNING
+    assert worst(cluster.findings()) is Level.SUSPECT
 
 
 # Each claim has the rules without which it must fail: a function, a piece of it, and its replacement.
@@ -206,11 +206,11 @@ RULES = {
     a_part_that_the_last_restart_breaks_fails_a_run: [
         (Retries, "suspects", "(served, _SERVED_MAX)", "(served, 0)"),
     ],
-    a_node_that_stays_read_only_gets_a_warning: [
+    a_node_that_stays_read_only_leaves_a_run_undecided: [
         (Retries, "suspects", "if self._nodes[node].attempts", "if False"),
         (Retries, "_must_succeed", "not (node or ", "not ("),
     ],
-    a_part_that_only_a_later_fault_repairs_gets_a_warning: [
+    a_part_that_only_a_later_fault_repairs_leaves_a_run_undecided: [
         (suspects._Search, "periods", "(whole, *long)", "(whole,)"),
         (recovery, "_is_decided", "not suspect.is_final", "False"),
     ],

@@ -18,6 +18,7 @@ from trio.testing import MockClock
 import gong
 from gong.harness.cluster.clients import NO_ANSWER
 from gong.harness.planning.options import RunOptions
+from gong.harness.run.checks.findings import Level
 from gong.harness.run.checks.progress import check_progress
 from gong.harness.run.checks.recovery import check_recovery, check_suspects
 from gong.harness.run.checks.refusals import predictions_of
@@ -156,6 +157,7 @@ class Cluster:
             timeline=timeline,
             figures=Figures(timeline),
             more_time="",
+            level_of_gap=Level.INCONCLUSIVE,
         )
         checks = [check_outages, check_recovery, check_suspects]
         checks += [check_progress] if run.options.progress_within_s else []

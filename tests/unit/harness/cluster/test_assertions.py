@@ -90,9 +90,9 @@ def test_an_assertion_is_satisfied_by_any_node_and_the_catalog_breaks_none(run):
     assert 'never satisfied "Reachable", "Sometimes", "b".' in result.notes[0]
 
 
-def test_a_known_failure_is_a_warning_and_hides_no_other(run):
+def test_a_known_failure_is_a_note_and_hides_no_other(run):
     result = judged(run, line("Always", "old", False), known_failure="^old")
-    assert (result.outcome, result.warnings[0][:27]) == ("passed", 'known failure: Always "old"')
+    assert (result.outcome, result.notes[0][:27]) == ("passed", 'known failure: Always "old"')
     assert judged(run, "", line("Always", "new", False), known_failure="^old").outcome == "failed"
 
 
@@ -108,16 +108,16 @@ def test_a_failing_disk_excuses_an_assertion_while_it_lasts(run, ends_in_s, fail
             print(json.dumps(event), file=history)
     result = judged(run, line("Always", "checksum", False))
     assert len(result.failures) == failures
-    assert any("checksum" in warning for warning in result.warnings) == (not failures)
+    assert any("checksum" in note for note in result.notes) == (not failures)
 
 
 @pytest.mark.parametrize(
     "text", ['e": 7}}\n', "[]\n", '{"antithesis_assert": {}}\n', "[" * 9999 + "\n"]
 )
-def test_a_damaged_line_is_a_warning_and_hides_no_other(run, text):
+def test_a_damaged_line_is_a_doubt_and_hides_no_other(run, text):
     result = judged(run, text + line("Reachable", "a", True))
     assert result.satisfied == ["a"]
-    assert "may have missed assertions of n1" in result.warnings[0]
+    assert result.reason.startswith("gong may have missed assertions of n1")
 
 
 @pytest.mark.parametrize("size", [1, 22, 50])

@@ -1,6 +1,7 @@
 """Crashes, skipped faults, warnings and notes appear wherever the verdict does."""
 
 import json
+import shlex
 from dataclasses import replace
 from xml.etree.ElementTree import fromstring
 
@@ -109,10 +110,10 @@ def test_a_failure_is_located_by_its_quotes_whatever_its_wording(tmp_path, has_e
     assert {*RunResult.of(result).findings}, "a search keeps findings in sets"
 
 
-async def test_a_suite_counts_the_runs_with_similar_warnings(tmp_path):
+async def test_a_suite_counts_the_runs_with_similar_doubts(tmp_path):
     warnings = [[], ["kill missed once"], ["kill missed 3 times"]]
-    suite = await suite_of(tmp_path, *({"outcome": "passed", "warnings": w} for w in warnings))
-    assert "warning (2 of 3 runs, first with seed 2): kill missed once\n\n" in as_text(suite.result)
+    suite = await suite_of(tmp_path, *({"outcome": "undecided", "warnings": w} for w in warnings))
+    assert "doubt (2 of 3 runs, first with seed 2): kill missed once\n\n" in as_text(suite.result)
 
 
 async def test_a_cell_has_tested_a_fault_if_any_of_its_runs_has(tmp_path):
@@ -122,17 +123,43 @@ async def test_a_cell_has_tested_a_fault_if_any_of_its_runs_has(tmp_path):
     assert [remark.text for remark in suite.result.cells[0].remarks] == ["lag: no time"]
 
 
-def test_a_panic_is_a_warning_unless_the_adapter_forbids_it(tmp_path):
+def test_a_line_that_only_mentions_a_panic_is_a_note_unless_the_adapter_forbids_it(tmp_path):
     result = judged(tmp_path, log="panic: bad page\n")
     assert result["outcome"] == "passed"
-    assert result["warnings"] == ["n1.log has a panic at line 1:\n    panic: bad page"]
+    assert "n1.log has a panic at line 1:\n    panic: bad page" in result["notes"]
     result = judged(tmp_path, log="panic: bad page\n", log_patterns=["bad p"])
     assert (result["outcome"], result["warnings"]) == ("failed", [])
     assert RunResult.of(result).anomaly == "log pattern"
 
 
-def test_a_dead_thread_fails_a_run_of_a_search(tmp_path):
-    result = RunResult.of(judged(tmp_path, log=DEAD, options=replace(OPTIONS, vary=True)))
+@pytest.mark.parametrize(
+    ("log", "kind"),
+    [
+        ("WARNING: DATA RACE\nWrite at 0x00c000012345 by goroutine 7:\n", "sanitizer report"),
+        ("==7==ERROR: LeakSanitizer: detected memory leaks\n", "sanitizer report"),
+        ("db: log.c:7: append: Assertion `n > 0' failed.\n", "crash"),
+        ("http: panic serving 127.0.0.1:7: runtime error: index out of range\n", "crash"),
+        ("http: panic serving 127.0.0.1:7: write: broken pipe\n", None),
+        ('Traceback (most recent call last):\n  File "a.py", line 1\nOSError: no file\n', None),
+    ],
+)
+def test_a_defect_in_a_log_fails_the_run_until_it_is_accepted(tmp_path, log, kind):
+    result = judged(tmp_path, log=log)
+    assert (RunResult.of(result).anomaly, result["warnings"]) == (kind, [])
+    if kind:
+        assert f"--known-failure {shlex.quote(kind)}" in summary_of(result)
+        accepting = replace(OPTIONS, known_failure=kind)
+        assert judged(tmp_path, log=log, options=accepting)["outcome"] == "passed"
+
+
+def test_a_sanitizer_report_fails_the_run_while_the_server_stops_too(tmp_path):
+    log = "==7==ERROR: LeakSanitizer: detected memory leaks\n"
+    assert judged(tmp_path, log=log, final_log_sizes={"n1.log": 0})["outcome"] == "failed"
+
+
+@pytest.mark.parametrize("vary", [False, True])
+def test_a_dead_thread_fails_any_run(tmp_path, vary):
+    result = RunResult.of(judged(tmp_path, log=DEAD, options=replace(OPTIONS, vary=vary)))
     assert (result.anomaly, result.warnings) == ("dead thread", [])
     assert "A.replicate" in result.reason
 
@@ -140,17 +167,14 @@ def test_a_dead_thread_fails_a_run_of_a_search(tmp_path):
 @pytest.mark.parametrize(
     ("options", "seen"),
     [
-        ({}, {}),
         ({"vary": True, "known_failure": r"other|A\.replicate"}, {}),
         ({"vary": True}, {"final_log_sizes": {"n1.log": 0}}),
     ],
 )
-def test_a_dead_thread_is_a_warning_outside_a_search_or_if_known_or_stopping(
-    tmp_path, options, seen
-):
+def test_a_dead_thread_is_a_note_if_known_or_stopping(tmp_path, options, seen):
     result = judged(tmp_path, log=DEAD, options=replace(OPTIONS, **options), **seen)
     assert result["outcome"] == "passed"
-    assert "A.replicate" in result["warnings"][0]
+    assert any("A.replicate" in each for each in result["notes"])
 
 
 def test_a_known_failure_must_be_a_regular_expression():

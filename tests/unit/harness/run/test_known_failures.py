@@ -187,10 +187,26 @@ def test_a_known_violation_does_not_hide_that_the_invariants_are_undecided(tmp_p
     assert result.reason.startswith("the invariant mistaken raised KeyError")
 
 
+def test_a_doubt_is_accepted_by_the_name_that_its_result_prints(tmp_path):
+    seen = {"earlier_crashes": ["in a separate run of the set-up: n1 crashed"]}
+    result = judged(tmp_path, FINE, "stuck", **seen)
+    assert (result.outcome, result.verdict) == ("undecided", "linearizable")
+    assert "--known-failure crash" in summary(result)
+    result = judged(tmp_path, FINE, "crash", **seen)
+    assert (result.outcome, result.warnings) == ("passed", [])
+    assert [each.anomaly for each in result.known_failures] == ["crash"]
+
+
+def test_a_run_without_a_verdict_cannot_be_accepted(tmp_path):
+    result = judged(tmp_path, FINE, "cut short", problem="the disk of the history is full")
+    assert result.outcome == "undecided"
+    assert "--known-failure" not in summary(result)
+
+
 def test_a_system_that_is_known_to_get_stuck_is_said_to_lack_its_final_reads(tmp_path):
     result = judged(tmp_path, FINE, "stuck", stuck="n1 is down")
     assert result.outcome == "passed"
-    assert any("lost data may have gone unnoticed" in each for each in result.warnings)
+    assert any("lost data may have gone unnoticed" in each for each in result.notes)
 
 
 @pytest.mark.parametrize(

@@ -131,7 +131,7 @@ def test_what_is_left_at_the_limit_is_listed(tmp_path, monkeypatch):
 
 
 @pytest.mark.parametrize(("pause_ms", "outcome"), [(1_000, "passed"), (20_000, "failed")])
-def test_a_cluster_may_miss_a_write_shortly_after_its_fault_but_that_is_a_warning(
+def test_a_cluster_may_miss_a_write_shortly_after_its_fault_but_that_gets_a_note(
     tmp_path, pause_ms, outcome
 ):
     def write(recorder):
@@ -144,7 +144,7 @@ def test_a_cluster_may_miss_a_write_shortly_after_its_fault_but_that_is_a_warnin
     run = recorded(tmp_path, write, known_failure=KNOWN, replicas=3)
     result = judge(*run, observed(asked=()))
     assert result.outcome == outcome
-    assert any("after the fault had ended" in w for w in result.warnings) == (outcome == "passed")
+    assert any("after the fault had ended" in w for w in result.notes) == (outcome == "passed")
 
 
 @pytest.mark.parametrize("has_rest", [False, True])

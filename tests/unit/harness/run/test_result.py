@@ -6,6 +6,7 @@ from dataclasses import astuple, replace
 import pytest
 from click.testing import CliRunner
 
+from gong.harness.adapters.catalogue import MAELSTROM_TEST
 from gong.harness.cli.check import command as check_command
 from gong.harness.exit_codes import ExitCode
 from gong.harness.faults import KINDS
@@ -28,6 +29,9 @@ def run(tmp_path):
         scripted.put(0)
         scripted.get(0)
         yield scripted
+
+
+EXERCISE = f"{MAELSTROM_TEST}:echo"
 
 
 def covered(run):
@@ -129,7 +133,7 @@ def test_some_faults_are_not_expected_to_cause_a_failover(run, fault, node, hit_
     assert result["warnings"] == []
 
 
-def test_a_pass_warns_about_faults_that_proved_little(run):
+def test_a_pass_has_a_note_about_faults_that_proved_little(run):
     run.mark("pause", node="n2")
     run.get(0)
     run.mark("resume", node="n2")
@@ -140,21 +144,21 @@ def test_a_pass_warns_about_faults_that_proved_little(run):
     run.mark("restart", node="n1")
     result, code = result_of(run)
     assert (result["outcome"], code) == ("passed", ExitCode.VALID)
-    (warning,) = result["warnings"]
-    assert warning.startswith("pause was injected once: no write succeeded")
-    assert "never hit the leader" in warning
+    (note,) = result["notes"]
+    assert note.startswith("pause was injected once: no write succeeded")
+    assert "never hit the leader" in note
     text = summary_of(result)
-    assert f"warning: {warning}" in text
+    assert f"note: {note}" in text
     assert "kill n1 0.0 s 0.0 s yes yes 1 1" in " ".join(text.split())
 
 
 def test_a_pass_without_faults_says_so_and_suggests_all_faults(run):
     result, code = result_of(run)
     assert code == 0
-    assert "warning: no fault was injected" in summary_of(result)
+    assert "note: no fault was injected" in summary_of(result)
     assert "--faults all" in summary_of(result)
     # `gong maelstrom test` has other options, and most of its exercises need no fault.
-    assert result_of(run, Observed(), requires_stress=False)[0]["warnings"] == []
+    assert result_of(run, system=EXERCISE)[0]["notes"] == []
 
 
 def test_one_request_in_flight_at_one_kill_is_enough(run):
@@ -171,12 +175,10 @@ def test_all_faults_require_at_least_one(run, faults, outcome):
 
 
 @pytest.mark.parametrize(("fault", "what"), [("slow", "traffic"), ("disk-slow", "disk I/O")])
-def test_an_exercise_passes_with_a_warning_if_a_fault_had_no_effect(run, fault, what):
+def test_an_exercise_passes_with_a_note_if_a_fault_had_no_effect(run, fault, what):
     stats = FaultStats({fault: 1}, effects={fault: 0}, traits={fault: KINDS[fault]})
-    result, _ = result_of(
-        run, observed_with(fault_stats=stats), requires_stress=False, nemesis=(fault,)
-    )
-    assert (result["outcome"], result["warnings"]) == (
+    result, _ = result_of(run, observed_with(fault_stats=stats), system=EXERCISE, nemesis=(fault,))
+    assert (result["outcome"], result["notes"]) == (
         "passed",
         [f"too quiet: {fault} affected no {what}"],
     )

@@ -30,10 +30,13 @@ BUSY = {
     "coverage": [ROW] * 40,
     "errors": [ErrorGroup(pattern="", message="refused", count=1, fail=1, info=0)] * 20,
     "faults_skipped": {"power-cut": "no FUSE"},
-    "warnings": ["a log has a panic"],
-    "notes": ["2 of 9 calls were tried.", *(f"Power cut {n} lost data." for n in range(20))],
+    "notes": [
+        "a log has a panic",
+        "2 of 9 calls were tried.",
+        *(f"Power cut {n} lost data." for n in range(20)),
+    ],
     "findings": [
-        Found.warning("a log has a panic"),
+        Found(level="note", kind="logged error", text="a log has a panic"),
         Found(level="note", kind="coverage", text="2 of 9 calls were tried."),
     ],
 }
@@ -56,7 +59,7 @@ def test_a_pass_names_its_system_and_says_in_one_line_what_it_did_not_test():
     result = RunResult(outcome="passed", tested="etcd", events={"seen": 9, "tried": 2}, **BUSY)
     lines = summary(result).splitlines()
     assert len(lines) == 8
-    assert lines[1] == "  warning: a log has a panic"
+    assert lines[1] == "  note: a log has a panic"
     assert lines[3] == "  system       etcd"
     assert lines[6] == "  not tested   power-cut and other faults; 7 of 9 events (see --verbose)"
     for text in ("not tested: power-cut: no FUSE", "2 of 9 calls were tried."):

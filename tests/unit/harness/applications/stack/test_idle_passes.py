@@ -30,13 +30,14 @@ def fault(start_s, end_s):
     ("exits", "longest_s", "is_silent", "level"),
     [
         ([(1, 0, 30)], 0, True, Level.INCONCLUSIVE),
-        ([], 60, True, Level.WARNING),
+        ([], 60, True, Level.NOTE),
         ([(1, 0, 2), (1, 3, 5)], 1, False, Level.INCONCLUSIVE),
-        ([(1, 0, 2), (1, 3, 5)], 40, False, Level.WARNING),  # it waited for another service
+        ([(1, 0, 2), (1, 3, 5)], 40, False, Level.NOTE),  # it waited for another service
+        ([(1, 0, 20)], 40, False, Level.SUSPECT),  # it crashed under load
         ([(1, 61, 62)], 50, False, None),  # its database was still recovering
         ([(0, 0, 2), (0, 3, 5)], 1, False, None),  # it exits after each batch
         ([(1, 0, 51), (1, 52, 53), (1, 54, 55)], 1, False, None),  # its database was down
-        ([(1, 0, 51), (1, 52, 90)], 51, False, Level.WARNING),  # the fault was long over
+        ([(1, 0, 51), (1, 52, 90)], 51, False, Level.SUSPECT),  # the fault was long over
     ],
 )
 def test_a_service_is_blamed_only_for_what_no_fault_explains(exits, longest_s, is_silent, level):
@@ -48,7 +49,7 @@ def test_a_service_is_blamed_only_for_what_no_fault_explains(exits, longest_s, i
         is_silent=is_silent,
         last_words="ImportError",
     )
-    found = why_suspect(suspect, [fault(50, 60)])
+    found = why_suspect(suspect, [fault(50, 60)], since=10 * SECOND)
     assert (found and found[0]) == level
     assert found is None or found[1].endswith(": ImportError")
 

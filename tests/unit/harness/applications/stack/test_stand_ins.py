@@ -173,7 +173,7 @@ def test_a_failed_read_refuses_nothing_that_a_library_may_have_sent():
 
 @pytest.mark.parametrize(
     ("is_all", "effects", "level"),
-    [(True, "pay", "MEANINGLESS"), (False, "pay", "WARNING"), (True, "rows", "WARNING")],
+    [(True, "pay", "MEANINGLESS"), (False, "pay", "NOTE"), (True, "rows", "NOTE")],
 )
 def test_a_counted_stand_in_that_found_no_id_blames_the_test(is_all, effects, level):
     workload = SimpleNamespace(invariants=[gong.exactly_once("order", effects)])

@@ -18,6 +18,7 @@ S = 10**9
 BEGINS, REPAIRED = 2 * S, 2.5 * S
 """The fault ends at 3 s, when its node has restarted."""
 CASES = list(product([1.9, 2.2, 2.7, 3.1, 10], ["n1", "n2"], [0, 1]))
+ANY_LOAD = replace(OPTIONS, nemesis=(), rate=0.1)
 
 
 def run_with_disk_fault(out, hits, fault="full"):
@@ -40,8 +41,7 @@ def test_a_crash_is_excused_only_while_its_disk_fails(tmp_path, at_s, node, hits
     (run.path / "logs").mkdir()
     (run.path / f"logs/{node}.log").touch()
     (run.path / f"logs/{node}.signals").write_text(f"{time} 11 itself helper\n")
-    options = replace(OPTIONS, nemesis=())
-    result, _ = result_of_run(options, run, observed(asked=()))
+    result, _ = result_of_run(ANY_LOAD, run, observed(asked=()))
     assert result["outcome"] == ("passed" if is_excused else "failed")
 
     lifetimes = Lifetimes(exits=[(-11, 0, time)])
@@ -63,5 +63,5 @@ def test_a_crash_is_excused_only_while_its_disk_fails(tmp_path, at_s, node, hits
 def test_only_a_fault_with_an_effect_excuses_an_exit(tmp_path, fault, hits, status, outcome):
     run, seen = run_with_disk_fault(tmp_path, hits, fault), observed(asked=())
     seen.ends.last_words.allowed_exits.append(Exit(status, "goodbye", "n1", int(REPAIRED) + 1))
-    result, _ = result_of_run(replace(OPTIONS, nemesis=()), run, seen)
+    result, _ = result_of_run(ANY_LOAD, run, seen)
     assert result["outcome"] == outcome

@@ -62,9 +62,15 @@ def findings(tmp_path):
             nodes=NODES,
             topology=Topology(),
             more_time="wait",
+            level_of_gap=Level.INCONCLUSIVE,
         )
         found = check_progress(run)
-        levels = {"failures": Level.FAILURE, "warnings": Level.WARNING, "notes": Level.NOTE}
+        levels = {
+            "failures": Level.FAILURE,
+            "suspected": Level.SUSPECT,
+            "gaps": Level.INCONCLUSIVE,
+            "notes": Level.NOTE,
+        }
         return SimpleNamespace(
             **{name: [f.text for f in found if f.level is level] for name, level in levels.items()}
         )
@@ -93,7 +99,7 @@ def test_an_operation_of_unknown_kind_proves_no_progress(findings):
     for f in "put", "deposit":
         found = findings(KILL, f=f, other="balance")
         assert (found.failures, found.notes) == ([], [])
-        assert "reads=" in found.warnings[0]
+        assert "reads=" in found.gaps[0]
         assert findings(KILL, f=f, other="balance", reads=["balance"]).failures
 
 
@@ -113,15 +119,15 @@ def test_a_refused_write_may_have_blocked_if_other_requests_were_served(findings
     assert not findings(KILL, nodes=["n2"], waiting="cas", answered_s=21, other="get").failures
 
 
-def test_a_stall_without_a_promise_is_a_warning(findings):
+def test_a_stall_without_a_promise_is_a_suspected_defect(findings):
     found = findings(KILL, promised_s=None)
     assert not found.failures
-    assert "declare progress_within_s" in found.warnings[0]
+    assert "no write succeeded for 18.0 s" in found.suspected[0]
 
 
 def test_a_failover_within_the_bound_keeps_the_promise(findings):
     found = findings(KILL, stall=range(2, 6))
-    assert not found.failures + found.warnings
+    assert not found.failures + found.suspected + found.gaps
     assert "during 1 of the 1 fault" in found.notes[0]
 
 
@@ -144,8 +150,8 @@ def test_a_failover_within_the_bound_keeps_the_promise(findings):
 )
 def test_a_majority_that_was_disturbed_or_not_asked_is_not_accused(findings, faults, options):
     found = findings(*faults, **options)
-    assert not found.failures
-    assert found.warnings[0].startswith("the promise of progress was not tested")
+    assert not found.failures + found.suspected
+    assert (found.gaps + found.notes)[0].startswith("the promise of progress was not tested")
 
 
 def restarts(*plan, serves_from_s, promised_s=5, end=100):
