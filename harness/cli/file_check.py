@@ -159,7 +159,7 @@ def check_files(
                 verdict = _with_extent(verdict, history, specified, meter, engine)
                 reviewed["notes"] += _assumed_promise(verdict, specified)
                 verdict = with_ignored_fields(verdict, history)
-                verdict = _with_faults(verdict, history, specified.model, name)
+                verdict = _with_faults(verdict, history, specified.model, name, meter)
             reviewed |= caveats_of(verdict, history, specified, [*verdicts], reviewed["notes"])
         evidence_s = monotonic() - started - check_s
     if explaining.is_interrupted and not isinstance(verdict, Undecided):
@@ -310,9 +310,13 @@ def _assumed_promise(verdict: Verdict, specified: Specification) -> list[str]:
     return assumed_promise(verdict, specified)
 
 
-def _with_faults(verdict: Verdict, history: History, model: Model, consistency: str) -> Verdict:
+def _with_faults(
+    verdict: Verdict, history: History, model: Model, consistency: str, meter: Meter
+) -> Verdict:
     if not isinstance(verdict, NotLinearizable | Invalid):
         return verdict
     from gong.harness.timeline.fault_context import with_faults  # noqa: PLC0415 - only if needed
 
-    return with_faults(verdict, history, model, consistency=consistency, is_in_order=True)
+    return with_faults(
+        verdict, history, model, consistency=consistency, is_in_order=True, meter=meter
+    )

@@ -7,10 +7,12 @@ from math import inf
 from typing import Any, Final, TypeVar
 
 from gong.checker import Counterexample, Model, Verdict
+from gong.checker.budget import Meter
 from gong.checker.explain.explanation import Anomaly
 from gong.checker.follow_up.before_faults import remark_on_beginning
 from gong.checker.follow_up.damage import with_damage, with_line
 from gong.checker.follow_up.lost_writes import Recovery
+from gong.checker.follow_up.time_allowance import own_allowance
 from gong.harness.formatting.plurals import count_of, duration
 from gong.harness.timeline.bands import node_number
 from gong.harness.timeline.faults import Fault, separate_faults
@@ -38,6 +40,7 @@ def with_faults(
     is_of_state: bool = False,
     blamed: Sequence[Fault] = (),
     is_in_order: bool = False,
+    meter: Meter | None = None,
 ) -> V:
     """Return the verdict, with `faults_in_words` at the end of the explanation of a violation.
 
@@ -45,6 +48,7 @@ def with_faults(
     when the faults ended, and for an earlier violation of the `consistency`. `is_of_state` says that the operations may only show earlier damage, as
     those that an invariant names do. `blamed` are faults that are known to have hit those operations.
     `is_in_order` lists the likeliest causes by their times, which `with_fewer_faults` cannot shorten.
+    `meter` is what is left of the allowance of the check, for the searches that the `model` leads to.
     """
     found: Any = getattr(verdict, "counterexample", None)
     if found is None:
@@ -52,11 +56,12 @@ def with_faults(
     found = replace(found, explanation=without_faults(found), fault_lines=0)
     if model is not None:
         recovery = _recovery(history)
-        found = with_damage(found, history, model, recovery)
+        meter = meter or own_allowance(len(history.operations))
+        found = with_damage(found, history, model, recovery, meter)
         if consistency and recovery.faults:
             first = recovery.faults[0][0]
             remark = remark_on_beginning(
-                found, history, model, guarantee=consistency, first_fault=first
+                found, history, model, guarantee=consistency, first_fault=first, meter=meter
             )
             found = with_line(found, remark)
     timeline = Timeline(history)
