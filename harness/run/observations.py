@@ -10,6 +10,7 @@ from typing import Any, Final, Literal, TypeAlias
 
 from gong.harness.cluster.lifetimes import Suspect
 from gong.harness.cluster.log_excerpt import LastWords
+from gong.harness.cluster.rivals import Rivals
 from gong.harness.concurrency.waiting import notify
 from gong.harness.faults.injected import Injected
 from gong.harness.faults.interface import FaultStats
@@ -273,6 +274,7 @@ class Ends:
     launches: Sequence[tuple[str, int]] = ()
     """When gong began to start each node. The history shows only when a restart was complete."""
     suspects: Sequence[Suspect] = ()
+    rivals: Sequence[Rivals] = ()
     with_unwatched_processes: Sequence[str] = ()
     """The nodes that have several processes, in a run in real time."""
     unused: Sequence[str] = ()

@@ -239,14 +239,15 @@ class SystemFactory(ABC):
         return ()
 
     def secrets(self, options: RunOptions) -> Secrets:
-        """Return the values that a run must neither store nor print.
-
-        A part of the name of a node or a fault is no secret, because gong has to find those again.
-        """
+        """Return the values that a run must neither store nor print."""
         settings = (each.partition("=")[::2] for each in options.settings)
+        variables = [*os.environ.items(), *settings, *self.variables()]
+        return Secrets(self._secrets_among(variables, options))
+
+    def _secrets_among(self, variables: Iterable[Variable], options: RunOptions) -> list[str]:
+        """A part of the name of a node or a fault is no secret, because gong has to find those again."""
         names = " ".join((*self.node_names(options), *options.nemesis))
-        found = secrets_among([*os.environ.items(), *settings, *self.variables()])
-        return Secrets(each for each in found if each not in names)
+        return [each for each in secrets_among(variables) if each not in names]
 
     def reusable_set_up(self) -> ReusableSetUp:
         """Return which files of its start the system can take over from an earlier run."""

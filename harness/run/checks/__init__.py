@@ -13,6 +13,7 @@ from gong.harness.run.checks.final_reads import check_final_reads
 from gong.harness.run.checks.findings import Check
 from gong.harness.run.checks.hangs import check_hangs
 from gong.harness.run.checks.history import check_history, remark_on_first_loss
+from gong.harness.run.checks.leaders import check_leaders
 from gong.harness.run.checks.logs import check_logs
 from gong.harness.run.checks.progress import check_progress
 from gong.harness.run.checks.recovery import check_recovery, check_suspects
@@ -33,6 +34,7 @@ CHECKS: Final[tuple[Check, ...]] = (
     check_crashes,
     check_final_reads,
     check_logs,
+    check_leaders,
     check_outages,
     check_progress,
     check_hangs,

@@ -77,8 +77,7 @@ def check_isolated_leaders(run: EndedRun) -> Iterator[Finding]:
 
 def check_shards(run: EndedRun) -> Iterator[Finding]:
     """Say which shards the faults on leaders have missed, and if the figures are not for each shard."""
-    first_leaders = {each.shard: each.name for each in reversed(run.timeline.leaders)}
-    if len(shards := first_leaders.keys()) < 2:
+    if len(shards := {each.shard for each in run.timeline.leaders}) < 2:
         return
     of_keys = run.figures.by_shard.keys()
     is_numbered = any(shard.startswith(NUMBERED_SHARD) for shard in shards)
@@ -97,13 +96,9 @@ def check_shards(run: EndedRun) -> Iterator[Finding]:
                 subject=name,
                 untested=f"{name} on {place}",
             )
-    if is_numbered and not of_keys:
-        text = (
-            f"{' and '.join(in_order(first_leaders.values()))} claimed to lead at the same time, "
-            "before any fault. If they lead different shards, let `leads` return those"
-        )
-        yield Finding(Level.SUSPECT, text, kind=FindingKind.TWO_LEADERS)
-    elif not of_keys:
+    if is_numbered:  # the leaders may not be those of shards; see `check_leaders`
+        return
+    if not of_keys:
         yield Finding(
             Level.NOTE,
             f"The system has {len(shards):,} shards with their own leaders, but the outages are "
@@ -111,7 +106,7 @@ def check_shards(run: EndedRun) -> Iterator[Finding]:
             "shard's writes, the adapter needs `shard_of`, and the load needs keys in several "
             "shards.",
         )
-    elif of_keys.isdisjoint(shards) and not is_numbered:
+    elif of_keys.isdisjoint(shards):
         text = (
             f"the keys are in {_listed(of_keys)}, but the adapter's `leads` names "
             f"{_listed(shards)}; use the same names, so that each recovery has its leader"

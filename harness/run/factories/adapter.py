@@ -25,6 +25,7 @@ from gong.harness.faults.fault import Lacks, Need
 from gong.harness.faults.kinds import KINDS
 from gong.harness.faults.selection import SWARM
 from gong.harness.faults.traits import why_not
+from gong.harness.formatting.secret_values import Secrets
 from gong.harness.planning.declarations import Declared, declared_by
 from gong.harness.planning.faults import (
     NO_CALLS,
@@ -95,6 +96,7 @@ class Adapted(SystemFactory):
     def __init__(self, test: Test, adapter: System) -> None:
         super().__init__(test)
         self.adapter = adapter
+        self._secrets = Secrets()
         self.checks = (partial(_hints, value_bytes_max=self.adapter.value_bytes_max),)
         assembly = assembly_for(adapter)
         self.topology = assembly.topology
@@ -256,9 +258,17 @@ class Adapted(SystemFactory):
             ) as cluster,
             self._refusing_outside_connections(cluster, context.remarks),
         ):
+            cluster.on_environment = lambda given: self._secrets.add(
+                self._secrets_among(given.items(), options)
+            )
             if self._infers_leader(options):
                 cluster.sole_writer = SoleWriter([node.name for node in cluster.places])
             yield self._running(cluster, context)
+
+    def secrets(self, options: RunOptions) -> Secrets:
+        """Always return the same object, which gets those of `environment` as the servers start."""
+        self._secrets.add(super().secrets(options).values)
+        return self._secrets
 
     def _open_network(self, context: RunContext) -> AbstractAsyncContextManager[Network]:
         """Return the network between the hosts, or the adapter's own, or one of gong's."""

@@ -22,6 +22,7 @@ class AdapterRun(AdapterStart, AdapterReads):
             self._ends,
             unexpected_ends=[*cluster.unexpected_ends, *self._system.complaints()],
             with_unwatched_processes=cluster.with_unwatched_processes(),
+            rivals=[*cluster.rivalries.found.values()],
             half_open=half_open.unnoticed(cluster),
             defects=list(dict.fromkeys(defects))[:3],  # clients repeat a bug with other values
             tracebacks=dict(self._tracebacks),

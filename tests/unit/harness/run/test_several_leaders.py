@@ -6,6 +6,7 @@ from pathlib import Path
 
 import pytest
 
+import gong
 from gong.harness.report.run import write_run_report
 from gong.harness.run.display import summary
 from gong.harness.run.result import RunResult
@@ -31,8 +32,10 @@ def test_the_verdict_and_the_figures_of_each_shard_are_true(run, seed):
     result = run(system)
 
     assert {shard for lost in system.lost for shard in lost} == {*shards}, "kills rotate"
-    assert result.outcome == ("undecided" if truth.without_failover else "passed"), result.reason
-    assert ("no new leader" in (result.reason or "")) == bool(truth.without_failover)
+    is_undecided = truth.without_failover or not (truth.names_shards or truth.has_shard_of)
+    assert result.outcome == ("undecided" if is_undecided else "passed"), result.reason
+    texts = "\n".join(each.text for each in result.findings)
+    assert ("no new leader" in texts) == bool(truth.without_failover)
     failed_over = [truth.without_failover.isdisjoint(lost) for lost in system.lost]
     assert [kill.new_leader_s is not None for kill in result.kills] == failed_over
     assert len(result.failovers) == sum(map(len, system.lost))
@@ -59,7 +62,7 @@ def test_a_node_that_leads_already_is_a_successor_only_if_it_names_its_shards(ru
     truth = Truth(replicas=((1, 2), (2, 3), (3, 1)), names_shards=False)
     result = run(truth.system(), time_limit_s=9)
     assert result.outcome == "undecided"
-    assert "`leads` must return the shards" in result.reason
+    assert any("`leads` must return the shards" in each.text for each in result.findings)
     result = run(replace(truth, names_shards=True).system(), time_limit_s=9)
     assert result.outcome == "passed"
 
@@ -67,7 +70,7 @@ def test_a_node_that_leads_already_is_a_successor_only_if_it_names_its_shards(ru
 def test_two_leaders_are_not_called_shards_unless_the_adapter_names_some(run):
     result = run(Truth(replicas=PAIRS, names_shards=False).system(), time_limit_s=9, rate=4)
     text = " ".join(summary(result, is_verbose=True).split())
-    assert result.outcome == "passed"
+    assert result.outcome == "undecided"
     assert "n1 and n2 claimed to lead at the same time" in text
     assert "2 shards" not in text
     assert "shard #" not in text
@@ -232,3 +235,24 @@ def test_a_cas_that_stops_in_one_shard_is_reported(run, has_worked):
 
     result = run(Broken(Truth(replicas=PAIRS, names_shards=True)), time_limit_s=12)
     assert any('cas on key "k1" still failed' in warning for warning in result.warnings)
+
+
+@pytest.mark.parametrize(
+    ("term_of", "options", "outcome"),
+    [
+        (lambda terms, shard: gong.Term(len(terms), shard=shard), {}, "passed"),
+        (lambda terms, shard: gong.Term(1, shard=shard), {}, "failed"),
+        (lambda terms, shard: gong.Term(1, shard=shard, is_guess=True), {}, "undecided"),
+        (lambda terms, shard: gong.Term(1, shard=shard), {"expect_losses": True}, "passed"),
+    ],
+)
+def test_a_successor_must_have_another_term(run, term_of, options, outcome):
+    class WithTerms(Sharded):
+        async def leads(self, node):
+            return [term_of(self.terms[shard], shard) for shard in await super().leads(node)]
+
+    result = run(WithTerms(Truth(replicas=PAIRS, names_shards=True)), rate=4, **options)
+    assert result.outcome == outcome, result.reason
+    if outcome != "passed":
+        assert "each claimed to lead shard" in result.reason
+        assert "in term 1" in result.reason
