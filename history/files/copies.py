@@ -1,9 +1,5 @@
 """Make temporary copies of input that cannot be read in place: compressed, piped or re-encoded."""
 
-import bz2
-import gzip
-import lzma
-import zlib
 from collections.abc import Iterable, Iterator
 from contextlib import ExitStack
 from tempfile import SpooledTemporaryFile, gettempdir
@@ -20,14 +16,6 @@ _MEMORY_BYTES_MAX: Final = 1 << 26
 
 _LINE_MB_MAX: Final = 1 << 10
 """No reader accepts a longer line."""
-
-_CHUNK_BYTES: Final = 1 << 20
-
-_COMPRESSIONS: Final = (
-    (b"\x1f\x8b\x08", "gzip", gzip.open),
-    (b"BZh", "bzip2", bz2.open),
-    (b"\xfd7zXZ\0", "xz", lzma.open),
-)
 
 
 def copied(chunks: Iterable[bytes], closing: ExitStack) -> BinaryIO:
@@ -68,22 +56,3 @@ def _with_finite_lines(chunks: Iterable[bytes]) -> Iterator[bytes]:
         if line_bytes > limit_mb * MEGABYTE:
             raise HistoryError(f"a line is longer than {limit_mb} MiB")
         yield chunk
-
-
-def unpacked(file: BinaryIO, head: bytes) -> Iterator[bytes]:
-    """Yield the decompressed content of a file that begins with `head`.
-
-    Raises:
-        HistoryError: the compressed data is damaged.
-    """
-    name, unpack = next(
-        (name, unpack) for magic, name, unpack in _COMPRESSIONS if head.startswith(magic)
-    )
-    try:
-        with unpack(file) as content:
-            while chunk := cast("BinaryIO", content).read(_CHUNK_BYTES):
-                yield chunk
-    except (OSError, EOFError, zlib.error, lzma.LZMAError) as why:
-        if isinstance(why, OSError) and why.errno is not None:
-            raise  # a real I/O error; the errors of gzip and bz2 have no errno
-        raise HistoryError(f"the {name} data is damaged or truncated: {why}") from why

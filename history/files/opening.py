@@ -1,12 +1,12 @@
 """Open a user's file as plain UTF-8, however it was saved or sent. All formats use this module.
 
-Compressed files are decompressed, and UTF-16 and UTF-32 are converted. A byte-order mark, a
-trailing Ctrl-Z from an old editor and trailing zeros from a crash are removed. The bare carriage
-returns of old Macs become newlines. Other binary files are rejected with a message that names their
-kind. An ordinary file is passed on unchanged, after a look at its first and last bytes.
+Compressed files are decompressed, and other encodings of Unicode are converted. Byte-order marks and
+trailing zeros from a crash are removed, and the bare carriage returns of old Macs become newlines.
+An ordinary file is passed on unchanged, after a look at its first and last bytes.
 """
 
 import codecs
+import json
 import os
 import re
 import stat
@@ -14,9 +14,10 @@ from collections.abc import Iterable, Iterator
 from contextlib import ExitStack, contextmanager
 from io import TextIOBase
 from pathlib import Path
-from typing import BinaryIO, Final
+from typing import IO, BinaryIO, Final
 
 from gong.history.errors import Dropped, HistoryError
+from gong.history.files.compression import SUFFIXES, damage_errors, decompressed
 
 Source = str | os.PathLike[str] | BinaryIO
 """A file name, or an open binary file such as `sys.stdin.buffer`."""
@@ -29,81 +30,10 @@ CBOR_MAGIC: Final = b"\xd9\xd9\xf7"
 _HEAD_BYTES: Final = 1 << 16
 _CHUNK_BYTES: Final = 1 << 20
 
-_COMPRESSED_MAGIC: Final = (b"\x1f\x8b\x08", b"BZh", b"\xfd7zXZ\0")
-"""The magic bytes of gzip, bzip2 and xz."""
-
-_ENCODINGS: Final = (  # UTF-32 comes first, because its mark begins with that of UTF-16
-    (codecs.BOM_UTF32_LE, "utf-32-le"),
-    (codecs.BOM_UTF32_BE, "utf-32-be"),
-    (codecs.BOM_UTF16_LE, "utf-16-le"),
-    (codecs.BOM_UTF16_BE, "utf-16-be"),
+_NOT_TEXT: Final = (
+    "this is not a text file ({}). Save a spreadsheet as CSV, extract an archive, give CBOR a name "
+    "that ends in .cbor, or write one JSON object per line"
 )
-
-_UNMARKED: Final[dict[tuple[bool, ...], str]] = {
-    (True, False, False, False): "utf-32-le",
-    (False, False, False, True): "utf-32-be",
-    (True, False, True, False): "utf-16-le",
-    (False, True, False, True): "utf-16-be",
-}
-"""Encodings, by which of the first four bytes are non-zero.
-
-This works because every history begins with two ASCII characters.
-"""
-
-_SHEET: Final = "save the sheet as CSV (UTF-8)"
-_UNPACK: Final = "extract it, and pass the history file that it contains"
-_JSON: Final = "write one JSON object per line"
-_AWDIT: Final = "convert it to Plume's format with `awdit convert`"
-_KINDS: Final = (
-    (rb"PK\x03\x04.{0,2000}(?:\[Content_Types\]|_rels/|xl/)", f"an Excel workbook: {_SHEET}"),
-    (rb"PK\x03\x04.{0,60}opendocument\.spreadsheet", f"an OpenDocument spreadsheet: {_SHEET}"),
-    (rb"PK\x03\x04", f"a zip archive: {_UNPACK}"),
-    (rb"\xd0\xcf\x11\xe0\xa1\xb1\x1a\xe1", f"an old Excel or Word file: {_SHEET}"),
-    (rb"\x28\xb5\x2f\xfd", "zstd data: decompress it with zstd -d"),
-    (rb"\x04\x22\x4d\x18", "lz4 data: decompress it with lz4 -d"),
-    (rb"7z\xbc\xaf\x27\x1c|Rar!\x1a\x07", f"an archive: {_UNPACK}"),
-    (rb".{257}ustar", f"a tar archive: {_UNPACK}"),
-    (rb"\x1f\x8b|BZh\d|\xfd7zXZ", "data that is compressed more than once: decompress it first"),
-    (rb"%PDF-", "a PDF"),
-    (rb"\x89PNG|\xff\xd8\xff|GIF8[79]a", "an image"),
-    (
-        rb"\xd4\xc3\xb2\xa1|\xa1\xb2\xc3\xd4|\x4d\x3c\xb2\xa1|\x0a\x0d\x0d\x0a",
-        "a packet capture",
-    ),
-    (rb"SQLite format 3\0", "an SQLite database"),
-    (rb"PAR1", "a Parquet file"),
-    (
-        rb"JEPSEN",
-        "a Jepsen test in its binary format: pass history.edn from the same folder instead",
-    ),
-    (rb"\x7fELF", "an executable"),
-    (rb"S\0.{7}[RWC]\0", f"a log of Cobra: {_AWDIT}"),
-    (rb"\x80[\x02-\x05]", f"a Python pickle: {_JSON}"),
-    (rb"\xac\xed\0\x05", f"serialized Java objects: {_JSON}"),
-    (rb"Obj\x01", f"an Avro file: {_JSON}"),
-    (rb"ARROW1\0", f"an Arrow file: {_JSON}"),
-    (
-        rb"[\xa1-\xb7][\x61-\x77][\x20-\x7e]",
-        "CBOR: give it a name that ends in .cbor, or pass --format cbor",
-    ),
-    (
-        rb"\0{4,}+(?:[^\0-\x08\x0e-\x1f]{16}|[^\0-\x08\x0e-\x1f]*\Z)",
-        (
-            "a file that begins with zero bytes, as a log does if it was truncated while it was "
-            "being written"
-        ),
-    ),
-)
-"""The signatures of binary files, each with its description for the error message."""
-
-_SAMPLE: Final = 256
-"""The number of bytes or characters at the start of a file that show whether it is text."""
-
-_TEXT_MIN: Final = 8
-"""A file that has a control character among this many first characters never was a history."""
-
-_CONTROL: Final = re.compile(r"[\0-\x08\x0e-\x19\x1c-\x1f]")
-"""Control characters that text does not have. Logs may contain escape sequences and a Ctrl-Z."""
 
 
 @contextmanager
@@ -136,6 +66,12 @@ def name_of(source: Source) -> str:
         return os.fspath(source)
     name = getattr(source, "name", None)
     return name if isinstance(name, str) else "the history"
+
+
+def is_cbor(name: str) -> bool:
+    """Return whether the file name ends in `.cbor`, ignoring a compression suffix."""
+    path = Path(name)
+    return (path.with_suffix("") if path.suffix in SUFFIXES else path).suffix == CBOR_SUFFIX
 
 
 def not_utf8(data: bytes, offset: int) -> str:
@@ -177,37 +113,24 @@ def _plain(file: BinaryIO, closing: ExitStack, warnings: list[str], *, is_text: 
 
     if not file.seekable():
         file = copied(_chunks(file))
+    if (content := decompressed(file)) is not file:
+        file = copied(_unpacked(content))
     head = _head(file)
-    if head.startswith(_COMPRESSED_MAGIC):
-        from gong.history.files.copies import unpacked  # noqa: PLC0415
-
-        file = copied(unpacked(file, head))
-        head = _head(file)
     if not is_text or head.startswith(CBOR_MAGIC):
         return file
-    for pattern, kind in () if head.startswith((b"{", b"[")) else _KINDS:
-        if re.match(pattern, head, re.DOTALL) is not None and _encoding(head) is None:
-            raise HistoryError(f"this is not a text file but {kind}")
-    if (encoding := _encoding(head)) is not None:
+    if (encoding := json.detect_encoding(head.rstrip(b"\0"))) not in ("utf-8", "utf-8-sig"):
         file = copied(_decoded(_chunks(file), encoding))
-        head = _head(file)
-    elif _is_binary(head):
-        raise HistoryError(
-            "this is not a text file but binary data in a format that gong does not read; "
-            f"{_JSON}, or if it comes from Cobra or dbcop, {_AWDIT}"
-        )
-    if head.startswith(codecs.BOM_UTF8):
-        file.seek(len(codecs.BOM_UTF8), os.SEEK_CUR)
-    if re.match(rb"[^\r\n]*\r++[^\r\n]", head) is not None:
+    if re.match(rb"[^\r\n]*\r++[^\r\n]", _head(file)) is not None:
         file = copied(chunk.replace(b"\r", b"\n") for chunk in _chunks(file))
     if codecs.BOM_UTF8 in _head(file):
         file = copied(without_marks(chunk + file.readline(_CHUNK_BYTES)) for chunk in _chunks(file))
-    size = _size_of_content(file, warnings)
-    if size is not None:
+    size, zeros = _content_and_zeros(file)
+    if zeros:
+        warnings.append(dropped_zeros(zeros))
         file = copied(_chunks(file, size))
-    if (zero := _head(file).find(b"\0")) >= 0:
-        line = head.count(b"\n", 0, zero) + 1
-        raise HistoryError("this is not a text file: it contains a zero byte", line)
+    before, zero, _ = _head(file).partition(b"\0")
+    if zero:
+        raise HistoryError(_NOT_TEXT.format("it has a zero byte"), before.count(b"\n") + 1)
     return file
 
 
@@ -226,64 +149,38 @@ def _chunks(file: BinaryIO, size: int | None = None) -> Iterator[bytes]:
             size -= len(chunk)
 
 
-def _encoding(head: bytes) -> str | None:
-    """Return the encoding if the file is certainly UTF-16 or UTF-32, and otherwise `None`."""
-    first = head[:4]
-    encoding = next((name for mark, name in _ENCODINGS if head.startswith(mark)), None)
-    if encoding is None and first.replace(b"\0", b"").isascii():
-        encoding = _UNMARKED.get(tuple(map(bool, first)))
-    if encoding is None:
-        return None
-    # Binary integers have zero bytes in the same places, but do not decode to mostly ASCII text.
-    text = head[:_SAMPLE].decode(encoding, errors="replace").strip("\0\ufeff")
-    is_text = not _CONTROL.search(text) and 2 * sum(map(str.isascii, text)) >= len(text)
-    return encoding if is_text else None
-
-
-def _is_binary(head: bytes) -> bool:
-    """Return whether a file is binary from its start, and not text with a hole or a stray byte."""
-    text = head.rstrip(b"\0")[:_SAMPLE].decode(errors="replace")
-    first = _CONTROL.search(text)
-    if first is None:
-        return False
-    is_odd = "\ufffd" in text or first.start() < _TEXT_MIN or len({*_CONTROL.findall(text)}) > 2
-    return is_odd and re.match(r'\ufeff?[\s\[(]*\{\s*[":]', text) is None
+def _unpacked(content: IO[bytes]) -> Iterator[bytes]:
+    try:
+        with content:
+            while chunk := content.read(_CHUNK_BYTES):
+                yield chunk
+    except damage_errors(OSError) as why:
+        if isinstance(why, OSError) and why.errno is not None:
+            raise  # a real I/O error; the errors of gzip and bz2 have no errno
+        raise HistoryError(f"the compressed data is damaged or truncated: {why}") from why
 
 
 def _decoded(chunks: Iterable[bytes], encoding: str) -> Iterator[bytes]:
-    decode = codecs.getincrementaldecoder(encoding)().decode
     try:
-        for chunk in chunks:
-            yield decode(chunk).encode()
-        yield decode(b"", final=True).encode()
-    except UnicodeDecodeError as why:
-        raise HistoryError(
-            f"the {encoding.upper()} text is damaged or truncated: {why.reason}"
-        ) from why
+        yield from (text.encode() for text in codecs.iterdecode(chunks, encoding))
+    except UnicodeError as why:
+        cause = f"as {encoding.upper()}, it is damaged or truncated"
+        raise HistoryError(_NOT_TEXT.format(cause)) from why
 
 
-def _size_of_content(file: BinaryIO, warnings: list[str]) -> int | None:
-    """Return the size without trailing zeros and Ctrl-Z, or `None` if the file has neither."""
+def _content_and_zeros(file: BinaryIO) -> tuple[int, int]:
+    """Return the size of the rest of a file without its trailing zeros, and their number."""
     start = file.tell()
     end = whole = file.seek(0, os.SEEK_END)
-    zeros = 0
     while end > start:
-        begin = max(start, end - _HEAD_BYTES)
-        file.seek(begin)
+        begin = file.seek(max(start, end - _HEAD_BYTES))
         block = file.read(end - begin)
-        if block == bytes(len(block)):  # comparing is much faster than stripping
-            zeros += len(block)
-            end = begin
-            continue
-        content = block.rstrip(b"\0\x1a")
-        zeros += block.count(b"\0", len(content))
-        end = begin + len(content)
-        if content:
+        if block != bytes(len(block)):  # comparing is much faster than stripping
+            end = begin + len(block.rstrip(b"\0"))
             break
+        end = begin
     file.seek(start)
-    if zeros:
-        warnings.append(dropped_zeros(zeros))
-    return None if end == whole else end - start
+    return end - start, whole - end
 
 
 def dropped_zeros(count: int) -> str:

@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Any, BinaryIO, Final, Protocol, cast
 from gong.history.errors import HistoryError
 from gong.history.files.columnar import columns_of
 from gong.history.files.directories import HISTORY_NAMES, history_in
-from gong.history.files.opening import CBOR_MAGIC, CBOR_SUFFIX, Source, name_of, opened
+from gong.history.files.opening import CBOR_MAGIC, Source, is_cbor, name_of, opened
 from gong.history.formats import completions, extra_fields
 from gong.history.formats.porcupine import WRITE_INSTEAD
 from gong.history.history import History
@@ -30,8 +30,6 @@ _HEAD_BYTES: Final = 1 << 16
 """Enough to reach the first event of any history, even after a long comment."""
 
 _SHOWN_MAX: Final = 60
-
-_COMPRESSED_SUFFIXES: Final = frozenset({".gz", ".bz2", ".xz"})
 
 _ETCD_CLIENT: Final = re.compile(
     r'\{\s*(?:"ClientId".{0,100}"LeaseGrant"|"Request".{0,500}"WithProgressNotify")', re.DOTALL
@@ -109,8 +107,8 @@ def load(
 ) -> History:
     """Read a history from a file, a run directory of gong or Jepsen, or an open binary file.
 
-    The format is detected unless `format` names one. The file may be compressed with gzip, bzip2 or
-    xz, and may use UTF-8, UTF-16 or UTF-32. A list of files is merged into one history; they must
+    The format is detected unless `format` names one. The file may be compressed with gzip, bzip2, xz or
+    zstd, and may use UTF-8, UTF-16 or UTF-32. A list of files is merged into one history; they must
     have been recorded at the same time by processes of one machine. The report of one of etcd's
     robustness tests is read from its directory.
 
@@ -241,14 +239,6 @@ def _read_directory(directory: Path, format_name: str) -> History:
     known = " or ".join(HISTORY_NAMES)
     problem = f"cannot be read: it is a directory without {known}; name the file"
     raise HistoryError(problem, None, str(directory))
-
-
-def is_cbor(name: str) -> bool:
-    """Return whether the file name ends in `.cbor`, ignoring a compression suffix."""
-    path = Path(name)
-    return (
-        path.with_suffix("") if path.suffix in _COMPRESSED_SUFFIXES else path
-    ).suffix == CBOR_SUFFIX
 
 
 def recognise(head: str) -> str | None:

@@ -21,10 +21,10 @@ from gong.harness.containers.images.names import is_id, is_name, parse_name
 from gong.harness.containers.images.streams import (
     BLOCK_BYTES,
     BoundedHeader,
-    decompressed,
     require_within_limit,
 )
 from gong.harness.errors import InputError
+from gong.history.files.compression import decompressed
 
 _SUFFIXES: Final = (".tar", ".tar.gz", ".tgz", ".tar.zst", ".tar.xz", ".tar.bz2")
 _DOCKER_LIST: Final = "manifest.json"

@@ -22,10 +22,10 @@ from gong.harness.containers.images.rooted import resolve_in
 from gong.harness.containers.images.streams import (
     BLOCK_BYTES,
     BoundedHeader,
-    decompressed,
     require_within_limit,
 )
 from gong.harness.errors import InputError
+from gong.history.files.compression import decompressed
 
 ENTRIES_MAX: Final = 2_000_000
 OWNER_ATTRIBUTE: Final = "user.gong.owner"

@@ -1,33 +1,18 @@
 """Read the compressed streams of a foreign archive, within a limit on their size."""
 
-import bz2
 import gzip
-import lzma
 import os
-import sys
 import tarfile
-import zlib
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from contextlib import contextmanager
-from typing import IO, Final, cast
+from typing import Final
 
 from gong.harness.errors import InputError
-
-if sys.version_info >= (3, 14):
-    from compression import zstd
-else:
-    from backports import zstd
+from gong.history.files.compression import damage_errors
 
 LIMIT_VARIABLE: Final = "GONG_IMAGE_LIMIT_GB"
 LIMIT_GB: Final = 10
 BLOCK_BYTES: Final = 1 << 20
-_FORMATS: Final[dict[bytes, Callable[[IO[bytes]], object]]] = {
-    b"\x1f\x8b": gzip.open,
-    b"\x28\xb5\x2f\xfd": zstd.open,
-    b"\xfd7zXZ\0": lzma.open,
-    b"BZh91AY": bz2.open,
-}
-_DAMAGE: Final = (EOFError, tarfile.TarError, gzip.BadGzipFile, zlib.error, lzma.LZMAError)
 
 
 def require_within_limit(size_bytes: int) -> None:
@@ -47,22 +32,12 @@ def limit_bytes() -> float:
     return float(text) * 1e9
 
 
-def decompressed(file: IO[bytes]) -> IO[bytes]:
-    """Return the contents of a file, which is the file itself unless it is compressed."""
-    start = file.read(max(map(len, _FORMATS)))
-    file.seek(0)
-    for magic, open_format in _FORMATS.items():
-        if start.startswith(magic):
-            return cast("IO[bytes]", open_format(file))
-    return file
-
-
 @contextmanager
 def reading(where: object) -> Iterator[None]:
     """Turn the errors that a bad archive causes into an InputError that names it."""
     try:
         yield
-    except (*_DAMAGE, zstd.ZstdError) as error:
+    except damage_errors(tarfile.TarError, gzip.BadGzipFile) as error:
         raise InputError(
             f"{where} is truncated or damaged ({error}); save or copy it again"
         ) from error

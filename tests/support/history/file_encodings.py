@@ -113,7 +113,6 @@ WAYS: Final[dict[str, Callable[[str], bytes]]] = {
     "notepad": lambda text: text.replace("\n", "\r\n").encode("utf-8-sig"),
     "blank lines": lambda text: f"\n\n{text}\n \n".encode(),
     "no last newline": lambda text: text.removesuffix("\n").encode(),
-    "ctrl-z": lambda text: text.encode() + b"\x1a",
     "zeros of a crash": lambda text: text.encode() + bytes(4096),
     "gzip": lambda text: gzip.compress(text.encode()),
     "bzip2": lambda text: bz2.compress(text.encode()),

@@ -22,7 +22,6 @@ from gong.harness.containers.images import (
     signal_number,
     source_of,
 )
-from gong.harness.containers.images.streams import zstd
 from gong.harness.errors import InputError
 from gong.harness.virtual.supervised import VARIABLE
 from tests.support.command_line import caller
@@ -35,6 +34,11 @@ from tests.support.harness.images import (
     tar,
     write_archive,
 )
+
+if sys.version_info >= (3, 14):
+    from compression import zstd
+else:
+    from backports import zstd
 
 pytestmark = pytest.mark.usefixtures("image_cache")
 LAYER = tar(entry("file", "text"))

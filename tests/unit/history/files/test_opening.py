@@ -1,18 +1,25 @@
-"""A file may be packed, piped, or saved by Windows: what is in it stays the same, or its kind is named."""
+"""A file may be packed, piped, or saved by Windows: what is in it stays the same, or it is refused."""
 
 import bz2
 import gzip
 import io
+import itertools
 import lzma
 import os
 import socket
 import struct
+import sys
 from pathlib import Path
 
 import pytest
 
 from gong.history import HistoryError, load
 from gong.history.files.opening import opened
+
+if sys.version_info >= (3, 14):
+    from compression import zstd
+else:
+    from backports import zstd
 
 TEXT = '{"history": 1}\n{"type": "invoke", "f": "write", "value": "Zoë 🚂"}\n'
 PLAIN = TEXT.encode()
@@ -42,11 +49,11 @@ def content(path: Path, warnings: list[str] | None = None) -> str:
         lzma.compress(PLAIN),
         gzip.compress(TEXT.encode("utf-16")),
         PLAIN.replace(b"\n", b"\r"),
-        PLAIN + b"\x1a",
+        zstd.compress(PLAIN),
     ],
     ids=[
         "plain", "mark", "utf-16", "utf-16-le", "utf-16-be", "utf-32", "utf-32-be", "gzip", "bzip2",
-        "xz", "gzip of utf-16", "carriage returns", "ctrl-z",
+        "xz", "gzip of utf-16", "carriage returns", "zstd",
     ],
 )  # fmt: skip
 def test_text_is_read_the_same_however_it_was_saved(saved: bytes, tmp_path: Path) -> None:
@@ -98,33 +105,25 @@ def test_an_open_file_is_read_from_where_it_stands_and_left_open() -> None:
 @pytest.mark.parametrize(
     ("data", "words"),
     [
-        (b"PK\x03\x04\x14\0\6\0\x08\0\0\0!\0[Content_Types].xml", "Excel workbook: save the sheet"),
-        (b"PK\x03\x04\x14\0\0\0history.jsonl", "zip archive: extract it"),
-        (b"\x28\xb5\x2f\xfd\x04\0", "zstd -d"),
-        (gzip.compress(b"runs".ljust(257, b"\0") + b"ustar\0"), "tar archive"),
-        (gzip.compress(gzip.compress(PLAIN)), "more than once"),
-        (gzip.compress(PLAIN)[:-20], "gzip data is damaged or truncated"),
-        (bz2.compress(PLAIN)[:-20], "bzip2 data is damaged or truncated"),
-        (lzma.compress(PLAIN)[:-20], "xz data is damaged or truncated"),
-        (TEXT.encode("utf-16")[:-1], "UTF-16-LE text is damaged or truncated"),
-        (b"%PDF-1.7\n", "a PDF"),
-        (b"\x89PNG\r\n\x1a\n\0\0\0\x0dIHDR", "an image"),
-        (b"\xd4\xc3\xb2\xa1\2\0\4\0", "packet capture"),
-        (b"SQLite format 3\0\x10\0", "SQLite database"),
-        (b"JEPSEN\0\0\0\1", "history.edn from the same folder"),
-        (bytes(4096) + PLAIN, "begins with zero bytes"),
-        (b"\x80\x04\x95\x10\0\0\0\0\0\0\0]", "a Python pickle"),
+        (b"PK\x03\x04\x14\0\6\0\x08\0\0\0!\0[Content_Types].xml", "Save a spreadsheet as CSV"),
+        (gzip.compress(b"runs".ljust(257, b"\0") + b"ustar\0"), "extract an archive"),
+        (gzip.compress(gzip.compress(PLAIN)), "not a text file"),
+        (gzip.compress(PLAIN)[:-20], "compressed data is damaged or truncated"),
+        (bz2.compress(PLAIN)[:-20], "compressed data is damaged or truncated"),
+        (lzma.compress(PLAIN)[:-20], "compressed data is damaged or truncated"),
+        (zstd.compress(PLAIN)[:-20], "compressed data is damaged or truncated"),
+        (b"\x28\xb5\x2f\xfd" + PLAIN, "compressed data is damaged or truncated"),
+        (TEXT.encode("utf-16")[:-1], "as UTF-16, it is damaged or truncated"),
+        (bytes(4096) + PLAIN, "not a text file"),
         (PLAIN[:20] + bytes(100) + PLAIN, "a zero byte"),
-        (struct.pack(">cqcqqq", b"S", 1 << 20, b"W", 7, -(1 << 62), 5), "Cobra.*awdit convert"),
-        (struct.pack("<6Q", 0, 3, 100, 30, 20, 0xD8D8), "dbcop"),  # dbcop's header
-        (struct.pack("<6Q", 7, 3, 100, 30, 20, 0xD8D8), "not a text file but binary"),
-        (struct.pack(">6I", 9, 1, 2, 0xFFFFFFFF, 4, 5), "gong does not read"),
-        (struct.pack("<6H", 65, 66, 1, 0xD800, 2, 3), "one JSON object"),
-        (b"\x0a\x05hello\x10\x96\x01\x12\x03abc", "binary data"),  # Protocol Buffers
+        (struct.pack("<6Q", 7, 3, 100, 30, 20, 0xD8D8), "not a text file"),
+        (struct.pack(">6I", 9, 1, 2, 0xFFFFFFFF, 4, 5), "not a text file"),
+        (struct.pack("<6H", 65, 66, 1, 0xD800, 2, 3), "not a text file"),
+        (b"\x0a\x05hello\x10\x96\x01\x12\x03abc", "format is not recognised"),
     ],
-    ids=lambda value: value if isinstance(value, str) else "",
+    ids=itertools.count(),
 )
-def test_a_binary_file_is_rejected_with_its_type(data: bytes, words: str, tmp_path: Path) -> None:
+def test_a_binary_file_is_rejected(data: bytes, words: str, tmp_path: Path) -> None:
     path = tmp_path / "h"
     path.write_bytes(data)
     with pytest.raises(HistoryError, match=words) as caught:

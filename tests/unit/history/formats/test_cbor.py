@@ -241,9 +241,7 @@ def test_cbor_is_detected_by_extension_or_first_bytes(tmp_path: Path) -> None:
 def test_cbor_under_another_name_is_recognised_for_what_it_is(tmp_path: Path) -> None:
     path = tmp_path / "h.jsonl"
     path.write_bytes(sequence(INVOKE, OK))
-    with pytest.raises(
-        HistoryError, match=r"this is not a text file but CBOR: give it a name that ends"
-    ):
+    with pytest.raises(HistoryError, match=r"give CBOR a name that ends"):
         load(path)
 
 

@@ -1,0 +1,35 @@
+"""Decompress a stream, by its content and whatever its name is."""
+
+import sys
+from importlib import import_module
+from typing import IO, Final, cast
+
+_MODULES: Final = {
+    b"\x1f\x8b": "gzip",
+    b"BZh": "bz2",
+    b"\xfd7zXZ\0": "lzma",
+    b"\x28\xb5\x2f\xfd": "compression.zstd" if sys.version_info >= (3, 14) else "backports.zstd",
+}
+"""The module for each signature. Only a compressed file pays for the import."""
+
+SUFFIXES: Final = frozenset({".gz", ".bz2", ".xz", ".zst"})
+
+
+def decompressed(file: IO[bytes]) -> IO[bytes]:
+    """Return the contents of a seekable file, which is the file itself unless it is compressed."""
+    start = file.tell()
+    head = file.read(max(map(len, _MODULES)))
+    file.seek(start)
+    for signature, module in _MODULES.items():
+        if head.startswith(signature):
+            return cast("IO[bytes]", import_module(module).open(file))
+    return file
+
+
+def damage_errors(*more: type[Exception]) -> tuple[type[Exception], ...]:
+    """Return `more` and what damaged data raises, apart from an `OSError` without a number."""
+    import lzma  # noqa: PLC0415 - only after an error
+    import zlib  # noqa: PLC0415
+
+    zstd = import_module(_MODULES[b"\x28\xb5\x2f\xfd"])
+    return EOFError, zlib.error, lzma.LZMAError, zstd.ZstdError, *more
