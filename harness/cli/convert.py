@@ -111,9 +111,10 @@ def command(
         reader=reader,
     )
     history = for_any_model(history)
-    for warning in history.warnings:
-        echo(f"{source}: warning: {warning}", err=True)
-    decisive = list(_decisive_losses(history, name))
+    for note in history.notes:
+        echo(f"{source}: note: {note}", err=True)
+    decisive = [f"{name} cannot keep this doubt: {doubt}" for doubt in history.doubts]
+    decisive += _decisive_losses(history, name)
     try:
         marks = marks_of(history)
     except HistoryError as why:

@@ -11,7 +11,7 @@ from typing import Any
 from gong.history import HistoryError, Operation
 from gong.history.files.opening import opened
 from gong.history.formats.extra_fields import Place, place_of
-from gong.history.formats.own_records import records, watcher
+from gong.history.formats.own_records import records_in, watcher
 from gong.history.history import Omitted, Watch
 from gong.history.memory import MemoryLimitReached
 from gong.history.schema.fields import Record
@@ -119,7 +119,7 @@ def _values(
     places = [place_of(operation.line or 0) for operation in operations]
     found: dict[Place, Record] = {place: {} for place in places}
     last = max(places, default=(0, 0))
-    for line, record in watch(records(source) if Path(source).is_file() else ()):
+    for line, record in watch(records_in(source, []) if Path(source).is_file() else ()):
         if (place := place_of(line)) in found:
             for name, path in paths.items():
                 with suppress(LookupError, TypeError):  # this record lacks the field

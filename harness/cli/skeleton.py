@@ -8,14 +8,13 @@ from collections.abc import Iterable, Sequence
 from itertools import islice
 from pathlib import Path
 from typing import Final
-from warnings import catch_warnings
 
 from gong.harness.formatting.text import visible
 from gong.history import HistoryError
 from gong.history.files.opening import opened
 from gong.history.formats import recognise
 from gong.history.formats.extra_fields import is_known_field
-from gong.history.formats.own_records import records
+from gong.history.formats.own_records import records_in
 from gong.history.formats.reader import FIELDS
 from gong.history.schema.fields import IGNORED, Record, plain
 
@@ -60,8 +59,7 @@ def skeleton_for(file: str, *, was_loaded: bool) -> str | None:
     if name not in (None, *_OF_RECORDS) or (name is None and _NO_HISTORY.search(head)):
         return None
     try:
-        with catch_warnings(action="ignore"):  # a check with the reader reports them
-            sample = [record for _, record in islice(records(file), _SAMPLE)]
+        sample = [record for _, record in islice(records_in(file, []), _SAMPLE)]
     except HistoryError:
         sample = []
     if sample and all(isinstance(record, dict) for record in sample):
@@ -78,13 +76,17 @@ def skeleton_for(file: str, *, was_loaded: bool) -> str | None:
 
 
 def _is_own_layout(sample: Sequence[Record], *, was_loaded: bool) -> bool:
-    """Whether any field is not gong's. If the file was loaded, gong has understood the other names."""
+    """Whether any field is not gong's, or has parts, as the result `{"found": true, "value": 5}` has.
+
+    If the file was loaded, gong has understood the other names.
+    """
     names = {name for record in sample for name in record} - {"pycall"}
     if not was_loaded:
         return not names <= FIELDS
     is_nested = any(
-        isinstance(value, dict) and name not in (*FIELDS, "pycall")
+        isinstance(value, dict) and name != "error"
         for record in sample
+        if "pycall" not in record
         for name, value in record.items()
     )
     return is_nested or not all(is_known_field(name) or plain(name) in IGNORED for name in names)

@@ -1,8 +1,9 @@
 """Decode JSON lines strictly, tolerating only the torn last line that a crash leaves."""
 
+import json
 import math
 import re
-from collections.abc import Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from functools import partial
 from typing import Any, BinaryIO, Final, TypeVar
 
@@ -17,7 +18,7 @@ T = TypeVar("T")
 LINE_BYTES_MAX: Final = 1 << 28
 """A guess, larger than any value that a client would write."""
 
-_encode: Final = msgspec.json.Encoder().encode
+_encode: Final = msgspec.json.Encoder(enc_hook=float).encode
 
 _NUMBERS: Final = re.compile(
     rb'[^"\dNIni-]*+(?:"(?:[^"\\]++|\\.)*+"'
@@ -26,6 +27,9 @@ _NUMBERS: Final = re.compile(
 )
 """Skips strings, and captures in group 1 the numbers that may not be finite."""
 
+_CONSTANTS: Final = re.compile(rb'("(?:[^"\\]++|\\.)*+"?)|-?Infinity|NaN', re.DOTALL)
+"""Matches Python's constants, and captures in group 1 the strings, which may contain them."""
+
 
 def decoded_lines(
     lines: Iterable[tuple[int, bytes]],
@@ -33,12 +37,15 @@ def decoded_lines(
     *,
     source: str | None,
     warnings: list[str],
+    non_finite: Callable[[str], float] = float,
 ) -> Iterator[tuple[int, T]]:
     """Yield each line's number and value, skipping blank lines.
 
     A last line that is incomplete JSON and has no newline was being written when its writer died.
     It is dropped, with a message in `warnings`. A complete value without its newline is kept: an
     object ends with `}`, so truncation cannot turn one object into another.
+
+    `Infinity` and `NaN`, which Python writes, are decoded by `non_finite`.
 
     Raises:
         HistoryError: a line is not UTF-8, not JSON, or not what the decoder expects.
@@ -54,20 +61,23 @@ def decoded_lines(
         try:
             if not line.isascii():
                 line.decode()  # the decoder skips unknown fields without checking their UTF-8
-            value = decode(line)
+            try:
+                value = decode(line)
+            except msgspec.DecodeError:
+                value = _with_non_finite(line, decode, non_finite)
             names = line.count(b'":') + line.count(b'" :')
             # Nested objects have names too. If all of them were decoded, none occurs twice.
             if isinstance(value, dict) and len(value) < names != _encode(value).count(b'":'):
-                _check_names(line)
+                json.loads(line, object_pairs_hook=_unique, parse_constant=str)
         except (ValueError, RecursionError) as why:
             if not line.strip():
                 continue
-            odd = odd_number(line)
-            is_cut = odd is None or not line.rstrip().endswith(b"}")
-            if is_cut and not line.endswith(b"\n") and not _is_json(line):
+            is_open = not line.endswith(b"\n") and end_of(line, 0) is None
+            if is_open and not _is_json(line) and is_one_record(line.decode(errors="replace")):
                 warnings.append(torn_line(number))
                 return
-            raise HistoryError(_not_data(line) or odd or _reason(why), number, source) from why
+            problem = _not_data(line) or _odd_number(line) or _reason(why)
+            raise HistoryError(problem, number, source) from why
         yield number, value
 
 
@@ -83,22 +93,59 @@ def torn_line(number: int, unit: str = "line") -> str:
     )
 
 
-def _check_names(line: bytes) -> None:
-    """Reject an object with two values for one field, since parsers disagree on which one wins."""
-    import json  # noqa: PLC0415 - only needed for suspicious lines
+def unterminated_line(number: int) -> str:
+    """Return the note about a last line that may be torn, in a format that cannot show it."""
+    return (
+        f"line {number} is the last line and has no newline; if it was truncated, it may be wrong"
+    )
 
+
+def is_one_record(rest: str) -> bool:
+    """Return whether the unclosed record of JSON or EDN with which `rest` begins is the last one.
+
+    A missing bracket further up would swallow the other records, which begin with the same field.
+    """
+    first = re.search(r'\{\s*+("[^"]*+"\s*+:|:[^\s,]++[\s,])', rest)
+    return first is None or re.search(rf"\{{\s*+{re.escape(first[1])}", rest[first.end() :]) is None
+
+
+class NonFinite(float):
+    """An infinity or NaN in a record that will be encoded again. A plain one would become null."""
+
+    __slots__ = ()
+
+    def as_json(self) -> msgspec.Raw:
+        """Return the spelling that `decoded_lines` accepts."""
+        return msgspec.Raw(json.dumps(self))
+
+
+def _with_non_finite(
+    line: bytes, decode: Callable[[bytes], T], non_finite: Callable[[str], float]
+) -> T:
+    """Decode a line that is strict JSON apart from Python's constants."""
+    decode(_CONSTANTS.sub(lambda found: found[1] or b"null", line))
+    value: T = json.loads(line, parse_constant=non_finite)
+    return value
+
+
+def _unique(members: list[tuple[str, Any]]) -> dict[str, Any]:
+    """Reject an object with two values for one field, since parsers disagree on which one wins."""
     found: dict[str, Any] = {}
-    for name, value in json.loads(line, object_pairs_hook=list):
+    for name, value in members:
         if found.setdefault(name, value) != value:
             raise msgspec.ValidationError(f"the field {name} occurs twice, with different values")
+    return found
 
 
-def odd_number(text: bytes) -> str | None:
-    """Return an error message for the first NaN, infinity or overflowing number, if there is one."""
+def _odd_number(text: bytes) -> str | None:
+    """Return an error message for the first number that overflows, or is a word such as `inf`."""
     for found in _NUMBERS.finditer(text):
-        if (word := found[1]) is not None and not math.isfinite(float(word)):
-            number = word.decode()
-            return f"{number} is a number that a history cannot hold; record it as a string"
+        word = found[1]
+        if word is not None and not math.isfinite(float(word)) and not _CONSTANTS.fullmatch(word):
+            return (
+                f"{word.decode()} is not a number of JSON; record a missing time as null, and any "
+                "other such value as a string"
+            )
     return None
 
 

@@ -5,9 +5,11 @@ initial value, so the file has a write for every value that it reads.
 """
 
 import re
+from dataclasses import replace
 from typing import BinaryIO, Final
 
 from gong.history.errors import HistoryError
+from gong.history.files.lines import unterminated_line
 from gong.history.formats.sessions import SessionTransaction, history_of_sessions
 from gong.history.formats.text import decoded, read_rest
 from gong.history.history import History
@@ -42,4 +44,7 @@ def read(file: BinaryIO, *, source: str | None = None) -> History:
                 line,
                 source,
             )
-    return history_of_sessions(transactions, NAME, source)
+    history = history_of_sessions(transactions, NAME, source)
+    if lines[-1][-1:].isalnum():
+        return replace(history, warnings=[*history.warnings, unterminated_line(len(lines))])
+    return history

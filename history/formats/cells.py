@@ -4,13 +4,17 @@ Columns that hold the same sort of thing, such as arguments and results, are int
 An empty cell is null, TRUE and FALSE are booleans, and `[1, 2]` is a list. The other cells are
 numbers if all of them are numeric, and otherwise strings. Integers remain numbers among strings
 if lists quote their strings and never an integer, as in `["red", 1]`, a value with its version. One
-spelling always means one value.
+spelling always means one value, and `3.10` stays a string if the table also has `3.1`.
 """
 
 import json
 import re
-from collections.abc import Callable, Iterable, Mapping
+from collections import defaultdict
+from collections.abc import Callable, Collection, Iterable, Mapping
+from contextlib import suppress
 from typing import Any, Final
+
+import msgspec
 
 from gong.history.errors import HistoryError
 from gong.history.nesting import TOO_DEEP, is_too_deep
@@ -34,7 +38,7 @@ _DIGITS_KEPT: Final = 15
 _ZEROS_MIN: Final = 8
 """The chance that this many digits are all zero by accident is one in a hundred million."""
 
-CONSTANTS: Final = {"": None, "TRUE": True, "True": True, "true": True} | dict.fromkeys(
+_CONSTANTS: Final = {"": None, "TRUE": True, "True": True, "true": True} | dict.fromkeys(
     ("FALSE", "False", "false"), False
 )
 
@@ -51,17 +55,23 @@ class _Number(str):
     __slots__ = ()
 
 
-def meanings(spellings: Mapping[str, int], *, has_decimal_point: bool) -> dict[str, Any]:
+_SPELLED: Final = msgspec.json.Decoder(float_hook=_Number)
+
+
+def meanings(
+    spellings: Mapping[str, int], *, has_decimal_point: bool, are_times: bool = False
+) -> dict[str, Any]:
     """Return the value of each spelling. `spellings` maps each to the first line that has it.
 
-    `has_decimal_point` says how to read `1.234` and `1,234` if no other cell decides it.
+    `has_decimal_point` says how to read `1.234` and `1,234` if no other cell decides it. Only times may
+    spell one number in several ways.
 
     Raises:
         HistoryError: a spreadsheet lost a cell's value, or a cell is ambiguous.
     """
     for text, line in spellings.items():
         _check(text, line)
-    found: dict[str, Any] = {text: CONSTANTS[text] for text in spellings if text in CONSTANTS}
+    found: dict[str, Any] = {text: _CONSTANTS[text] for text in spellings if text in _CONSTANTS}
     lists = {
         text: value
         for text, line in spellings.items()
@@ -73,15 +83,64 @@ def meanings(spellings: Mapping[str, int], *, has_decimal_point: bool) -> dict[s
     numbers = _numbers(plain, has_decimal_point=has_decimal_point)
     _check_digits(numbers or {}, plain)
     if numbers is not None and all(type(atom) is not str for atom in _atoms(lists.values())):
-        return found | numbers | {text: _mapped(value, _number) for text, value in lists.items()}
+        atoms = (atom for atom in _atoms(lists.values()) if type(atom) is _Number)
+        nested: dict[str, Any] = {atom: _number(atom) for atom in atoms}
+        kept = {} if are_times else {text: str(text) for text in _merged(nested | numbers)}
+        nested |= kept
+        found |= numbers | {text: kept[text] for text in kept if text in numbers}
+        return found | {text: _mapped(value, nested.__getitem__) for text, value in lists.items()}
     _reject_near_duplicates(plain)
     quoted = {atom for atom in _atoms(lists.values()) if type(atom) is str}
     integers = {text: int(text) for text in plain if _PLAIN.fullmatch(text)}
     if integers and quoted and not any(map(_PLAIN.fullmatch, quoted)):
-        nested = {text: _mapped(value, _integer) for text, value in lists.items()}
-        return found | dict(zip(plain, plain, strict=True)) | integers | nested
+        mixed = {text: _mapped(value, _integer) for text, value in lists.items()}
+        return found | dict(zip(plain, plain, strict=True)) | integers | mixed
     texts = {text: _mapped(value, str) for text, value in lists.items()}
     return found | dict(zip(plain, plain, strict=True)) | texts
+
+
+def plain_value(text: str, kept: Collection[str]) -> Any:  # noqa: ANN401 - JSON
+    """Return the value of a cell on its own. The numbers that are spelled as in `kept` stay strings."""
+    try:
+        if kept:
+            value = _SPELLED.decode(text)
+            return _mapped(value, lambda word: str(word) if word in kept else float(word))
+        return msgspec.json.decode(text)
+    except (msgspec.DecodeError, RecursionError):
+        return _CONSTANTS.get(text, text)
+
+
+def confusable(cells: Iterable[str]) -> set[str]:
+    """Return the spellings of numbers in these cells that `plain_value` must keep apart."""
+    numbers: dict[str, int | float] = {}
+    for cell in cells:
+        with suppress(msgspec.DecodeError, RecursionError):  # the cell is a string
+            for atom in _atoms([_SPELLED.decode(cell)]):
+                if type(atom) in (int, _Number):
+                    numbers[str(atom)] = _number(str(atom))
+    return _merged(numbers)
+
+
+def _merged(numbers: Mapping[str, int | float]) -> set[str]:
+    """Return the unusual spellings of the numbers that have several, such as 3.10 beside 3.1.
+
+    They may be labels, such as CLIENT.COUNTER. An integer with separators or with `.0` is not one.
+    """
+    spellings = defaultdict[int | float, list[str]](list)
+    for text, number in numbers.items():
+        spellings[number].append(text)
+    found: set[str] = set()
+    for number, texts in spellings.items():
+        if len(texts) > 1 and len({_digits(text, number) for text in texts}) > 1:
+            usual = _digits(str(number), number)
+            found.update(text for text in texts if _digits(text, number) != usual)
+    return found
+
+
+def _digits(text: str, number: float) -> str:
+    """Return a spelling of the number without its separators, and without the last zeros of an integer."""
+    digits = re.sub(r"[^\deE+-]", "", text)
+    return digits.rstrip("0") if isinstance(number, int) else digits
 
 
 def flags(spellings: Mapping[str, int]) -> dict[str, Any]:

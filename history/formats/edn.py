@@ -22,9 +22,9 @@ from collections.abc import Iterator
 from typing import Any, Final
 
 from gong.history.errors import HistoryError, TruncatedFile
-from gong.history.files.lines import torn_line
+from gong.history.files.lines import is_one_record, torn_line
 from gong.history.formats.edn_atoms import Atoms
-from gong.history.nesting import DEPTH_MAX
+from gong.history.nesting import DEPTH_MAX, end_of
 from gong.history.positions import Cursor, positioned
 from gong.history.values import Double
 
@@ -217,10 +217,11 @@ class _Reader:
         if len(self._stack) < 2:
             return self._is_at_end
         begin = self._stack[1].begin
-        if "\n" not in self._text[begin:]:
-            return True
+        rest = self._text[begin:]
+        if "\n" not in rest:
+            return (self._is_at_end or end_of(rest.encode(), 0) is None) and is_one_record(rest)
         # A bracket that is missing further up would swallow all values that follow it.
-        return self._is_at_end and _NEXT_VALUE.search(self._text, begin + 1) is None
+        return self._is_at_end and _NEXT_VALUE.search(rest, 1) is None and is_one_record(rest)
 
     def _check_closed(self) -> None:
         self._is_at_end = True

@@ -16,7 +16,7 @@ from msgspec import Struct, field
 from gong.history.errors import HistoryError
 from gong.history.event import Value
 from gong.history.files.opening import opened
-from gong.history.formats.json_text import concatenated_objects
+from gong.history.formats.json_text import objects_of
 from gong.history.history import History
 from gong.history.schema.finished import Finished, ranked
 
@@ -220,13 +220,16 @@ def _records(directory: Path, pattern: str, kind: type[_T]) -> Iterator[tuple[st
     decode = msgspec.json.Decoder(kind).decode
     for path in sorted(directory.glob(pattern)):
         name = f"{path.parent.name}/{path.stem}"
+        torn: list[str] = []
         with opened(path, [], is_text=False) as file:
-            for line, text in concatenated_objects(file, source=str(path)):
+            for line, text in objects_of(file, source=str(path), warnings=torn, may_wrap=False):
                 try:
                     yield name, line, decode(text)
                 except (msgspec.DecodeError, RecursionError) as why:
                     message = f"expected a record of etcd's robustness tests: {why}"
                     raise HistoryError(message, line, str(path)) from why
+        if torn:  # a report is written after its test, so anything may be missing
+            raise HistoryError("expected a complete JSON object at the end", None, str(path))
 
 
 class _Translator:

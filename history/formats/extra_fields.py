@@ -21,6 +21,7 @@ from msgspec import structs
 
 from gong.history.errors import HistoryError
 from gong.history.event import stamp_of
+from gong.history.files.lines import NonFinite, decoded_lines, numbered
 from gong.history.files.opening import Source, name_of, opened
 from gong.history.history import FieldReader, History, Watch
 from gong.history.operation import Operation
@@ -227,8 +228,7 @@ def records_of(
     mapping: "FieldMap | None" = None,
 ) -> Records:
     """Return all records of a file, each with its line. Only JSON and CSV take a `mapping`."""
-    from gong.history.files import lines  # noqa: PLC0415 - not needed to load
-    from gong.history.formats import (  # noqa: PLC0415
+    from gong.history.formats import (  # noqa: PLC0415 - not needed to load
         cbor_codec as cbor,
         edn,
         json_text,
@@ -249,10 +249,10 @@ def records_of(
     elif format == "json":
         array = mapping.array if mapping else None
         objects = json_text.objects_of(file, source=source, warnings=warnings, array=array)
-        records = relined.decoded(objects, source=source)
+        records = relined.decoded(objects, source=source, non_finite=NonFinite)
     else:
-        decoded = lines.decoded_lines(
-            lines.numbered(file), _RECORDS, source=source, warnings=warnings
+        decoded = decoded_lines(
+            numbered(file), _RECORDS, source=source, warnings=warnings, non_finite=NonFinite
         )
         records = json_lines.without_gaps(decoded, source)
     return records if mapping is None else mapping.apply(records)
@@ -319,7 +319,8 @@ def read_rewritten(
     records = records_of(file, format, source, warnings, mapping)
     if key_fields:
         records = keys.take(records)
-    objects = ((line, msgspec.json.encode(record)) for line, record in records)
+    encode = msgspec.json.Encoder(enc_hook=NonFinite.as_json).encode
+    objects = ((line, encode(record)) for line, record in records)
     history = relined.read_objects(objects, source=source, warnings=warnings, format=format)
     if mapping is not None:
         names = dict.fromkeys((*history.omitted.fields, *mapping.omitted.fields))

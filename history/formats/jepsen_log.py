@@ -23,7 +23,7 @@ from msgspec import UNSET
 
 from gong.history.errors import HistoryError
 from gong.history.event import Event, Fail, Info
-from gong.history.files.lines import torn_line
+from gong.history.files.lines import torn_line, unterminated_line
 from gong.history.formats import edn, jepsen
 from gong.history.formats.text import decoded, read_rest
 from gong.history.history import History, history_of
@@ -105,10 +105,7 @@ class _Lines:
                     return
                 raise HistoryError(why.message, line, self._source) from why
             if line == len(self._lines) and words[-1].isalnum():
-                self._warnings.append(
-                    f"line {line} is the last line and has no newline; if it was "
-                    "truncated, its content may be wrong"
-                )
+                self._warnings.append(unterminated_line(line))
             has_error = event.error is not None  # an error may continue on the next lines
             yield line, event
 

@@ -9,23 +9,16 @@ import re
 from collections.abc import Generator, Iterator
 from typing import BinaryIO, Final
 
-import msgspec
-
 from gong.history.errors import HistoryError
-from gong.history.files.lines import odd_number, torn_line
+from gong.history.files.lines import is_one_record, torn_line
 from gong.history.formats.relined import Objects, read_objects
 from gong.history.formats.text import decoded, read_rest
+from gong.history.formats.wrappers import LIST, NEVER_CLOSED, SCALAR, Wrapper
 from gong.history.history import History
-from gong.history.nesting import TOO_DEEP, end_of, is_too_deep
+from gong.history.nesting import end_of
 from gong.history.positions import Cursor, positioned
-from gong.history.schema import fields
-from gong.history.schema.fields import Fields
-from gong.history.schema.header import VERSION
 
 NAME: Final = "json"
-
-_LISTS: Final = frozenset({"history", "events", "operations", "ops"})
-"""The names that identify the history if a wrapper object has several arrays."""
 
 _FILLER: Final = re.compile(
     rb"(?: [\s,]++ | (?: // | \# | ``` )[^\n]*+ | /\*.*?\*/ )*+",
@@ -38,13 +31,6 @@ _OBJECT: Final = re.compile(rb'\{\s*+["}]')
 
 _NAME: Final = re.compile(rb'([\s,}]*+)"((?:[^"\\]++|\\.)*+)"\s*+:\s*+', re.DOTALL)
 """Any closing braces, and then the name of the next member, up to its value."""
-_PLAIN: Final = re.compile(rb'"(?:[^"\\]++|\\.)*+"|[^\s,"\[\]{}]++', re.DOTALL)
-"""A scalar value."""
-_LIST: Final = re.compile(rb"\[\s*+[{\]]")
-"""The start of an array of objects, or an empty array."""
-
-_MEMBERS: Final = msgspec.json.Decoder(dict[str, msgspec.Raw])
-
 
 _Located = tuple[tuple[int, int], bytes]
 """An object with its line and column."""
@@ -53,9 +39,9 @@ _Located = tuple[tuple[int, int], bytes]
 def recognises(head: str) -> bool:
     """Return True for JSON, except for one object per line, which other readers can stream."""
     text = head.encode(errors="replace")
-    begin = _skip(text, 0)
+    begin = skip(text, 0)
     if text.startswith(b"[", begin):
-        begin = _skip(text, begin + 1)
+        begin = skip(text, begin + 1)
         return text.startswith((b"]", b"[", b'"'), begin) or _OBJECT.match(text, begin) is not None
     if _OBJECT.match(text, begin) is None:
         return False
@@ -64,7 +50,7 @@ def recognises(head: str) -> bool:
     end = end_of(text, begin)
     if end is None:
         return b"\n" in text[begin:]
-    following = _skip(text, end)
+    following = skip(text, end)
     between = text[end:following]
     is_next_line = b"\n" in between or following == len(text)
     return (
@@ -83,12 +69,17 @@ def read(file: BinaryIO, *, source: str | None = None) -> History:
 
 
 def objects_of(
-    file: BinaryIO, *, source: str | None, warnings: list[str], array: str | None = None
+    file: BinaryIO,
+    *,
+    source: str | None,
+    warnings: list[str],
+    array: str | None = None,
+    may_wrap: bool = True,
 ) -> Objects:
     """Yield the objects of a file in any of these forms, each with the line in which it begins.
 
-    The scalar members of a wrapper object become a header. `array` names its member that holds the
-    history, or is "*" for all its arrays.
+    The scalar members of a wrapper object become a header. `array` names the members that hold the
+    history, or is "*" for all its arrays. Without `may_wrap`, no object is taken for a wrapper.
 
     Raises:
         HistoryError: the text is not JSON, has something else where objects belong, or is
@@ -97,24 +88,7 @@ def objects_of(
     text = read_rest(file, source)
     if not text.isascii():
         decoded(text, source)  # validate it here, because unused members are never decoded
-    return positioned(_Reader(text, source, warnings, array).read())
-
-
-def concatenated_objects(file: BinaryIO, *, source: str | None) -> Objects:
-    """Yield objects that follow each other, with their lines. None of them is taken for a wrapper.
-
-    Raises:
-        HistoryError: the text has anything else, or is truncated.
-    """
-    text = read_rest(file, source)
-    decoded(text, source)
-    cursor, begin = Cursor(text), _skip(text, 0)
-    while begin < len(text):
-        end = end_of(text, begin) if text.startswith(b"{", begin) else None
-        if end is None:
-            raise HistoryError("expected a complete JSON object", cursor.error_at(begin), source)
-        yield cursor.record_at(begin)[0], text[begin:end]
-        begin = _skip(text, end)
+    return positioned(_Reader(text, source, warnings, array).read(may_wrap=may_wrap))
 
 
 class _Reader:
@@ -129,28 +103,30 @@ class _Reader:
         self._warnings = warnings
         self._cursor = Cursor(text)
 
-    def read(self) -> Iterator[_Located]:
+    def read(self, *, may_wrap: bool) -> Iterator[_Located]:
         """Yield the objects, whichever form the text has."""
         text = self._text
-        begin = first = _skip(text, 0)
+        begin = first = skip(text, 0)
         while begin < len(text):
             if text.startswith(b"[", begin):
                 end = yield from self._elements(begin)
             elif not text.startswith(b"{", begin):
                 raise self._error("expected JSON objects", begin)
+            elif may_wrap and begin == first:
+                end = yield from self._object_or_its_arrays(begin)
             elif (closed := end_of(text, begin)) is not None:
                 end = closed
-                yield from self._object_or_its_list(begin, end, is_first=begin == first)
-            elif begin == first:
-                raise self._error("the object that begins here is never closed", begin)
-            else:
+                yield self._cursor.record_at(begin), text[begin:end]
+            elif is_one_record(text[begin:].decode()):
                 self._warnings.append(torn_line(self._cursor.error_at(begin)))
                 return
-            begin = _skip(text, end)
+            else:
+                raise self._error(NEVER_CLOSED, begin)
+            begin = skip(text, end)
 
     def _elements(self, begin: int) -> Generator[_Located, None, int]:
         """Yield the objects of the array at `begin`, and return where the array ends."""
-        text, at = self._text, _skip(self._text, begin + 1)
+        text, at = self._text, skip(self._text, begin + 1)
         while not text.startswith(b"]", at):
             is_object = text.startswith(b"{", at)
             if at < len(text) and not is_object:
@@ -167,72 +143,24 @@ class _Reader:
                     at,
                 )
             yield self._cursor.record_at(at), text[at:end]
-            at = _skip(text, end)
+            at = skip(text, end)
         return at + 1
 
-    def _object_or_its_list(self, begin: int, end: int, *, is_first: bool) -> Iterator[_Located]:
-        lists = self._lists_in(begin, end) if is_first else {}
-        if self._array not in (None, "*"):
-            name = str(self._array).rpartition(".")[2]
-            if name not in lists:
-                raise self._error(f"the object has no array of objects named {name}", begin)
-            lists = {name: lists[name]}
-        if len(lists) > 1 and self._array is None:
-            lists = {name: at for name, at in lists.items() if name in _LISTS} or lists
-        if len(lists) > 1 and self._array is None:
-            raise self._error(
-                f"the object has several arrays ({', '.join(lists)}); name the one that holds the "
-                "history with --field records=NAME, pass --field 'records=*' for all, or let a "
-                "--reader call json.load",
-                begin,
-            )
-        line = self._cursor.record_at(begin)
-        if not lists:
-            yield line, self._text[begin:end]
-            return
-        members = self._members(begin, end).items()
-        plain = {name: member for name, member in members if memoryview(member)[0] not in b"[{"}
-        yield line, msgspec.json.encode({**plain, "history": VERSION})
-        for elements in sorted(lists.values()):
-            yield from self._elements(elements)
-
-    def _lists_in(self, begin: int, end: int) -> dict[str, int]:
-        """Return the offset of each array of objects in a wrapper object, by name."""
-        members = self._members(begin, end)
-        if self._array is None and _is_record(members):
-            return {}
-        found: dict[str, int] = {}
-        for name, member in members.items():
-            data = bytes(member)
-            at = self._text.index(data, begin)
-            if data.startswith(b"{"):
-                found |= self._lists_in(at, at + len(data))
-            elif _LIST.match(data):
-                found[name] = at
-        return found
-
-    def _members(self, begin: int, end: int) -> dict[str, msgspec.Raw]:
-        data = self._text[begin:end]
-        if is_too_deep(data):
-            raise self._error(TOO_DEEP, begin)
+    def _object_or_its_arrays(self, begin: int) -> Generator[_Located, None, int]:
+        """Yield the object at `begin`, or else a header and its records. Return where it ends."""
         try:
-            return _MEMBERS.decode(data)
-        except msgspec.DecodeError as why:
-            raise self._error(odd_number(data) or f"expected a JSON object: {why}", begin) from why
+            wrapper = Wrapper(self._text, begin)
+            arrays = wrapper.history(self._array, self._warnings)
+        except HistoryError as why:
+            raise self._error(why.message, begin) from why
+        place = self._cursor.record_at(begin)
+        yield place, wrapper.header() if arrays else self._text[begin : wrapper.end]
+        for array in arrays:
+            yield from self._elements(array.begin)
+        return wrapper.end
 
     def _error(self, message: str, offset: int) -> HistoryError:
         return HistoryError(message, self._cursor.error_at(offset), self._source)
-
-
-def _is_record(members: dict[str, msgspec.Raw]) -> bool:
-    """Return whether the members are those of an event, a finished operation or a header."""
-    names = Fields(tuple(members))
-    return bool(
-        names.first(fields.NAME)
-        or names.first(fields.TYPE)
-        or (names.first(fields.PROCESS) and _LISTS.isdisjoint(members))
-        or bytes(members.get("history", b"")).isdigit()
-    )
 
 
 def _is_wrapping(text: bytes, begin: int) -> bool:
@@ -249,18 +177,18 @@ def _is_wrapping(text: bytes, begin: int) -> bool:
         )
         if depth < 0 or (depth == 0 and is_ours):
             return False
-        if _LIST.match(text, at) is not None:
+        if LIST.match(text, at) is not None:
             return True
         if text.startswith(b"{", at):
             at, depth = at + 1, depth + 1
         elif text.startswith(b"[", at):
             at = end_of(text, at) or len(text)
-        elif (value := _PLAIN.match(text, at)) is not None:
+        elif (value := SCALAR.match(text, at)) is not None:
             at = value.end()
     return False
 
 
-def _skip(text: bytes, offset: int) -> int:
+def skip(text: bytes, offset: int) -> int:
     """Skip whitespace, commas and comments, and return the offset after them."""
     found = _FILLER.match(text, offset)
     assert found is not None

@@ -12,7 +12,6 @@ from typing import BinaryIO, Final
 
 from gong.history.errors import HistoryError
 from gong.history.event import Event
-from gong.history.files.lines import torn_line
 from gong.history.formats import edn, jepsen
 from gong.history.formats.logs import read_log
 from gong.history.history import History
@@ -44,19 +43,8 @@ def read(file: BinaryIO, *, source: str | None = None) -> History:
 
 
 def _events(text: str, source: str | None, warnings: list[str]) -> Iterator[tuple[int, Event]]:
-    end = text.rfind("\n") + 1
-    for line, fields in edn.read_all(text[:end], source=source):
+    for line, fields in edn.read_all(text, source=source, warnings=warnings):
         yield line, _event(fields, line, source)
-    last = text[end:]
-    if not last.strip():
-        return
-    line = text.count("\n") + 1
-    try:
-        fields = edn.read_one(last)
-    except HistoryError:
-        warnings.append(torn_line(line))
-        return
-    yield line, _event(fields, line, source)
 
 
 def _event(fields: object, line: int, source: str | None) -> Event:

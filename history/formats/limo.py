@@ -15,7 +15,7 @@ from typing import BinaryIO, Final
 
 from gong.history.errors import HistoryError
 from gong.history.event import Event, Invocation, Ok
-from gong.history.files.lines import torn_line
+from gong.history.files.lines import torn_line, unterminated_line
 from gong.history.formats.logs import read_log
 from gong.history.history import History
 
@@ -61,6 +61,8 @@ def _events(text: str, source: str | None, warnings: list[str]) -> Iterator[tupl
                 warnings.append(torn_line(line))
                 return
             raise HistoryError(why.message, line, source) from why
+    if lines[-1][-1:].isalnum():
+        warnings.append(unterminated_line(len(lines)))
 
 
 class _Reader:

@@ -1,12 +1,14 @@
-"""`records`: the records of a JSON, CSV or EDN file as they are written, for a user's reader."""
+"""`records`: the records of a file as they are written, for a user's reader."""
 
 import re
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Generator, Iterator
+from contextlib import closing
 from contextvars import ContextVar
 from typing import Any, BinaryIO, Final
 
 from gong.history.errors import HistoryError, ReadingDoubt, log_note
-from gong.history.files.opening import Source, name_of, opened
+from gong.history.files.lines import NonFinite
+from gong.history.files.opening import CBOR_MAGIC, Source, is_cbor, name_of, opened
 from gong.history.formats import json_text, relined, tables, text
 from gong.history.formats.extra_fields import EDN, records_of
 from gong.history.nesting import end_of
@@ -14,7 +16,7 @@ from gong.history.schema.header import Records
 
 _HEAD_BYTES: Final = 1 << 16
 _EDN_MAP: Final = re.compile(rb"(?:[\s,\[(]|;[^\n]*+|#[\w./-]++)*+\{\s*+:")
-
+_NEXT_LINE: Final = re.compile(rb"[ \t\r]*+\n\s*+\{")
 
 Watcher = Callable[[str, Records], Records]
 
@@ -25,18 +27,18 @@ warnings_of_reader: Final[ContextVar[list[str] | None]] = ContextVar("warnings",
 
 
 def records(path: Source) -> Iterator[tuple[int, Any]]:
-    """Yield the line and the dictionary of each record in a JSON, CSV or EDN file, which may be compressed.
+    """Yield the line and the dictionary of each record in a JSON, CSV, EDN or CBOR file.
 
-    A cell of a table is None if it is empty, its value if it is valid JSON, TRUE or FALSE, and otherwise
-    a string. A keyword of EDN is a string with its colon, such as ":invoke".
+    The file may be compressed. A cell of a table is None if it is empty, its value if it is valid
+    JSON, TRUE or FALSE, and otherwise a string. A keyword of EDN is a string with its colon, such
+    as ":invoke".
 
     Raises:
         HistoryError: the file cannot be read, or is in none of these formats.
     """
     source, watch, warnings = name_of(path), watcher.get(), warnings_of_reader.get()
     own: list[str] = []
-    with opened(path, own) as file:
-        found = _records_in(file, source, own)
+    with closing(records_in(path, own)) as found:
         yield from found if watch is None else watch(source, found)
     if warnings is not None:
         warnings += [warning for warning in own if warning not in warnings]
@@ -47,20 +49,36 @@ def records(path: Source) -> Iterator[tuple[int, Any]]:
         log_note(f"{source}: {warning}")
 
 
-def _records_in(file: BinaryIO, source: str, warnings: list[str]) -> Records:
+def records_in(path: Source, warnings: list[str]) -> Generator[tuple[int, Any], None, None]:
+    """Yield what `records` does, and only add the doubts and notes about the file to `warnings`."""
+    source = name_of(path)
+    with opened(path, warnings, is_text=not is_cbor(source)) as file:
+        yield from _records_of(file, source, warnings)
+
+
+def _records_of(file: BinaryIO, source: str, warnings: list[str]) -> Records:
     start = file.tell()
     head = file.read(_HEAD_BYTES).lstrip()
     file.seek(start)
-    if _EDN_MAP.match(head):
+    begin = json_text.skip(head, 0)
+    if head.startswith(CBOR_MAGIC) or is_cbor(source):
+        found = records_of(file, "cbor", source, warnings)
+    elif _EDN_MAP.match(head):
         return records_of(file, EDN, source, warnings)
-    if not head.startswith((b"{", b"[")):
-        return tables.plain_records(text.decoded(text.read_rest(file, source), source))
-    end = end_of(head, 0) if head.startswith(b"{") else None
-    # If another object follows the first, the first is a record, whatever arrays it has.
-    if end is None or not head[end:].lstrip().startswith(b"{"):
-        found = records_of(file, "json", source, warnings)
-    elif b"\n" not in head[:end] and head[end:].lstrip(b" \t\r").startswith(b"\n"):
-        found = records_of(file, "gong", source, warnings)
+    elif head and not head.startswith((b"{", b"["), begin):
+        return tables.plain_records(text.decoded(text.read_rest(file, source), source), warnings)
     else:
-        found = relined.decoded(json_text.concatenated_objects(file, source=source), source=source)
+        found = _of_json(file, head, source, warnings)
     return (pair for pair in found if pair[1].get("history") != 1)  # not the header
+
+
+def _of_json(file: BinaryIO, head: bytes, source: str, warnings: list[str]) -> Records:
+    begin = json_text.skip(head, 0)
+    end = end_of(head, begin) if head.startswith(b"{", begin) else None
+    # If another object follows the first, the first is a record, whatever arrays it has.
+    if end is None or not head.startswith(b"{", json_text.skip(head, end)):
+        return records_of(file, "json", source, warnings)
+    if not begin and b"\n" not in head[:end] and _NEXT_LINE.match(head, end):
+        return records_of(file, "gong", source, warnings)
+    objects = json_text.objects_of(file, source=source, warnings=warnings, may_wrap=False)
+    return relined.decoded(objects, source=source, non_finite=NonFinite)

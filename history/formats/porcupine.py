@@ -5,6 +5,7 @@ the operation, they are converted for the built-in models; as in Porcupine's own
 the absent value. Any others are kept whole, as the argument and the result, for a model of the user's.
 """
 
+import json
 import re
 from collections.abc import Iterable, Sequence
 from dataclasses import replace
@@ -64,7 +65,7 @@ def recognises(head: str) -> bool:
 def _first_object(head: str) -> Record:
     text = head.lstrip("[ \t\r\n").encode(errors="replace")
     try:
-        found = msgspec.json.decode(text[: end_of(text, 0)]) if text.startswith(b"{") else {}
+        found = json.loads(text[: end_of(text, 0)]) if text.startswith(b"{") else {}
     except (ValueError, RecursionError):  # the other formats report that
         return {}
     return dict(found)

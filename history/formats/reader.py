@@ -8,12 +8,14 @@ from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from functools import partial
+from math import isinf
 from typing import Any, Final
 
 import msgspec
 
 from gong.history.errors import HistoryError
 from gong.history.files.columnar import columns_of
+from gong.history.files.lines import NonFinite
 from gong.history.files.opening import Source, name_of
 from gong.history.formats.completions import Completions
 from gong.history.formats.extra_fields import Place, place_of
@@ -89,6 +91,9 @@ class _Yielded:
             for name in _WORDS:
                 if type(word := record.get(name)) is str and word[:1] == ":":
                     record[name] = word[1:]  # a keyword of EDN
+            for name in ("key", "value", "output"):
+                if type(part := record.get(name)) is float and isinf(part):
+                    record[name] = NonFinite(part)
             kind = record.get("type") or record.get("outcome")
             if kind == "info" or timeouts:
                 process = word_of(record.get("process"))
@@ -129,6 +134,8 @@ def _plain(value: object) -> object:
     """Convert a value that JSON's encoder does not know, such as a number of EDN or of NumPy."""
     if value is ...:
         raise TypeError("`...`; replace each with a part of the record, or delete that field")
+    if isinstance(value, NonFinite) and isinf(value):  # NaN becomes null, as it marks a gap
+        return value.as_json()
     for kind in (float, int, str):
         if isinstance(value, kind):
             return kind(value)

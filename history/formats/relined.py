@@ -1,7 +1,7 @@
 """Rewrite JSON objects from any layout as one per line, so that the native reader can read them."""
 
 from array import array
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from dataclasses import replace
 from io import BytesIO
 from typing import Final
@@ -53,7 +53,9 @@ def read_objects(
     return replace(history, warnings=[*warnings, *history.warnings])
 
 
-def decoded(objects: Objects, *, source: str | None) -> Records:
+def decoded(
+    objects: Objects, *, source: str | None, non_finite: Callable[[str], float] = float
+) -> Records:
     """Decode the objects to records."""
     whole = ((number, text.rstrip() + b"\n") for number, text in objects)  # so none looks torn
-    return decoded_lines(whole, _RECORDS, source=source, warnings=[])
+    return decoded_lines(whole, _RECORDS, source=source, warnings=[], non_finite=non_finite)

@@ -9,14 +9,14 @@ import re
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
-from itertools import islice, zip_longest
+from itertools import chain, compress, islice, repeat
 from typing import TYPE_CHECKING, Any, BinaryIO, Final
 
 import msgspec
 
 from gong.history.errors import HistoryError
-from gong.history.files.lines import LINE_BYTES_MAX
-from gong.history.formats.cells import CONSTANTS, flags, meanings
+from gong.history.files.lines import LINE_BYTES_MAX, torn_line, unterminated_line
+from gong.history.formats.cells import confusable, flags, meanings, plain_value
 from gong.history.formats.relined import read_objects
 from gong.history.formats.text import decoded, read_rest
 from gong.history.history import History
@@ -90,29 +90,58 @@ def records_of(
             None,
             source,
         )
-    if not text.endswith("\n"):
-        warnings.append(
-            "the last row has no newline; if its writer was interrupted, part of it is missing"
-        )
-    return _records(text, header, mapping)
+    return _records(_whole_rows(text, header, warnings), header, mapping)
 
 
-def plain_records(text: str) -> Iterator[tuple[int, Record]]:
+def plain_records(text: str, warnings: list[str]) -> Iterator[tuple[int, Record]]:
     """Yield the rows of any table. Each cell is decoded on its own, whatever its column is called."""
     if (header := _any_header(text[:_HEAD_CHARACTERS])) is None:
-        raise HistoryError("expected JSON, CSV or EDN; to read other text, loop over open(path)")
-    names = header.names
+        raise HistoryError(
+            "expected JSON, CSV, EDN or CBOR; to read other text, loop over open(path)"
+        )
+    text, names = _whole_rows(text, header, warnings), header.names
+    # The times of different columns may well have different numbers of digits.
+    compared = [
+        _sort(name) != "time" and fields.plain(name) not in fields.IGNORED for name in names
+    ]
+    spellings = {cell for _, row in _body(text, header) for cell in compress(row, compared)}
+    texts = confusable(spellings)
     for line, row in _body(text, header):
         if any(row[len(names) :]):
             raise HistoryError(f"the row has {len(row)} cells, expected {len(names)}", line)
-        yield line, dict(zip_longest(names, map(_plain_cell, row[: len(names)])))
+        record: Record = {}
+        for name, is_compared, cell in zip(names, compared, chain(row, repeat("")), strict=False):
+            if record.get(name) is None:
+                record[name] = plain_value(cell, texts if is_compared else ())
+            elif cell:
+                raise HistoryError(f"the cell {cell!r} is in a column without its own name", line)
+        yield line, record
 
 
-def _plain_cell(text: str) -> Any:  # noqa: ANN401 - JSON
+def _whole_rows(text: str, header: _Header, warnings: list[str]) -> str:
+    """Return the text without a torn last row, which lacks its newline and a cell or a quote.
+
+    Raises:
+        HistoryError: a row above the header could be an operation.
+    """
+    for line, row in islice(_rows(text, header.delimiter), max(header.row, 0)):
+        if len(row) == len(header.names) and 2 * sum(map(bool, row)) > len(row):
+            problem = "the row is above the header, but could be an operation; move or delete it"
+            raise HistoryError(problem, line)
+    begin = max(text.rfind("\n"), text.rfind("\r")) + 1
+    if not (last := text[begin:]).strip():
+        return text
+    line = text.count("\n") + 1
     try:
-        return msgspec.json.decode(text)
-    except (msgspec.DecodeError, RecursionError):
-        return CONSTANTS.get(text, text)
+        ((_, row),) = _rows(last, header.delimiter)
+    except HistoryError:
+        row = []
+    ends_long_cell = '"' in last and text.count('"', 0, begin) % 2 == 1
+    if len(row) >= len(header.names) or ends_long_cell:
+        warnings.append(unterminated_line(line))
+        return text
+    warnings.append(torn_line(line))
+    return text[:begin]
 
 
 def _any_header(text: str) -> _Header | None:
@@ -177,9 +206,9 @@ def _records(
 
 
 def _body(text: str, header: _Header) -> Iterator[tuple[int, list[str]]]:
-    """Yield the rows below the header that are not empty."""
+    """Yield the rows below the header that are not empty, nor the header of a joined file."""
     rows = islice(_rows(text, header.delimiter), header.row + 1, None)
-    return ((line, row) for line, row in rows if any(map(str.strip, row)))
+    return ((line, row) for line, row in rows if any(map(str.strip, row)) and row != header.names)
 
 
 def _meanings(
@@ -211,7 +240,8 @@ def _meanings(
             return flags(found)
         typed = {text: line for text, line in found.items() if text not in words[sort]}
         untyped = {word: word for word in words[sort]}
-        return meanings(typed, has_decimal_point=header.delimiter == ",") | untyped
+        has_point = header.delimiter == ","
+        return meanings(typed, has_decimal_point=has_point, are_times=sort == "time") | untyped
 
     known = {sort: values(sort, found) for sort, found in spellings.items()}
     return [known[sort] for sort in sorts]

@@ -7,7 +7,6 @@ Such words are rejected, whereas "timeout" and "success" are unambiguous.
 """
 
 import re
-import sys
 from typing import Any, Final
 
 from msgspec import UNSET
@@ -38,13 +37,8 @@ from gong.history.schema.fields import (
     plain,
 )
 from gong.history.schema.kinds import RETURNED, UNCLEAR, meaning_of
-from gong.history.schema.times import time_of
+from gong.history.schema.times import is_never, time_of
 from gong.history.values import shown
-
-_NEVER: Final = frozenset(
-    map(str, (2**53 - 1, 2**63 - 1, float(2**63), 2**64 - 1, float(2**64), sys.float_info.max))
-)
-"""The maximum values of number types, which some recorders write for a missing return time."""
 
 _HTTP: Final = re.compile(r"([25])\d\d", re.ASCII)
 
@@ -255,8 +249,7 @@ class FinishedDialect(Dialect):
             raise HistoryError(
                 f"{call.name} is empty, expected the time at which the operation began"
             )
-        is_never = str(record[return_.name]) in _NEVER
-        ours["return"] = None if is_never else _time(record, return_)
+        ours["return"] = None if is_never(record[return_.name]) else _time(record, return_)
         value = agreed_value(record, self._values, "value")
         argument = agreed_value(record, self._arguments, "value")
         answer = agreed_value(record, self._answers, "output")

@@ -24,7 +24,7 @@ from gong.history.schema.finished import Finished, ranked
 from gong.history.schema.header import Records, take_header
 from gong.history.schema.kinds import is_finished
 from gong.history.schema.ordering import Lined, in_order
-from gong.history.schema.times import SECOND_NS
+from gong.history.schema.times import SECOND_NS, is_never
 from gong.history.schema.unknown_fields import IgnoredFields
 from gong.history.values import PLAIN, check_value, shown
 
@@ -171,7 +171,7 @@ class _Reader:
         for name, _ in dialect.clocks:
             value = record[name]
             is_text = isinstance(value, str)
-            if value is None or self._clocks.get(name) is is_text:
+            if value is None or self._clocks.get(name) is is_text or is_never(value):
                 continue
             if name in self._clocks:
                 raise HistoryError(

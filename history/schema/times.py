@@ -1,6 +1,7 @@
 """Parse times as recorders write them: numbers, numeric strings and dates."""
 
 import re
+import sys
 from datetime import datetime
 from fractions import Fraction
 from math import isfinite
@@ -13,6 +14,14 @@ _DATE: Final = re.compile(
 )
 
 SECOND_NS: Final = 10**9
+
+_MAXIMA: Final = 2**53 - 1, 2**63 - 1, float(2**63), 2**64 - 1, float(2**64), sys.float_info.max
+_NEVER: Final = frozenset({*map(str, _MAXIMA), "inf", "+inf", "infinity", "nan"})
+
+
+def is_never(value: object) -> bool:
+    """Return whether a recorder writes this for a missing return time, as its type has no null."""
+    return str(value).lower() in _NEVER
 
 
 def time_of(value: Any, scale: int | None) -> int | float | None:  # noqa: ANN401 - any JSON value

@@ -12,7 +12,14 @@ from typing import Any, Final
 from msgspec import UNSET
 
 from gong.history.errors import HistoryError
-from gong.history.operation import WITH_ARGUMENT, WITHOUT_ARGUMENT, Operation, Outcome
+from gong.history.operation import (
+    WITH_ARGUMENT,
+    WITHOUT_ARGUMENT,
+    Operation,
+    Outcome,
+    is_log_transaction,
+    is_transaction,
+)
 from gong.history.schema.fields import AROUND_KEYS, Record, describe_fields, plain
 from gong.history.values import shown
 
@@ -114,12 +121,15 @@ class IgnoredFields:
         """The name and ignored fields of each process's latest operation."""
         self._split_key: tuple[int, str] | None = None
         """The first line in which a key has a different qualifier, and the error message."""
+        self._has_transactions = False
 
     def take(self, line: int, record: Record, names: list[str], ours: Record) -> None:
         """Examine the ignored fields `names` of `record`, whose translation is `ours`."""
         if not isinstance(ours["process"], int | str):
             return  # the record is about to be rejected
         is_answer = ours.get("type", "invoke") != "invoke"
+        self._has_transactions |= is_transaction(steps := ours.get("value"))
+        self._has_transactions |= is_log_transaction(steps)
         if ours.get("value") is None and not is_answer:
             self._asked[line] = names
             if "value" in ours:
@@ -226,6 +236,16 @@ class IgnoredFields:
             HistoryError: a field appears to be the key, or there is too little data to tell.
         """
         keys = [name for name, column in self._columns.items() if column.may_be_key(name)]
+        if self._has_transactions:  # their steps name their keys
+            for name in keys:
+                if plain(name) in AROUND_KEYS:
+                    raise HistoryError(
+                        f"the transactions have several values for {name}. If it tells objects "
+                        "apart, write it into the key of each step; otherwise leave it out",
+                        None,
+                        source,
+                    )
+            return []
         if not keys:
             return []
         for name in keys:

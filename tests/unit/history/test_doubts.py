@@ -7,6 +7,7 @@ import pytest
 
 import gong
 from gong.history.errors import HistoryError
+from tests.support.command_line import caller
 
 WRITE = "{:process 0 :type :invoke :f :write :value 1}\n{:process 0 :type :ok :f :write :value 1}\n"
 CLEAR = WRITE.replace(":value 1", ":value nil")
@@ -42,3 +43,10 @@ def test_records_outside_a_reader_refuse_a_doubt_and_log_a_note(caplog):
         list(gong.records(BytesIO(f"[{WRITE}".encode())))
     assert len(list(gong.records(BytesIO(f"{WRITE}{{:a".encode())))) == 2
     assert "line 3 is torn" in caplog.text
+
+
+def test_a_conversion_does_not_lose_a_doubt_in_silence(capsys, tmp_path):
+    (tmp_path / "h.edn").write_text(WRITE + NIL)
+    code, _, err = caller(capsys)("convert", tmp_path / "h.edn", tmp_path / "h.jsonl")
+    assert code == 254
+    assert "cannot keep this doubt: a read returned nil" in err

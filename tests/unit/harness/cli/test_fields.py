@@ -198,7 +198,7 @@ def test_a_table_without_a_header_has_numbered_columns(tmp_path):
 def test_the_array_can_be_named(tmp_path):
     write = {"process": 1, "f": "write", "value": 1, "call": 1, "return": 2}
     file = save(tmp_path / "h.json", {"a": [write], "b": [write | {"process": 2}]})
-    with pytest.raises(HistoryError, match="records=NAME"):
+    with pytest.raises(HistoryError, match="records=a,b"):
         load(file)
     for name, processes in ("b", [2]), ("*", [1, 2]):
         assert [o.process for o in load(file, fields={"records": name}).operations] == processes

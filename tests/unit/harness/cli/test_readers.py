@@ -206,3 +206,19 @@ def test_a_reader_can_declare_that_several_files_share_a_clock(gong):
     code, out, err = checked(gong, "reads.jsonl", "--together")
     assert code == 1, err
     assert "Not checked: the fields req.lost and dc; 1 record that yielded no operation" in out
+
+
+@pytest.mark.parametrize("model", [[], ["--model", "kv"]])
+def test_a_result_with_parts_gets_a_skeleton(gong, model):
+    put = json.loads(WRITE) | {"f": "put", "value": "red"}
+    get = {
+        "process": 1,
+        "f": "get",
+        "output": {"found": True, "value": "red"},
+        "call": 3,
+        "return": 4,
+    }
+    Path("h.json").write_text(json.dumps([put, get]))
+    code, _, err = gong("check", "h.json", *model)
+    assert code == 254
+    assert "def read(path):" in err

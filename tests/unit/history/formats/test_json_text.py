@@ -60,7 +60,7 @@ def test_each_form_holds_the_same_operations(text: str, tmp_path: Path) -> None:
     assert [(o.f, o.value, o.output, o.call, o.return_) for o in found.operations] == [
         (o.f, o.value, o.output, o.call, o.return_) for o in expected
     ]
-    assert found.warnings == []
+    assert all("outer object were not read" in note for note in found.warnings)
 
 
 def test_lines_are_those_in_which_objects_begin(tmp_path: Path) -> None:
@@ -106,11 +106,11 @@ def test_one_object_a_line_is_left_to_readers_that_need_not_hold_it_all() -> Non
         ("[\n" + LINES[0] + "\nand so on]", 3, "elements that are not objects"),
         ("[" + LINES[0] + "]\nand so on", 2, "expected JSON objects"),
         (
-            json.dumps({"events": EVENTS, "operations": []}),
+            json.dumps({"events": EVENTS, "operations": EVENTS}),
             1,
-            r"several arrays \(events, operations\)",
+            r"several members .* \(events, operations\)",
         ),
-        (json.dumps({"x": EVENTS, "y": EVENTS}), 1, r"several arrays \(x, y\)"),
+        (json.dumps({"x": EVENTS, "y": EVENTS}), 1, r"several members .* \(x, y\)"),
         ('[{"type": "ok", "value":\n%s}]' % ("[" * 9999 + "]" * 9999), 1, "too deeply"),
     ],
 )
@@ -173,3 +173,14 @@ def test_the_size_of_a_document_held_in_memory_is_limited(
     monkeypatch.setattr("gong.history.formats.text.WHOLE_BYTES_MAX", 100)
     with pytest.raises(HistoryError, match="loaded into memory whole; write one JSON object"):
         saved(tmp_path, text)
+
+
+def test_the_other_members_of_an_outer_object_are_read_or_named(tmp_path: Path) -> None:
+    faults = [{"kind": "partition", "at": 25}]
+    text = json.dumps({"faults": faults, "none": [], "run": {"ops": EVENTS, "nodes": [1, 2]}})
+    (note,) = saved(tmp_path, text).notes
+    assert note.endswith("were not read: faults, run.nodes")
+    text = json.dumps({"faults": faults, "ops": EVENTS[:2], "final_reads": EVENTS[2:]})
+    with pytest.raises(HistoryError, match="pass --field records=ops,final_reads to read them all"):
+        saved(tmp_path, text)
+    assert len(load(tmp_path / "h.json", fields={"records": "ops,final_reads"}).operations) == 2

@@ -1,51 +1,65 @@
-"""`gong.records` yields the records of a file as they are written."""
+"""`gong.records` takes the files that the built-in readers take."""
 
-import gzip
+import json
+import math
+from io import BytesIO
 
 import pytest
 
 import gong
+from gong.history import HistoryError, Outcome
+from tests.support.history.file_encodings import FORMATS, lines, operations, porcupine, table
 
-STEPS = '{"id": 1, "steps": [{"a": 1}]}'
-RECORD = {"id": 1, "steps": [{"a": 1}]}
+WRITERS = {
+    "lines": lines,
+    "array": json.dumps,
+    "object": lambda ops: json.dumps({"limit": math.inf, "ops": ops}),
+    "comment": lambda ops: f"// by hand\n{lines(ops)}",
+    "csv": lambda ops: table(ops, ","),
+}
+
+
+def copy(path):
+    return ({**record, "line": line} for line, record in gong.records(path))
+
+
+WAYS = {"directly": {}, "fields": {"fields": {"f": "f"}}, "reader": {"reader": copy}}
+
+
+@pytest.mark.parametrize("way", WAYS)
+@pytest.mark.parametrize("writer", WRITERS)
+@pytest.mark.parametrize("never", [math.inf, "Infinity"])
+def test_an_infinite_return_time_is_an_unknown_outcome(never, writer, way):
+    first, *others = operations("green")
+    text = WRITERS[writer]([first | {"return": never}, *others])
+    history = gong.load(BytesIO(text.encode()), **WAYS[way])
+    assert [o.outcome for o in history.operations] == [Outcome.UNKNOWN, Outcome.OK, Outcome.OK]
+
+
+def test_the_first_operation_of_porcupine_may_never_return():
+    first, *others = operations("green")
+    text = json.dumps([porcupine(o) for o in (first | {"return": math.inf}, *others)])
+    assert gong.load(BytesIO(text.encode())).operations[0].outcome is Outcome.UNKNOWN
+
+
+@pytest.mark.parametrize("way", WAYS)
+@pytest.mark.parametrize("value", [math.inf, [1, -math.inf]])
+def test_an_infinite_value_does_not_become_null(value, way):
+    with pytest.raises(HistoryError, match="inf is a number that a history cannot hold"):
+        gong.load(BytesIO(lines(operations(value)).encode()), **WAYS[way])
 
 
 @pytest.mark.parametrize(
-    ("text", "expected"),
-    [
-        (f"{STEPS}\n\n{STEPS}\n", [(1, RECORD), (3, RECORD)]),
-        (f"[\n{STEPS},\n{STEPS}]", [(2, RECORD), (3, RECORD)]),
-        ('{"seed": 1, "calls": [\n{"a": 1}]}', [(2, {"a": 1})]),
-        ('{\n"a": 1}\n{\n"a": 2}', [(1, {"a": 1}), (3, {"a": 2})]),
-        ("; a comment\n[{:a :b, :c nil}\n{:a 1}]", [(2, {":a": ":b", ":c": None}), (3, {":a": 1})]),
-        ("a;b;c;d\n1;007;;FALSE\n", [(2, {"a": 1, "b": "007", "c": None, "d": False})]),
-        ('1,x,"[1, 2.5]"\n', [(1, {"0": 1, "1": "x", "2": [1, 2.5]})]),
-    ],
+    "name", [n for n in FORMATS if n not in ("history.txt", "jepsen-log", "limo-hist")]
 )
-@pytest.mark.parametrize("pack", [bytes, gzip.compress])
-def test_each_record_comes_with_its_line(tmp_path, text, expected, pack):
-    path = tmp_path / "file"
-    path.write_bytes(pack(text.encode()))
-    assert list(gong.records(path)) == expected
+def test_each_file_of_records_is_read(name):
+    assert len(list(gong.records(BytesIO(FORMATS[name]("green").encode())))) in (3, 6)
 
 
-@pytest.mark.parametrize(
-    ("text", "problem"),
-    [("some text\n", "loop over open"), ("a,b,c\n1,2,3,4\n", "file:2: the row has 4 cells")],
-)
-def test_other_text_is_refused(tmp_path, text, problem):
-    path = tmp_path / "file"
-    path.write_text(text)
-    with pytest.raises(gong.HistoryError, match=problem):
-        list(gong.records(path))
+def test_an_empty_file_has_no_records():
+    assert not list(gong.records(BytesIO(b"")))
 
 
-@pytest.mark.parametrize("name", ["h.jsonl", "h.cbor"])
-def test_a_tail_of_zeros_that_spans_many_blocks_is_counted_exactly(tmp_path, name):
-    recording = gong.record([], {"append": "append"})
-    recording.object.append(1)
-    recording.save(path := tmp_path / name)
-    path.write_bytes(path.read_bytes() + bytes(200_001))
-    history = gong.load(path)
-    assert len(history.operations) == 1
-    assert "the last 200001 bytes are zeros" in history.warnings[0]
+def test_two_columns_with_one_name_are_refused():
+    with pytest.raises(HistoryError, match="without its own name"):
+        list(gong.records(BytesIO(b"who,what,what\n1,a,b\n")))

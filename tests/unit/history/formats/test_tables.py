@@ -5,6 +5,7 @@ from pathlib import Path
 
 import pytest
 
+from gong import records
 from gong.history import History, HistoryError, Outcome, load
 
 TABLE = """start,end,client,op,key,value,result
@@ -203,3 +204,26 @@ def test_a_cell_may_be_longer_than_the_default_limit_of_the_csv_module(tmp_path:
     value, path = "x" * 200_000, tmp_path / "long.csv"
     path.write_text(TABLE.replace("blue,\n", f"{value},\n"))
     assert load(path).operations[0].value == value
+
+
+@pytest.mark.parametrize("end", ["1070,1080,1,read,x", '1070,1080,1,read,x,,"bl', "10"])
+def test_a_torn_last_row_is_dropped_with_a_note(end: str, tmp_path: Path) -> None:
+    history = saved(tmp_path, TABLE + end)
+    assert meaning(history) == meaning(saved(tmp_path, TABLE))
+    assert history.notes[0].startswith("line 5 is torn")
+
+
+@pytest.mark.parametrize(
+    ("cells", "values"),
+    [
+        (["3.1", "3.10", "3.20"], [3.1, "3.10", 3.2]),
+        (["3.10", '"[3.1, 3.10]"'], ["3.10", [3.1, "3.10"]]),
+        (["1000", "1e3"], [1000, "1e3"]),
+        (["5", "5.0", "5.00"], [5, 5, 5]),
+    ],
+)
+def test_two_spellings_of_a_number_stay_apart(cells, values, tmp_path: Path) -> None:
+    rows = [f"1,write,{cell},{2 * n}.50,{2 * n + 1}.5\n" for n, cell in enumerate(cells)]
+    history = saved(tmp_path, "process,f,value,call,return\n" + "".join(rows))
+    assert [o.value for o in history.operations] == values
+    assert [record["value"] for _, record in records(tmp_path / "h.csv")] == values
