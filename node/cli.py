@@ -32,6 +32,7 @@ from gong.node.runtime.descriptors import check_room_for, raise_limit
 from gong.node.runtime.hosting import open_process
 from gong.node.runtime.identity import Founder, LostItsDisk
 from gong.node.runtime.logs import log_to_stderr, logger
+from gong.node.runtime.network.loopback import IN_COMMAND, confine_master, confine_replicas
 from gong.node.runtime.nursery import bare_errors
 from gong.node.runtime.persistence.disk import OsDisk
 from gong.node.runtime.persistence.journal import has_records
@@ -61,6 +62,7 @@ def run_process(
     joins: bool = False,
     metrics: str | None = None,
     log_format: str = "text",
+    trusted_network: bool = False,
 ) -> None:
     """Run the replicas of one process, usually one, until SIGTERM, SIGINT or a failure.
 
@@ -68,11 +70,11 @@ def run_process(
     `gong.node.failpoints`.
     """
     listen_to_environment()
-    config = load_config(config_path)
+    config = _load(config_path, trusted_network=trusted_network)
     hosted = config.hosted(process)
     if metrics is not None:
         config = _with_metrics(config, hosted, metrics)
-
+    config = trio.run(confine_replicas, config, hosted, IN_COMMAND)
     told = trio.Event()
 
     @asynccontextmanager
@@ -149,15 +151,26 @@ class _Identity:
         return is_found
 
 
-def run_master(config_path: Path, *, until_stdin_closes: bool, log_format: str = "text") -> None:
+def run_master(
+    config_path: Path,
+    *,
+    until_stdin_closes: bool,
+    log_format: str = "text",
+    trusted_network: bool = False,
+) -> None:
     """Serve as the master until SIGTERM, SIGINT or a failure; raises NodeError."""
-    config = load_config(config_path)
+    config = trio.run(confine_master, _load(config_path, trusted_network=trusted_network))
     log_to_stderr(log_format, "master")
     _log_access_policy(config)
     raise_limit()
     check_room_for(config.limits.connections_max)
     name = f"master of {config.cluster}"
     serve(open_master(config), name, until_stdin_closes=until_stdin_closes)
+
+
+def _load(path: Path, *, trusted_network: bool) -> ClusterConfig:
+    config = load_config(path)
+    return msgspec.structs.replace(config, trusted_network=True) if trusted_network else config
 
 
 def _log_access_policy(config: ClusterConfig) -> None:
@@ -173,9 +186,12 @@ def _log_access_policy(config: ClusterConfig) -> None:
         )
 
 
-def run_simplesvr(config_path: Path, address: Address, *, until_stdin_closes: bool) -> None:
+def run_simplesvr(
+    config_path: Path, address: Address, *, until_stdin_closes: bool, trusted_network: bool = False
+) -> None:
     """Serve lines until SIGTERM, SIGINT or a failure; raises NodeError."""
     config = read_config(config_path)
+    config.trusted_network |= trusted_network
     log_to_stderr("text", f"simplesvr-{config.selfid}")
     raise_limit()
     name = f"simplesvr {config.selfid} at {address}"

@@ -4,6 +4,7 @@ cluster = "demo"              # replicas and clients of another cluster are refu
 data_dir = "/var/lib/gong"    # holds replica-<id>; absolute, relative to this file, or ~/…
 protocol = "multipaxos"       # optional; a built-in protocol such as "mdl", or your own
 coordination = "fast"         # optional, for mdl only; or "durable"
+trusted_network = true        # optional: without [tls], servers may listen beyond loopback
 
 [master]                      # optional
 address = "127.0.0.1:7400"
@@ -118,6 +119,8 @@ class ClusterConfig(msgspec.Struct, frozen=True, kw_only=True):
     """Per-link delays that override `timing.delay_ms`."""
     tls: Tls | None = None
     """None means that connections are not encrypted."""
+    trusted_network: bool = False
+    """Whether the user trusts every program that can reach a port."""
     initial_state: str = ""
     """While a cluster may be founded with data: a name for that data, on which founders must agree."""
 
@@ -125,6 +128,11 @@ class ClusterConfig(msgspec.Struct, frozen=True, kw_only=True):
     def rules(self) -> Protocol:
         """The protocol that `protocol` names."""
         return find_protocol(self.protocol)
+
+    @property
+    def may_leave_loopback(self) -> bool:
+        """Whether a server may listen on an address that other machines can reach."""
+        return self.tls is not None or self.trusted_network
 
     def delay_s(self, one: End, other: End) -> float:
         """Return the artificial one-way delay between two ends, which is normally 0."""
@@ -234,6 +242,7 @@ class _RawConfig(msgspec.Struct, forbid_unknown_fields=True):
     limits: Limits = Limits()
     snapshots: Snapshots = Snapshots()
     tls: Tls | None = None
+    trusted_network: bool = False
     delay: tuple[Delay, ...] = ()
 
 
@@ -304,6 +313,7 @@ def _validated(path: Path, raw: _RawConfig) -> ClusterConfig:
         snapshots=raw.snapshots,
         delays=raw.delay,
         tls=None if raw.tls is None else _with_resolved_paths(path, raw.tls),
+        trusted_network=raw.trusted_network,
     )
 
 

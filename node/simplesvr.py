@@ -26,6 +26,7 @@ from gong.node.errors import ConfigError
 from gong.node.runtime.counters import Counters
 from gong.node.runtime.logs import logger
 from gong.node.runtime.network.listening import listen
+from gong.node.runtime.network.loopback import on_loopback
 from gong.node.settings import FileName, Timing
 from gong.node.types import Address
 
@@ -46,6 +47,11 @@ _DIGITS_MAX: Final = 19
 
 _Port = Annotated[int, msgspec.Meta(ge=1, le=65535)]
 _Milliseconds = Annotated[int, msgspec.Meta(ge=_TICK_MS, le=1_000_000)]
+
+_REMEDY: Final = (
+    "simplesvr has no TLS. If you trust every program on the network, pass --trusted-network or set"
+    ' "trusted_network": true in the file'
+)
 
 
 class _Member(msgspec.Struct, forbid_unknown_fields=True):
@@ -71,6 +77,7 @@ class SimpleConfig(msgspec.Struct, forbid_unknown_fields=True):
     groups: Annotated[list[_Member], msgspec.Meta(min_length=1, max_length=15)]
     path: FileName = "./data"
     stimeout: _Timeouts = msgspec.field(default_factory=_Timeouts)
+    trusted_network: bool = False
 
     @property
     def members(self) -> dict[int, str]:
@@ -112,6 +119,11 @@ def read_config(path: Path) -> SimpleConfig:
 @asynccontextmanager
 async def open_simplesvr(config: SimpleConfig, address: Address) -> AsyncIterator[None]:
     """Serve lines at `address`, as long as the block lasts; raises ConfigError."""
+    at = None
+    if not config.trusted_network:
+        at = await on_loopback(address, _REMEDY)
+        # The refusal of `open_log` would name its Python argument.
+        await on_loopback(Address.parse(config.members[config.selfid]), _REMEDY)
     async with (
         open_log(
             config.members,
@@ -119,13 +131,14 @@ async def open_simplesvr(config: SimpleConfig, address: Address) -> AsyncIterato
             directory=config.path,
             name="simplesvr",
             timing=config.timing,
+            trusted_network=config.trusted_network,
         ) as log,
         trio.open_nursery() as connections,
     ):
         # The entries that a restart has read from the disk are old news.
         connections.start_soon(_log_chosen, log, log.index)
         server = _Server(log)
-        await listen(connections, address, server.serve, port="lines", counters=Counters())
+        await listen(connections, address, server.serve, port="lines", counters=Counters(), at=at)
         yield
         connections.cancel_scope.cancel()
 

@@ -49,6 +49,7 @@ async def open_member(kind):
         members,
         me=me,
         directory=os.environ["DATA"],
+        trusted_network=True,  # a test's nodes have a network of their own
         join=os.environ.get("JOIN"),
         snapshots=Snapshots(slots=10, slots_kept=2),  # so that a short test has many
         # Fewer ticks make a search cheaper.

@@ -29,6 +29,7 @@ class OwnStore(System):
     def set_up(self, node: Node) -> None:
         """Write the configuration, with the addresses at which this node reaches its peers."""
         lines = [f'cluster = "{node.run_id}"', 'data_dir = "."', f'protocol = "{self.protocol}"']
+        lines.append("trusted_network = true")  # the nodes may have namespaces of their own
         for each in node.all:
             peer = node.address("peer") if each.number == node.number else node.way_to(each, "peer")
             lines += [

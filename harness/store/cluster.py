@@ -206,6 +206,8 @@ async def open_cluster(
     head = [f'cluster = "{cluster}"', 'data_dir = "data"', f'protocol = "{protocol}"']
     if coordination is not None:
         head.append(f'coordination = "{coordination}"')
+    if network is not None:  # the nodes may have namespaces of their own
+        head.append("trusted_network = true")
     sections = partial(_sections, replicas, shards, ports, timing, network=network)
     own: AbstractContextManager[None] = nullcontext()
     if tls:

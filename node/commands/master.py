@@ -1,6 +1,7 @@
 """`gong master`: run the registry of replicas in the foreground."""
 
 from pathlib import Path
+from typing import Any
 
 import click
 
@@ -10,6 +11,7 @@ from gong.node.cli import run_master
 from gong.node.commands.options import (
     config_option,
     log_format_option,
+    trusted_network_option,
     until_stdin_closes_option,
 )
 from gong.node.errors import ConfigError, NodeError
@@ -19,7 +21,8 @@ from gong.node.errors import ConfigError, NodeError
 @config_option
 @until_stdin_closes_option
 @log_format_option
-def command(config: Path, *, until_stdin_closes: bool, log_format: str) -> ExitCode:
+@trusted_network_option
+def command(config: Path, **options: Any) -> ExitCode:  # noqa: ANN401
     """Run the master, which tells clients the addresses of the replicas and the leader.
 
     The master runs until SIGTERM or SIGINT. It takes no part in consensus and never appoints a
@@ -30,7 +33,7 @@ def command(config: Path, *, until_stdin_closes: bool, log_format: str) -> ExitC
     gong.
     """
     try:
-        run_master(config, until_stdin_closes=until_stdin_closes, log_format=log_format)
+        run_master(config, **options)
     except ConfigError as error:
         raise InputError(str(error)) from error
     except NodeError as error:

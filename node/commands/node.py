@@ -10,7 +10,11 @@ from gong.command_line import ExitCode
 from gong.input_errors import InputError
 from gong.node.cli import run_process
 from gong.node.commands import local
-from gong.node.commands.options import log_format_option, until_stdin_closes_option
+from gong.node.commands.options import (
+    log_format_option,
+    trusted_network_option,
+    until_stdin_closes_option,
+)
 from gong.node.errors import ConfigError, NodeError, Removed
 from gong.node.local_cluster import CONFIG, REPLICAS_MAX
 from gong.node.protocols import PROTOCOLS
@@ -61,6 +65,7 @@ from gong.node.protocols import PROTOCOLS
     "--metrics", metavar="HOST:PORT", help="Serve Prometheus metrics at /metrics on this address."
 )
 @log_format_option
+@trusted_network_option
 def command(
     size: int | None,
     protocol: str | None,
@@ -126,6 +131,11 @@ def _check_options(
         raise InputError(
             f"--metrics: {size} replicas cannot share an address; set a metrics_address for each "
             f"of them in {CONFIG} instead"
+        )
+    elif options["trusted_network"] and size not in (None, 1):
+        raise InputError(
+            "--trusted-network and --local cannot be combined, because a local cluster listens on "
+            f"loopback; if you have changed that, set trusted_network = true in {CONFIG}"
         )
 
 

@@ -11,6 +11,12 @@ until_stdin_closes_option = click.option(
     is_flag=True,
     help="Also stop when standard input is closed. This is useful under a supervisor.",
 )
+trusted_network_option = click.option(
+    "--trusted-network",
+    is_flag=True,
+    help="Listen beyond loopback without TLS. Every program that reaches a port can then read and "
+    "change the data.",
+)
 config_option = click.option(
     "--config",
     type=click.Path(path_type=Path),

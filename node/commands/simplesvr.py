@@ -7,7 +7,7 @@ import click
 from gong.command_line import ExitCode
 from gong.input_errors import InputError, as_input_error
 from gong.node.cli import run_simplesvr
-from gong.node.commands.options import until_stdin_closes_option
+from gong.node.commands.options import trusted_network_option, until_stdin_closes_option
 from gong.node.errors import ConfigError, NodeError
 from gong.node.types import Address
 
@@ -27,7 +27,8 @@ configuration, 255 a bug in gong.
 @click.argument("config", type=click.Path(path_type=Path), metavar="CONFIG")
 @click.argument("address", metavar="HOST:PORT")
 @until_stdin_closes_option
-def command(config: Path, address: str, *, until_stdin_closes: bool) -> ExitCode:
+@trusted_network_option
+def command(config: Path, address: str, **options: bool) -> ExitCode:
     """Run one replica of a log that you can use with telnet, until SIGTERM or SIGINT.
 
     CONFIG is a JSON file with the fields selfid, groups, path and stimeout. Clients connect to
@@ -37,7 +38,7 @@ def command(config: Path, address: str, *, until_stdin_closes: bool) -> ExitCode
     with as_input_error(ValueError, where="HOST:PORT"):
         where = Address.parse(address)
     try:
-        run_simplesvr(config, where, until_stdin_closes=until_stdin_closes)
+        run_simplesvr(config, where, **options)
     except ConfigError as error:
         raise InputError(str(error)) from error
     except NodeError as error:

@@ -38,6 +38,12 @@ def check_timeout(timeout_s: object) -> None:
         raise ConfigError(f"timeout_s: expected a number above 0, found {timeout_s!r:.80}")
 
 
+def check_trust(trusted_network: object) -> None:
+    """Raise ConfigError unless this is a boolean. The string "false" would open the ports."""
+    if not isinstance(trusted_network, bool):
+        raise ConfigError(f"trusted_network: expected True or False, found {trusted_network!r:.80}")
+
+
 def check_name(name: object) -> None:
     """Raise ConfigError unless this can be the name of a cluster."""
     if not isinstance(name, str) or not name or len(name.encode()) > NAME_BYTES_MAX:

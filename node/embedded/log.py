@@ -29,11 +29,12 @@ from gong.node.bridge import Blocking, Owned, Proxy, blocking_form, bridged
 from gong.node.config import ClusterConfig, ReplicaConfig
 from gong.node.core.interface import Propose, Read
 from gong.node.core.spaxos.proposer import AHEAD
-from gong.node.embedded.arguments import check_name, member_addresses
+from gong.node.embedded.arguments import check_name, check_trust, member_addresses
 from gong.node.embedded.core import LogCore, ProposeOnce, Settle
 from gong.node.embedded.entries import Entries, LogEntry, LogMachine, body_of, entry_at
 from gong.node.errors import NodeError
 from gong.node.runtime.bootstrap.founding import find_identity
+from gong.node.runtime.network.loopback import confine_replicas
 from gong.node.runtime.nursery import bare_errors
 from gong.node.runtime.persistence.disk import OsDisk
 from gong.node.runtime.replica import Replica, open_replica
@@ -423,6 +424,11 @@ def _check(values: tuple[bytes, ...], request: str) -> None:
         )
 
 
+_REMEDY: Final = (
+    "A log has no TLS. If you trust every program on the network, pass trusted_network=True"
+)
+
+
 @bridged("log", BlockingLog, closed=LogClosed, cut_short=LogClosed)
 @asynccontextmanager
 async def open_log(
@@ -432,12 +438,16 @@ async def open_log(
     directory: str | Path,
     name: str = "log",
     timing: Timing = Timing(),  # noqa: B008 - it is frozen
+    trusted_network: bool = False,
 ) -> AsyncIterator[ReplicatedLog]:
     """Run one replica of a replicated log during an `async with` or a plain `with` block.
 
     `members` maps each replica's id to its address as HOST:PORT, and must be the same in all
     processes. `me` is the id of this replica. Its durable state is stored under `directory`, which
     should be on a disk of its own. Processes whose log has a different `name` are refused.
+
+    A log has no TLS, so an address beyond loopback needs `trusted_network=True`. Every program that
+    reaches the port can then read and change the log.
 
     A replica without a journal first asks all the others whether the log already exists. The block
     runs during that time, and calls on the log wait.
@@ -448,7 +458,8 @@ async def open_log(
         StorageError: The disk failed or cannot be trusted, at the start or during the block.
         Diverged: This replica's state differs from the others', at the start or during the block.
     """
-    config = _config(members, me, directory, name, timing)
+    config = _config(members, me, directory, name, timing, trusted_network=trusted_network)
+    config = await confine_replicas(config, [me], _REMEDY)
     random = Random()  # system-seeded, so that incarnations of a replica differ
     log = ReplicatedLog(random)
     asking, told_to_stop = trio.CancelScope(), trio.Event()
@@ -502,10 +513,13 @@ def _config(
     directory: str | Path,
     name: str,
     timing: Timing,
+    *,
+    trusted_network: bool,
 ) -> ClusterConfig:
     """Validate the arguments of `open_log` and build a configuration. Raises ConfigError."""
     addresses = member_addresses(members, me)
     check_name(name)
+    check_trust(trusted_network)
     # The member ids are part of the cluster name, so journals and messages from a log with
     # different members are refused.
     group = ",".join(map(str, sorted(addresses)))
@@ -519,4 +533,5 @@ def _config(
         protocol="gong.node.embedded.core:PROTOCOL",
         timing=timing,
         snapshots=Snapshots(),
+        trusted_network=trusted_network,
     )

@@ -85,13 +85,18 @@ async def _open_listeners(address: Address, at: Address | None) -> Sequence[Any]
             )
             return await trio.open_tcp_listeners(address.port, host=None)
     except OSError as error:
-        reason = error.strerror or str(error)
-        if at is None and isinstance(error, socket.gaierror):
-            reason += (
-                "; if only other machines can resolve this name, configure a separate listen"
-                " address (docs/store/operating.md)"
-            )
-        raise ConfigError(f"cannot listen on {bound}: {reason}") from error
+        raise cannot_listen(bound, error) from error
+
+
+def cannot_listen(address: Address, error: OSError) -> ConfigError:
+    """Return the error for an address that cannot be resolved or bound."""
+    reason = error.strerror or str(error)
+    if isinstance(error, socket.gaierror):
+        reason += (
+            "; if only other machines can resolve this name, configure a separate listen"
+            " address (docs/store/operating.md)"
+        )
+    return ConfigError(f"cannot listen on {address}: {reason}")
 
 
 class _RejectingListener(trio.abc.Listener[trio.SocketStream]):

@@ -161,6 +161,7 @@ class Members:
                 snapshots=Snapshots(slots=slots, slots_kept=2) if slots else Snapshots(),
                 timeout_s=self.world.client_timeout / SECOND,
                 release=release,
+                trusted_network=True,
             ) as member:
                 self.running[me] = member
                 async with trio.open_nursery() as callers:
