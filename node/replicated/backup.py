@@ -10,6 +10,7 @@ the checksums of their backups before any of them begins. A replica that was int
 began is recognized by its directory id, so that id changes whenever its initial snapshot does.
 """
 
+from collections.abc import Iterable
 from contextlib import closing
 from functools import partial
 from pathlib import Path
@@ -56,6 +57,7 @@ def prepare_founding(
     backup: Path | None,
     *,
     release: int = 0,
+    caches: Iterable[str] = (),
 ) -> str:
     """Prepare a directory whose journal has no records, and return a name for its initial state.
 
@@ -69,7 +71,8 @@ def prepare_founding(
     except InputError as error:
         raise ConfigError(f"restore: {error}") from None
     try:
-        snapshot = _initial_snapshot(ObjectState(calls, release), initial, contents)
+        state = ObjectState(calls, release, declared_caches=caches)
+        snapshot = _initial_snapshot(state, initial, contents)
     except NodeError as error:
         raise ConfigError(
             f"restore: {backup}: cannot be restored with this {calls.name}: {error}"

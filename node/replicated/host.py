@@ -63,6 +63,7 @@ class Host:
         screen: Callable[["Host", Request | Query], Answer | None],
         timeout_s: float,
         release: int,
+        caches: Sequence[str],
     ) -> None:
         self.calls: Final = calls
         self.initial: Final = initial
@@ -72,7 +73,7 @@ class Host:
         self._election_s = timing.election_timeout_ticks * timing.tick_ms / 1000
         self.files: Final = ReplayFiles(OsDisk(), config.journal_path(me).parent)
         self.membership: Final = Membership(self, config, me, timeout_s)
-        self.state: Final = self._make_state(me, release)
+        self.state: Final = self._make_state(me, release, caches)
         self._caller = Caller(
             self.state,
             initial,
@@ -107,7 +108,7 @@ class Host:
         self._pauses = Sparingly()
         self._alarms = Sparingly()
         self._has_alarm = False
-        self._warnings_logged = 0
+        self._caches_reported = 0
         self.leader: int | None = None
         self.token: int | None = None
         """The ballot with which this member leads, as one number."""
@@ -116,10 +117,11 @@ class Host:
         self.executions: Final = trio.lowlevel.ParkingLot()
         self.elections: Final = trio.lowlevel.ParkingLot()
 
-    def _make_state(self, me: ReplicaId, release: int) -> ObjectState:
+    def _make_state(self, me: ReplicaId, release: int, caches: Sequence[str]) -> ObjectState:
         return ObjectState(
             self.calls,
             release,
+            declared_caches=caches,
             roster=Roster(me, self._members, self._removed),
             before_encoding=self._announce_pause,
             on_pause=self._on_pause,
@@ -149,6 +151,8 @@ class Host:
         outcomes, digest = self.files.load(has_journal=has_journal)
         self.state.before_restart = outcomes
         self.machine.before_restart = digest
+        self.state.variables.expect(*self.files.variables.load(is_valid=any(outcomes)))
+        self.state.variables.on_record = self.files.variables.save
         stopped, _ = self.files.stopped.load(is_valid=has_journal)
         if stopped >= releases.own:  # that release is about to execute calls again
             stopped, _ = self.files.stopped.load(is_valid=False)
@@ -285,7 +289,7 @@ class Host:
             self._caller.repeat_overdue()
             self.state.allow_audits(self._heartbeat_s)
             self._report_alarm()
-            self._report_warnings()
+            self._report_caches()
             if self._doubt():
                 self.executions.unpark_all()
             if self._replica is not None and not self.is_closed:
@@ -352,19 +356,22 @@ class Host:
 
     def _report_alarm(self) -> None:
         if self.state.alarm:
-            consequence = (
-                "This member goes on serving, but its log grows until a call has repaired this"
-            )
+            consequence = "This member goes on serving, but its log grows until that is repaired"
             self._alarms.log(_log, "%s. %s", self.state.alarm, consequence)
         elif self._has_alarm:
             _log.warning("the state of %s can be saved again", self.calls.name)
             self._alarms = Sparingly()
         self._has_alarm = bool(self.state.alarm)
 
-    def _report_warnings(self) -> None:
-        for warning in list(self.state.warnings)[self._warnings_logged :]:
-            _log.warning("%s", warning)
-        self._warnings_logged = len(self.state.warnings)
+    def _report_caches(self) -> None:
+        for method in list(self.state.emptied_caches)[self._caches_reported :]:
+            _log.warning(
+                "the cache of %s is emptied around each update, because no snapshot has it. That is"
+                " harmless if it only saves time. If it has to remember a result or to prevent a"
+                " repetition, use a dictionary in the instance",
+                method,
+            )
+        self._caches_reported = len(self.state.emptied_caches)
 
     def _why_late(self) -> str:
         if self._replica is None:

@@ -12,6 +12,7 @@ from contextlib import suppress
 from typing import Any, ClassVar, Final, Protocol, TypeVar
 
 from gong.node.errors import NotEncodable
+from gong.node.replicated.allowance import Allowance
 from gong.node.replicated.releases import RELEASE, Releases
 from gong.node.replicated.shortage import POLL
 from gong.node.replicated.state import ObjectState
@@ -33,6 +34,11 @@ This leaves a margin for a slower start, and for the calls that run while the sn
 """
 REPLAY_PER_ENCODING: Final = 4
 """For a very large object, the limit rises so that encoding takes at most a fifth of the time."""
+
+DIGEST_FREE_S: Final = 0.0001
+"""An object that is encoded within this time has its digest recorded after every slot, at any load.
+That is less than a slot waits for the disk.
+"""
 
 SESSIONS_MAX: Final = 256
 """Each start of a member or a client opens a session. The members must agree on this limit."""
@@ -91,6 +97,7 @@ class ObjectMachine(SessionedStateMachine):
         """A slot and the digest that the previous process had after it, which a replay must reach."""
         self._on_digest = on_digest
         """Called with such a pair for the next process."""
+        self._allowance = Allowance(DIGEST_FREE_S)
         self.is_replaying = False
         """Whether the member is still catching up after its start."""
         self._recorded_version = 0
@@ -165,23 +172,38 @@ class ObjectMachine(SessionedStateMachine):
         for command in special:
             if command.body:
                 self._unless_failed(self._take, slot, command.body)
-        if any(command.body and command.client in self._sessions for command in commands):
+        has_calls = any(command.body and command.client in self._sessions for command in commands)
+        if has_calls:
             releases.note_call(slot)
         if releases.behind_at:
             commands = tuple(special)
+        elif has_calls:
+            self._state.variables.before_calls(slot)
         began = time.monotonic()
         execute = super().execute_and_tell
         self._unless_failed(execute, slot, commands, tell_both, configuration, name)
         self._replay_s += time.monotonic() - began
         self._end_withholding()
-        if slot == self.before_restart[0] and not releases.behind_at:
-            self._unless_failed(self._check_replay)
+        if not releases.behind_at:
+            self._unless_failed(self._check_effect, slot, has_calls)
         if CHECKPOINT in special and self._is_recent(slot) and self._state.is_trusted:
             with suppress(NotEncodable):  # the state has raised its alarm, and this is no point
                 self._digest = self._unless_failed(self._state.digest)
                 self._checkpoint = slot
                 self.record_digest()
         self._on_executed()
+
+    def _check_effect(self, slot: int, has_calls: bool) -> None:
+        """Compare a slot's effect with that before the restart, or record it before a caller resumes."""
+        state = self._state
+        if slot == self.before_restart[0]:
+            self._check_replay()
+        if not has_calls:
+            return
+        if difference := state.variables.after_calls(slot, is_trusted=self.is_trusted):
+            raise state.mismatch(difference)
+        if self.is_trusted and self._allowance.take(state.encoding_s):
+            self.record_digest()
 
     def _check_replay(self) -> None:
         state = self._state

@@ -2,19 +2,19 @@
 
 import atexit
 import os
-from collections.abc import AsyncIterator, Callable, Iterable, Iterator, Mapping
+from collections.abc import AsyncIterator, Callable, Collection, Iterable, Iterator, Mapping
 from contextlib import asynccontextmanager, contextmanager
 from functools import cache, partial
 from pathlib import Path
 from random import Random
-from typing import Any, NamedTuple
+from typing import Any, Final, NamedTuple
 
 import msgspec
 import trio
 
 from gong.methods import signature_of
 from gong.node.config import ClusterConfig, ReplicaConfig, timing_problem
-from gong.node.embedded.arguments import check_name, check_timeout, member_addresses
+from gong.node.embedded.arguments import check_name, check_timeout, check_trust, member_addresses
 from gong.node.errors import ClassMismatch, ConfigError, Diverged, NodeError, NotEncodable, Removed
 from gong.node.outcomes import Rejected
 from gong.node.protocols.registry import OBJECT_PROTOCOL
@@ -32,6 +32,7 @@ from gong.node.runtime.bootstrap.founding import find_identity
 from gong.node.runtime.bootstrap.newcomer import check_is_new
 from gong.node.runtime.bootstrap.starting import load_remembered, with_repair_advice
 from gong.node.runtime.identity import Founder, LostItsDisk
+from gong.node.runtime.network.loopback import confine_replicas
 from gong.node.runtime.nursery import bare_errors
 from gong.node.runtime.persistence.disk import OsDisk
 from gong.node.runtime.persistence.journal import has_records
@@ -39,6 +40,8 @@ from gong.node.runtime.replica import open_replica
 from gong.node.settings import Snapshots, Timing, Tls
 from gong.node.types import Address, ReplicaId
 from gong.node.wire.messages import COMMAND_BYTES_MAX
+
+_REMEDY: Final = "Pass tls=…, or trusted_network=True if you trust every program on the network"
 
 
 @bridged_member
@@ -56,10 +59,12 @@ async def open_replicated(
     join: str | bool | None = False,
     restore: str | Path | None = None,
     tls: Tls | None = None,
+    trusted_network: bool = False,
     listen: str | None = None,
     metrics: str | None = None,
     types: Iterable[type] = (),
     release: int | None = None,
+    caches: Collection[str] = (),
 ) -> AsyncIterator[Member]:
     """Run one member of a replicated object during an `async with` or a plain `with` block.
 
@@ -81,11 +86,15 @@ async def open_replicated(
         restore: A backup with which a new cluster begins. All of its members need the same file. A
             member of an existing cluster ignores it.
         tls: The certificates, with which the members and `gong admin` authenticate each other.
+        trusted_network: Whether the member may listen beyond loopback without `tls`. Every program
+            that reaches its port can then read and change the object.
         listen: The address to bind, if it is not this member's address in `members`.
         metrics: The address at which to serve Prometheus metrics and health probes.
         types: Classes of values that the module of `kind` neither defines nor imports by name.
         release: A positive number that you raise whenever the meaning of an update changes. A call
             is executed only by the release under which it was logged.
+        caches: The names of variables outside the instance that methods may change, and on which no
+            result depends. A change of any other variable raises the alarm.
 
     Raises:
         ConfigError: An argument is invalid, or an address cannot be bound.
@@ -105,10 +114,14 @@ async def open_replicated(
         timing=_checked("timing", timing, Timing),
         snapshots=_checked("snapshots", snapshots, Snapshots),
         tls=None if tls is None else _absolute(_checked("tls", tls, Tls)),
+        trusted_network=trusted_network,
     )
     _check(config, timeout_s, release)
+    config = await confine_replicas(config, [me], _REMEDY)
     calls, start = Calls(kind, types), _first_start(join, restore)
-    running = _Running(calls, config, ReplicaId(me), start, timeout_s=timeout_s, release=release)
+    running = _Running(
+        calls, config, ReplicaId(me), start, timeout_s=timeout_s, release=release, caches=caches
+    )
     async with running.open():
         yield Member(running.host, me)
 
@@ -141,7 +154,9 @@ class _Running:
         *,
         timeout_s: float,
         release: int | None,
+        caches: Collection[str],
     ) -> None:
+        self._caches = _names(caches)
         self._random = Random()  # system-seeded, so that incarnations differ
         self.host = Host(
             calls,
@@ -152,6 +167,7 @@ class _Running:
             screen=screen,
             timeout_s=timeout_s,
             release=release or 0,
+            caches=self._caches,
         )
         self._config = config
         self._me = me
@@ -223,12 +239,15 @@ class _Running:
     def _how_to_change(self) -> str:
         releases = self.host.state.releases
         previous = releases.in_force or 1
-        return (
+        advice = (
             "The data is intact. To apply a change only to later calls, first run the previous"
             f" class with release={previous} on all members, and then the new class with"
             f' release={previous + 1}. If the class has not changed, see "A replay differs" in'
             " the manual"
         )
+        variables = self.host.state.variables
+        unsaved = variables.unsaved()
+        return f"{advice}. {variables.how_to_declare(unsaved)}" if unsaved else advice
 
     def _save_last(self) -> None:
         if self.host.replica is None:  # it was cancelled while it opened its ports
@@ -298,10 +317,10 @@ class _Running:
             is_new = not is_member
         calls, initial = self.host.calls, self.host.initial
         release = self.host.state.releases.own
-        prepare = partial(
-            prepare_founding, disk, journal, calls, initial, start.backup, release=release
+        prepare = partial(prepare_founding, release=release, caches=self._caches)
+        initial_state = await trio.to_thread.run_sync(
+            prepare, disk, journal, calls, initial, start.backup
         )
-        initial_state = await trio.to_thread.run_sync(prepare)
         if is_new:
             await check_is_new(config, me)
             return config, None
@@ -349,6 +368,14 @@ def _replicas(
     )
 
 
+def _names(caches: object) -> list[str]:
+    if isinstance(caches, Collection) and not isinstance(caches, str):
+        names = [name for name in caches if isinstance(name, str)]
+        if len(names) == len(caches):
+            return names
+    raise ConfigError(f'caches: expected a list of names, such as ["SEEN"], found {caches!r:.80}')
+
+
 def _address(name: str, text: str | None) -> Address | None:
     try:
         return None if text is None else Address.parse(str(text))
@@ -379,6 +406,7 @@ def _check(config: ClusterConfig, timeout_s: object, release: object) -> None:
     if release is not None and (type(release) is not int or not 0 < release < 1 << 63):
         raise ConfigError(f"release: expected a positive 64-bit integer, found {release!r:.80}")
     check_timeout(timeout_s)
+    check_trust(config.trusted_network)
     if (problem := timing_problem(config.timing)) is not None:
         raise ConfigError(problem)
     if config.tls is not None and config.tls.clients != "certificate":

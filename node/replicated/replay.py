@@ -4,6 +4,7 @@ Comparing the members cannot show this, because all of them may have restarted w
 
     outcomes   a version, and the digest of the outcomes up to it    after each slot, before callers resume
     digest     a slot, and the digest of the object after it         whenever that has been computed
+    variables  a slot, and the digest of data outside the object     see `variables`
     stopped    a release, and the slot of its final snapshot         see `releases`
 
 The files are synced only when the member stops. A power failure can therefore leave an older or a
@@ -99,6 +100,7 @@ class ReplayFiles:
     def __init__(self, disk: Disk, directory: Path) -> None:
         self.outcomes: Final = PairFile(disk, directory / "outcomes")
         self.digest: Final = PairFile(disk, directory / "digest")
+        self.variables: Final = PairFile(disk, directory / "variables")
         self.stopped: Final = PairFile(disk, directory / "stopped")
 
     def load(self, *, has_journal: bool) -> tuple[tuple[int, int], tuple[int, int]]:
@@ -109,5 +111,5 @@ class ReplayFiles:
 
     def close(self) -> None:
         """Make the files durable, and close them."""
-        for file in (self.outcomes, self.digest, self.stopped):
+        for file in (self.outcomes, self.digest, self.variables, self.stopped):
             file.close()

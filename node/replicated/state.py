@@ -36,6 +36,7 @@ from gong.node.replicated.releases import Releases
 from gong.node.replicated.replay import ReplayMismatch
 from gong.node.replicated.shortage import Point, Shortage
 from gong.node.replicated.values import Encoder, decode, mutable_parts
+from gong.node.replicated.variables import Variables
 from gong.node.state_machine.digest import DIGESTS, hashed
 from gong.node.state_machine.snapshot import PIECE_BYTES
 from gong.outside_state import OutsideState
@@ -79,16 +80,18 @@ class ObjectState:
         calls: Calls,
         release: int = 0,
         *,
+        declared_caches: Iterable[str] = (),
         roster: Roster = Roster(),  # noqa: B008 - it is immutable
         before_encoding: Callable[[], None] = lambda: None,
         on_pause: Callable[[str, float], None] = lambda _what, _seconds: None,
     ) -> None:
         self._calls = calls
-        self._outside = _outside_state_of(calls.kind)
+        outside = _outside_state_of(calls.kind)
         caches.watch(kind for _, kind in calls.classes.items())
-        for kind in self._outside.classes:
+        for kind in outside.classes:
             calls.classes.note_caches(kind)
-        self._encoder = Encoder(calls.classes, self._outside.objects)
+        self._encoder = Encoder(calls.classes, outside.objects)
+        self.variables: Final = Variables(outside, declared_caches, self._encoder)
         self.offers: Final = Offers(calls, release, roster)
         self.shortage: Final = Shortage(self.offers)
         self.releases: Final = Releases(release, self.shortage.is_absent_since_before)
@@ -98,8 +101,8 @@ class ObjectState:
         """Why the last attempt to save or to compare the state has failed, if it has."""
         self.alarm_version = 0
         """The `version` of that attempt."""
-        self.warnings: Final[dict[str, None]] = {}
-        """What is harmless in a correct class, but would make another one wrong."""
+        self.emptied_caches: Final[dict[str, None]] = {}
+        """The methods whose `lru_cache` has had to be emptied."""
         self._object: object = None
         self._initialized: list[str] = []
         """The attributes that have had their initial value, even if a method has deleted them."""
@@ -290,12 +293,7 @@ class ObjectState:
         for wrapper, method in self._calls.classes.caches.copy().items():
             if wrapper.cache_info().currsize:
                 wrapper.cache_clear()
-                warning = (
-                    f"the cache of {method} is emptied around each update, because no snapshot has"
-                    " it. That is harmless if it only saves time. If it has to remember a result or"
-                    " to prevent a repetition, use a dictionary in the instance"
-                )
-                self.warnings[warning] = None
+                self.emptied_caches[method] = None
 
     def _initialize(self, method: str, given: Any) -> None:  # noqa: ANN401 - depends on the method
         if method == EXTEND:
@@ -390,7 +388,7 @@ class ObjectState:
         """
         with self._encoding():
             digest = self._digest()
-            needs_capture = self.alarm or self._unsaved()
+            needs_capture = self.alarm or self.variables.unsaved()
         # The members can still be compared if only a snapshot is impossible.
         with suppress(NotEncodable):
             if needs_capture:
@@ -414,11 +412,8 @@ class ObjectState:
         """Encode the state, which is faster than to copy it. Raises NotEncodable, with the alarm."""
         with self._encoding():
             data = self._encoded()
-            if changed := self._unsaved():
-                raise NotEncodable(
-                    f"{changed} has changed, but a snapshot has only the instance; keep all state"
-                    " in attributes that __init__ creates"
-                )
+            if problem := self.variables.problem():
+                raise NotEncodable(problem)
             notes = {
                 _OFFERS: self.offers.save(),
                 _SHORTAGE: self.shortage.save(),
@@ -428,29 +423,6 @@ class ObjectState:
             data = with_notes(data, {name: note for name, note in notes.items() if note})
         self.alarm = ""
         return data
-
-    def _unsaved(self) -> str:
-        """Return a part of the object's state that has changed outside it. Raises NotEncodable.
-
-        A class attribute counts as such a part, and so does a variable that shares something with
-        the instance. Correct programs keep counters and caches in other variables, so a change of
-        those is only reported. `SEEN.setdefault(key, value)` may fill a cache or store data, and an
-        alarm for a cache would never end.
-        """
-        own = cache(partial(mutable_parts, self._calls.classes, [self._object]))
-        changes = {name: self._outside.parts_of_variable(name) for name in self._outside.changes()}
-        for name, parts in changes.items():
-            if parts is None:  # a class attribute
-                return name
-            if parts and not own().isdisjoint(map(id, parts)):
-                return name
-            warning = (
-                f"{name} has changed, and a restart will lose that, because a snapshot has only the"
-                f" instance. If a result of {self._calls.name} depends on it, move it to an"
-                " attribute that __init__ creates"
-            )
-            self.warnings[warning] = None
-        return ""
 
     @contextmanager
     def _pause(self) -> Iterator[None]:

@@ -38,6 +38,9 @@ _ABSENT: Final = object()
 
 _Undo = Callable[[], object]
 
+_Variable = tuple[str, tuple[str, str], Callable[[], object], _Undo]
+"""The words for a variable, its two names, and the functions that read it and that reset it."""
+
 
 class OutsideState:
     """The state outside the instances of `kind`, as it is now. Create this before the first call."""
@@ -48,8 +51,10 @@ class OutsideState:
         self._classes: list[type] = []
         self._variables: dict[str, Callable[[], object]] = {}
         """A function that reads each variable, by the words for it."""
-        self._methods: dict[str, FunctionType] = {}
-        """The class attributes that are functions with attributes of their own."""
+        self._attributes: dict[str, tuple[type, str]] = {}
+        """The class and the name of each class attribute, by the words for it."""
+        self._names: dict[str, tuple[str, str]] = {}
+        """The short and the qualified name of each variable and class attribute."""
         self._undo: dict[str, list[_Undo]] = {}
         """What gives each variable and class attribute its first value and contents again."""
         self._searched: dict[int, object] = {}
@@ -71,17 +76,20 @@ class OutsideState:
         """The user's classes that the methods can reach."""
         return self._classes
 
-    def parts_of_variable(self, name: str) -> list[object] | None:
-        """Return the objects of which one of the `changes` consists, or None for a class attribute.
+    def value_of(self, words: str) -> object:
+        """Return the present value of one of the `changes`."""
+        if words in self._variables:
+            return self._variables[words]()
+        kind, name = self._attributes[words]
+        return vars(kind).get(name)
 
-        The attributes that a decorator keeps on a method count as a variable.
-        """
-        if name not in self._variables and name not in self._methods:
-            return None
-        value = self._methods.get(name) or self._variables[name]()
-        parts: list[object] = []
-        self._flattened(value, parts, None)
-        return parts
+    def names_of(self, words: str) -> list[str]:
+        """Return the names of one of the `changes` that no other value has, the shortest first."""
+        short, qualified = self._names[words]
+        namesakes = (self.value_of(other) for other, it in self._names.items() if it[0] == short)
+        value = self.value_of(words)
+        is_ambiguous = any(other is not None and other is not value for other in namesakes)
+        return [qualified, words] if is_ambiguous else [short, qualified, words]
 
     def changed(self) -> str | None:
         """Return the first thing that has changed, such as `the class attribute Seats.taken`."""
@@ -139,16 +147,15 @@ class OutsideState:
             yield getattr(value, "__wrapped__", None)
             module = value.__globals__.get("__name__")  # generated code may have none
             if module is not None and self._is_own(module):
-                for name, read, undo in self._variables_of(value):
-                    self._variables[name] = read
-                    self._undo[name] = [undo]
+                for words, names, read, undo in self._variables_of(value):
+                    self._variables[words] = read
+                    self._names[words] = names
+                    self._undo[words] = [undo]
                     yield read()
         elif self._is_own(type(value).__module__):
             yield type(value)
 
-    def _variables_of(
-        self, function: FunctionType
-    ) -> Iterator[tuple[str, Callable[[], object], _Undo]]:
+    def _variables_of(self, function: FunctionType) -> Iterator[_Variable]:
         code, namespace, owner = function.__code__, function.__globals__, function.__qualname__
         variables, attributes = _names_in(code)
         for name in variables:
@@ -158,10 +165,11 @@ class OutsideState:
                 yield from (_variable(vars(module), attribute) for attribute in attributes)
         for name, cell in zip(code.co_freevars, function.__closure__ or (), strict=True):
             undo = partial(_fill, cell, get_referents(cell))
-            yield f"the variable {name} that {owner} captures", partial(_content_of, cell), undo
+            words = f"the variable {name} that {owner} captures"
+            yield words, (name, f"{owner}.{name}"), partial(_content_of, cell), undo
         if function.__defaults__ or function.__kwdefaults__:
             defaults = function.__defaults__, function.__kwdefaults__
-            yield f"a default argument of {owner}", lambda: defaults, lambda: None
+            yield f"a default argument of {owner}", (owner, owner), lambda: defaults, lambda: None
 
     def _contents(self, alive: list[object], *, is_first: bool = False) -> dict[str, list[object]]:
         attributes = {
@@ -174,8 +182,8 @@ class OutsideState:
         for words, (kind, name, value) in attributes.items():
             undo = partial(_assign, kind, name, value if is_first else _ABSENT)
             self._undo.setdefault(words, [undo])
-            if is_first and type(value) is FunctionType:
-                self._methods[words] = value
+            self._attributes[words] = kind, name
+            self._names[words] = name, f"{kind.__qualname__}.{name}"
         values = {words: value for words, (_, _, value) in attributes.items()}
         values |= {name: read() for name, read in self._variables.items()}
         return {
@@ -230,11 +238,12 @@ def first_seen(kind: type) -> OutsideState:
     return OutsideState(kind)
 
 
-def _variable(namespace: dict[str, Any], name: str) -> tuple[str, Callable[[], object], _Undo]:
+def _variable(namespace: dict[str, Any], name: str) -> _Variable:
     undo: _Undo = partial(namespace.pop, name, None)
     if name in namespace:
         undo = partial(namespace.__setitem__, name, namespace[name])
-    return f"the variable {namespace['__name__']}.{name}", partial(namespace.get, name), undo
+    qualified = f"{namespace['__name__']}.{name}"
+    return f"the variable {qualified}", (name, qualified), partial(namespace.get, name), undo
 
 
 def _assign(kind: type, name: str, value: object) -> None:

@@ -12,10 +12,10 @@ from gong.node.replicated.state import ObjectState
 
 
 class LogMember:
-    def __init__(self, kind, types, seed, roster):
+    def __init__(self, kind, types, seed, roster, caches):
         self.calls = Calls(kind, types)
         initial = kind()
-        self.state = ObjectState(self.calls, roster=roster)
+        self.state = ObjectState(self.calls, roster=roster, declared_caches=caches)
         self.caller = Caller(self.state, initial, Random(seed), repeat_s=1)
         self.machine = ObjectMachine(self.state, self.caller, is_recent=lambda _: True)
 
@@ -30,10 +30,11 @@ class Log(dict):
         for me in self.ids:
             self.start(me, kind, types)
 
-    def start(self, me, kind, types=()):
+    def start(self, me, kind, types=(), caches=()):
         """Start a member from its last snapshot, and replay the log."""
         self.stop(me)
-        member = LogMember(kind, types, f"{me} {len(self._slots)}", Roster(me, lambda: self.ids))
+        roster = Roster(me, lambda: self.ids)
+        member = LogMember(kind, types, f"{me} {len(self._slots)}", roster, caches)
         member.state.before_restart = self._outcomes.get(me, (0, 0))
         if me in self.snapshots:
             *_, state = member.machine.decode(self.snapshots[me])

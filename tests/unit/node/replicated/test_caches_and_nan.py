@@ -98,7 +98,7 @@ async def test_no_result_depends_on_what_a_member_has_in_an_lru_cache(member, is
         log.save(2)
         log.start(2, kind, [Cached])
         assert len(log.digests()) == 1
-    assert ["Cached._sum" in warning for warning in log[1].state.warnings] == [True]
+    assert list(log[1].state.emptied_caches) == ["Cached._sum"]
 
 
 async def test_a_cache_that_cannot_see_a_change_of_the_object_is_kept():
@@ -120,7 +120,7 @@ async def test_a_cache_that_cannot_see_a_change_of_the_object_is_kept():
     log = Log(Pure, [Frozen, Unrelated], size=1)
     assert log.call(1, "use", Frozen((3,))) == 9
     assert all(it.cache_info().currsize for it in (Frozen.total, Pure.square, Unrelated._sum))
-    assert not log[1].state.warnings
+    assert not log[1].state.emptied_caches
 
 
 @pytest.mark.parametrize("define", [attrs.define, attrs.frozen])

@@ -47,6 +47,9 @@ class Waiting:
         ({"tls": "a.pem"}, "expected a gong.node.replicated.Tls"),
         ({"tls": Tls(certificate="a.pem", clients="any")}, "same port"),
         ({"metrics": 9100}, "metrics: .*HOST:PORT"),
+        ({"caches": "SEEN"}, "caches: expected a list of names"),
+        ({"caches": [{}]}, "caches: expected a list of names"),
+        ({"trusted_network": "false"}, "trusted_network: expected True or False"),
     ],
 )
 async def test_an_invalid_argument_is_named(tmp_path, arguments, message):

@@ -272,29 +272,7 @@ async def test_state_in_a_class_attribute_is_never_replaced_by_a_snapshot():
         log.start(1, Flags)
 
 
-CALLS = 0
-SQUARES = {}
 DEFAULTS = []
-
-
-class Counted:
-    def square(self, number):
-        global CALLS  # noqa: PLW0603 - as applications do
-        CALLS += 1
-        Counted.square.calls += 1
-        return SQUARES.setdefault(number, number * number)
-
-    square.calls = 0
-
-
-async def test_a_counter_or_a_cache_in_a_module_is_reported_and_prevents_no_snapshot():
-    log = Log(Counted, size=1)
-    log.call(1, "square", len(SQUARES))
-    assert log.digests()
-    assert not log[1].state.alarm
-    for name, warning in zip(("square", "CALLS", "SQUARES"), log[1].state.warnings, strict=True):
-        assert f"{name} has changed" in warning
-    log.save(1)
 
 
 async def test_a_variable_that_has_changed_as_a_part_of_the_object_raises_the_alarm():

@@ -1,0 +1,106 @@
+"""Watch what the methods keep outside the instance, such as in a variable of their module.
+
+No snapshot has such data. While a variable differs from its first value, only the log can rebuild it,
+so the member takes no snapshot. `SEEN.setdefault(key, value)` may fill a cache or store data, and only
+the user knows which: a variable that is named in `caches` is ignored.
+
+A restart checks that the replay leaves the same data in the variables. That must not refuse an unchanged
+class, so a digest is recorded only while nothing but the updates has changed them.
+"""
+
+import json
+import time
+from collections.abc import Callable, Iterable
+from contextlib import suppress
+from typing import Final
+
+from gong.node.errors import NotEncodable
+from gong.node.replicated.allowance import Allowance
+from gong.node.replicated.values import Encoder
+from gong.node.state_machine.digest import digest_of, hashed
+from gong.outside_state import OutsideState
+
+_DECLARATIONS: Final = 1 << 16
+"""A record is a digest of the data, and one of `caches` in the low bits."""
+
+
+class Variables:
+    """The state outside one member's object, apart from the declared caches."""
+
+    def __init__(self, outside: OutsideState, caches: Iterable[str], encoder: Encoder) -> None:
+        self._outside = outside
+        self._caches = sorted(set(caches))
+        self._declaration = digest_of(self._caches) % _DECLARATIONS
+        self._encoder = encoder
+        self._allowance = Allowance()
+        self._cost_s = 0.0
+        self._digest_of_log: int | None = 0
+        """The digest that a replay of the executed calls would give, or None if that is unknown."""
+        self._before_restart = (0, 0)
+        self.on_record: Callable[[int, int], None] = lambda _slot, _record: None
+        """Called with the argument for the next process's `expect`."""
+
+    def unsaved(self) -> list[str]:
+        """Describe each variable that has changed, and is not declared as a cache."""
+        return [
+            variable
+            for variable in self._outside.changes()
+            if set(self._outside.names_of(variable)).isdisjoint(self._caches)
+        ]
+
+    def problem(self) -> str:
+        """Return why a snapshot would lose data, or an empty string."""
+        if not (unsaved := self.unsaved()):
+            return ""
+        return (
+            f"{' and '.join(unsaved)} {'has' if len(unsaved) == 1 else 'have'} changed, but a"
+            ' snapshot has only the instance. Move data into the instance, as "The alarm" in the'
+            f" manual shows. {self.how_to_declare(unsaved)}"
+        )
+
+    def how_to_declare(self, variables: list[str]) -> str:
+        """Return the advice for variables that may be harmless."""
+        names = self._caches + [self._outside.names_of(variable)[0] for variable in variables]
+        declaration = json.dumps(names, ensure_ascii=False)
+        return f"For a cache or a counter on which no result depends, pass caches={declaration}"
+
+    # ── Checking a replay ────────────────────────────────────────────────────────────────────
+
+    def expect(self, slot: int, record: int) -> None:
+        """Take what the previous process has recorded. Call this before the replay."""
+        # A member that is opened again in the same process finds the variables changed.
+        if slot and record % _DECLARATIONS == self._declaration and not self.unsaved():
+            self._before_restart = slot, record
+
+    def before_calls(self, slot: int) -> None:
+        """Find out whether a read, or the application, has changed a variable since the last update."""
+        if slot <= self._before_restart[0]:
+            return
+        digest = self._digest() if self._allowance.take(2 * self._cost_s) else None
+        self._digest_of_log = digest if digest in (0, self._digest_of_log) else None
+
+    def after_calls(self, slot: int, *, is_trusted: bool) -> str:
+        """Record the effect of a slot's calls, or return how it differs from that before a restart."""
+        recorded_in, expected = self._before_restart
+        if slot < recorded_in or self._digest_of_log is None:
+            return ""
+        digest = self._digest_of_log = self._digest()
+        record = digest * _DECLARATIONS + self._declaration
+        if slot == recorded_in and record != expected:
+            place = " and ".join(self.unsaved()) or "the variables outside the instance"
+            return f"leave other data in {place} than before the restart"
+        if digest and is_trusted:
+            self.on_record(slot, record)
+        return ""
+
+    def _digest(self) -> int:
+        """Return a digest of the changed values, or 0 if there are none. Names do not count."""
+        began = time.thread_time()
+        digests = set()
+        for variable in self.unsaved():
+            value = self._outside.value_of(variable)
+            # Such a value goes unchecked. Another thread may also change it during the encoding.
+            with suppress(NotEncodable, MemoryError, RuntimeError):
+                digests.add(hashed(self._encoder.compared([value], (variable,))))
+        self._cost_s = time.thread_time() - began
+        return sum(digests) % (1 << 47)
