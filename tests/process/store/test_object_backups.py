@@ -153,7 +153,7 @@ async def test_a_rescue_during_the_alarm_is_refused_until_the_class_leaves_the_v
         assert await group[1].object.all() == ["after"]
 
 
-async def test_a_counter_in_a_closure_is_logged_once_and_prevents_no_backup(tmp_path, caplog):
+async def test_a_counter_in_a_closure_prevents_a_backup_until_it_is_declared(tmp_path):
     calls = []
 
     class Counted(Notes):
@@ -162,11 +162,15 @@ async def test_a_counter_in_a_closure_is_logged_once_and_prevents_no_backup(tmp_
             return super().add(note)
 
     async with open_group(Counted, tmp_path, count=1) as group:
-        for note in "ab":
-            await group[1].object.add(note)
-            await group[1].backup(tmp_path / note)
-            await until(lambda: "variable calls" in caplog.text)
-    assert caplog.text.count("variable calls") == 1
+        await group[1].object.add("a")
+        with pytest.raises(gong.NotEncodable, match=r'caches=\["calls"\]'):
+            await group[1].backup(tmp_path / "a")
+        await group.stop(1)
+        await group.start(1, caches=["calls"])
+        await group[1].backup(tmp_path / "a")
+    new = tmp_path / "new"
+    async with open_group(Counted, new, count=1, restore=tmp_path / "a", caches=["calls"]) as group:
+        assert await group[1].object.all() == ["a"]
 
 
 async def test_a_large_object_is_restored_once_and_survives_restarts_and_lost_disks(tmp_path):
