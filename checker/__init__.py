@@ -20,11 +20,7 @@ if TYPE_CHECKING:
     )
     from gong.checker.assumptions import Assumptions as Assumptions
     from gong.checker.budget import Budget as Budget, peak_resident_mb as peak_resident_mb
-    from gong.checker.check import (
-        CONSISTENCIES as CONSISTENCIES,
-        ENGINES as ENGINES,
-        INITIAL as INITIAL,
-    )
+    from gong.checker.doubts import Doubt as Doubt, DoubtKind as DoubtKind
     from gong.checker.errors import (
         CheckerError as CheckerError,
         ModelError as ModelError,
@@ -39,6 +35,11 @@ if TYPE_CHECKING:
         TimelineStep as TimelineStep,
     )
     from gong.checker.follow_up.weaker_orders import with_weaker_orders as with_weaker_orders
+    from gong.checker.formal import (
+        CONSISTENCIES as CONSISTENCIES,
+        ENGINES as ENGINES,
+        INITIAL as INITIAL,
+    )
     from gong.checker.guarantee import GuaranteeModel as GuaranteeModel
     from gong.checker.linearizability.shrink.cut_down import cut_down as cut_down
     from gong.checker.linearizability.streaming.checker import (
@@ -81,7 +82,9 @@ else:
             "models.by_name": "find_model",
             "models.classes.model": "model_of",
             "models.catalogue": "MODELS",
-            "check": "CONSISTENCIES ENGINES INITIAL check",
+            "check": "check",
+            "doubts": "Doubt DoubtKind",
+            "formal": "CONSISTENCIES ENGINES INITIAL",
             "errors": "CheckerError ModelError ModelWarning OperationError UndecidedError "
             "UnsupportedError",
             "explain.explanation": "Anomaly Explanation TimelineStep",

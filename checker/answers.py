@@ -6,7 +6,7 @@ ignored:
 
 - Understood: for example, false from an `add` to a set means that the element was present.
 - Rejected: it may mean that the operation did not take effect, so any verdict would be a guess.
-- Unused: the operation took effect, and the rest of the result is not checked. `lint` warns of it.
+- Unused: the operation took effect, and the rest of the result is not checked. A note says so.
 """
 
 import re

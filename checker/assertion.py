@@ -4,12 +4,13 @@ from collections.abc import Iterable, Iterator, Sequence
 from typing import TYPE_CHECKING
 
 from gong.checker.budget import Budget
-from gong.checker.check import INITIAL, Initial, check
+from gong.checker.check import check
+from gong.checker.formal import INITIAL, Initial, as_model
 from gong.checker.input.keys import with_keys_for
 from gong.checker.model import Model
 from gong.checker.stages.case import HasOperations
 from gong.checker.values import Value
-from gong.checker.verdict import Invalid, Linearizable, NotLinearizable, Undecided, Valid
+from gong.checker.verdict import Invalid, Linearizable, NotLinearizable, Undecided, Valid, Verdict
 from gong.history import Operation, Recording
 
 if TYPE_CHECKING:
@@ -45,7 +46,7 @@ class ConsistencyError(AssertionError):
 
 def assert_linearizable(
     history: Iterable[Operation] | HasOperations,
-    model: Model,
+    model: Model | str,
     *,
     initial: Value | Initial = INITIAL,
     engine: str = "auto",
@@ -57,7 +58,8 @@ def assert_linearizable(
     proposed: Sequence[Operation | int] | None = None,
     trust_stamps: bool | None = None,
     effect_within_s: float | None = None,
-) -> Linearizable | Valid:
+    known_failure: str | Sequence[str] | None = None,
+) -> Verdict:
     """Call `check` with the same arguments, and return the verdict if the history passes.
 
     Raises:
@@ -71,6 +73,7 @@ def assert_linearizable(
         history = history.history  # a snapshot, because a thread may still be recording
     elif isinstance(history, Iterator):
         history = list(history)  # it is iterated twice
+    model = as_model(model)
     verdict = check(
         history,
         model,
@@ -84,8 +87,9 @@ def assert_linearizable(
         proposed=proposed,
         trust_stamps=trust_stamps,
         effect_within_s=effect_within_s,
+        known_failure=known_failure,
     )
-    if isinstance(verdict, Linearizable | Valid):
+    if isinstance(verdict, Linearizable | Valid) or verdict.outcome == "passed":
         return verdict
     consistency = model.guarantee(consistency)
     raise ConsistencyError(
@@ -103,6 +107,8 @@ assert_consistent = assert_linearizable
 
 def failure_text(verdict: NotLinearizable | Invalid | Undecided, consistency: str) -> str:
     """Return the message of a test that fails with this verdict."""
+    if isinstance(verdict, Undecided) and verdict.doubts:
+        return f"undecided: {verdict.explanation}"
     if isinstance(verdict, Undecided):
         return f"undecided whether {consistency}: {verdict.explanation}"
     notes: Iterable[str | None] = (

@@ -19,7 +19,7 @@ class DoubtKind(StrEnum):
     BLIND_MODEL = "blind model"
     """The user's model rejects nothing that gong has tried."""
     UNCHECKED_RESULT = "unchecked result"
-    """A method returned results, and the method of the class that is the model has none."""
+    """Results were not compared, for example because the method of a class that is the model has none."""
     UNCHECKED_CALL = "unchecked call"
     """A test called an operation of a recorded client, and the model does not have it."""
     DROPPED_CLIENT = "dropped client"

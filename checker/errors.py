@@ -26,7 +26,7 @@ class VariantError(ModelError):
 
 
 class ModelWarning(UserWarning):
-    """A history passed, but the model appears unable to reject any."""
+    """gong issues no such warning: a model that rejects nothing leaves the verdict undecided."""
 
 
 class UnsupportedError(CheckerError):

@@ -1,10 +1,10 @@
-"""Warn about common mistakes in the recording of a history, which can make its verdict misleading.
+"""Point out oddities of a history's recording, which may explain a violation.
 
-A warning never changes the verdict, because an unusual history may still be correct. Mistakes that
-make a history unreadable, such as a response without an invocation, are rejected by the readers.
+These hints never change the outcome, because an unusual history may still be correct. What could hide a
+violation is a doubt, which `gong.checker.doubting` finds. The readers reject an unreadable history.
 """
 
-from collections.abc import Collection, Hashable, Iterable, Iterator, Sequence
+from collections.abc import Hashable, Iterable, Iterator, Sequence
 from contextlib import suppress
 from itertools import pairwise
 from typing import Any, Final, Protocol, runtime_checkable
@@ -13,12 +13,14 @@ from msgspec import json
 
 from gong.checker.answers import is_unused
 from gong.checker.budget import Meter, with_memory_limit
-from gong.checker.check import check
+from gong.checker.doubting.readings import keys_of, twins
+from gong.checker.doubting.recording import WALL_CLOCK, mixed_clocks, without_key
 from gong.checker.errors import CheckerError
+from gong.checker.formal import check
 from gong.checker.guarantee import GuaranteeModel
-from gong.checker.input.beginning import LOOKED_AT, place_of
-from gong.checker.input.coverage import coverage_warnings, never_succeeded
-from gong.checker.input.interpretation import doubtful_failures, interpreted
+from gong.checker.input.beginning import first_rows, place_of
+from gong.checker.input.coverage import never_succeeded
+from gong.checker.input.interpretation import interpreted
 from gong.checker.input.scope import annotators_in
 from gong.checker.input.ties import tick_of
 from gong.checker.input.unkeyed import is_unset
@@ -27,15 +29,30 @@ from gong.checker.model import Model, as_written, defines
 from gong.checker.models.built_in import is_built_in, traits_of
 from gong.checker.models.names import GETS, OVERWRITES, PUTS, an_operation
 from gong.checker.values import show, token
-from gong.checker.verdict import Invalid, Linearizable, NotLinearizable, Undecided, Valid, Verdict
+from gong.checker.verdict import (
+    Invalid,
+    Linearizable,
+    NotLinearizable,
+    Statistics,
+    Undecided,
+    Valid,
+    Verdict,
+    formal_verdict,
+)
 from gong.history import History, Operation, Outcome
-from gong.history.errors import MinorWarning
-from gong.history.operation import READS, is_transaction
+from gong.history.operation import READS
 from gong.history.schema.kinds import meaning_of
 
 OPERATIONS_MAX: Final = 50_000
 """The number of operations to examine. A recorder's mistakes appear early, and lint must be fast.
 """
+
+_RESULTS_MAX: Final = 5_000
+"""The same for the results of updates, which every pass examines."""
+
+_ENOUGH_SUCCESSES: Final = 100
+_ENOUGH_SHARE: Final = 0.1
+"""Guesses. Under faults, and with random cas operations, most requests fail on a correct system."""
 
 _HINT_WORK: Final = 1_000_000
 """The most work for the extra check that a hint about `--initial` needs."""
@@ -44,19 +61,8 @@ _EXAMPLES_MAX: Final = 2
 """The number of examples shown for one mistake. The others are only counted."""
 
 _INSTANT_SHARE: Final = 0.1
-"""The share of completed operations that must have zero duration to cause a warning."""
+"""The share of completed operations that must have zero duration to cause a hint."""
 _INSTANT_MIN: Final = 2
-
-_DISORDER_MAX_NS: Final = 10**9
-"""A thread reads the clock before it logs its event, and a garbage collection may come in between."""
-
-_YEAR: Final = 31_556_952 * 10**9
-
-_WALL_CLOCK: Final = range(40 * _YEAR, 80 * _YEAR)
-"""Plausible wall-clock times in nanoseconds since 1970; no machine has such an uptime. Other units
-cannot be recognized: a wall clock in milliseconds reads the same as a monotonic clock in
-nanoseconds half an hour after boot.
-"""
 
 _PUTS: Final = PUTS | {"add", "append"}
 
@@ -80,11 +86,10 @@ class LoadedHistory(Protocol):
 def lint(
     history: LoadedHistory | Iterable[Operation], model: Model, verdict: Verdict | None = None
 ) -> list[str]:
-    """Return warnings about a history that is to be checked against `model`, one line each.
+    """Return remarks about a history that is to be checked against `model`, one line each.
 
-    Most warnings examine only the first `OPERATIONS_MAX` operations, and report only what those
-    operations prove. If `verdict` is a pass, the warnings also say where the whole history shows
-    too little for the pass to mean much.
+    They begin with the doubts about `verdict`, which `check` has already taken into account. Most
+    others examine only the first `OPERATIONS_MAX` operations, and report only what those prove.
 
     Raises:
         OperationError: an event could be either an annotation or an operation, as in `check`.
@@ -95,28 +100,43 @@ def lint(
             if isinstance(history, LoadedHistory)
             else History(operations=list(history), has_times=False)
         )
+    doubts = [doubt.text for doubt in verdict.doubts] if isinstance(verdict, Undecided) else []
+    formal = None if verdict is None else formal_verdict(verdict)
+    found = [*limits_of(history, model, formal), *hints_about(history, model, formal)]
+    return [*doubts, *(line for line in found if not any(line in doubt for doubt in doubts))]
+
+
+def limits_of(history: History, model: Model, verdict: Verdict | None) -> list[str]:
+    """Return notes on what the check has left out, which a reader of any verdict should know."""
     history = interpreted(history, model)
-    coverage = []
+    found = []
     if verdict is not None and (unsuccessful := never_succeeded(history, model)):
-        coverage.append(unsuccessful)
+        found.append(unsuccessful)
     if isinstance(verdict, Linearizable | Valid):
-        coverage += coverage_warnings(history, model)
-    if isinstance(model, GuaranteeModel):  # the other warnings concern the search for an order
-        first = list(history.operations[:LOOKED_AT])
-        clocks = _mixed_clocks(first) if history.has_times else ()
-        keys = _numbers_as_text("key", "object", _named_keys(first, model))
-        return [*coverage, *clocks, *keys, *_failed_timeouts(history, verdict)]
+        found += _few_successes(verdict.statistics)
+    if not isinstance(model, GuaranteeModel):
+        annotators = annotators_in(history, model)
+        found += (_annotator(process, first, model) for process, first in annotators.items())
+        found += _answers(history, model)
+    if isinstance(verdict, Linearizable) and verdict.caveat:
+        found.append(verdict.caveat)
+    return found
+
+
+def hints_about(history: History, model: Model, verdict: Verdict | None) -> list[str]:
+    """Return the oddities of the recording."""
+    history = interpreted(history, model)
+    found = [*_numbers_as_text("key", "object", keys_of(history, model))]
+    found += filter(None, [mixed_clocks(history) if history.has_times else None])
+    if isinstance(model, GuaranteeModel):  # the other hints concern the search for an order
+        return [*found, *_failed_timeouts(history, verdict)]
     operations, horizon = _beginning(history)
     annotators = annotators_in(history, model)
     operations = [operation for operation in operations if operation.process not in annotators]
-    found = [_annotation_warnings(process, first, model) for process, first in annotators.items()]
     found += _numbers_as_text("process", "client", {operation.process for operation in operations})
-    found += [
-        *_keys(operations, model),
-        *_arguments(operations, model),
-        *_answers(operations, model),
-        *_overlaps(operations),
-    ]
+    if not defines(model, "partition"):
+        found += filter(None, [without_key(History(operations=operations))])
+    found += [*_arguments(operations, model), *_overlaps(operations)]
     if history.has_times:
         found += _times(operations)
     if horizon is None and traits_of(model).is_register:
@@ -124,12 +144,21 @@ def lint(
     found += _values(operations, model, horizon)
     if not _returns_written_values(model):  # otherwise `_values` knows which failures took effect
         found += _failed_timeouts(history, verdict)
-    found += doubtful_failures(history, model)
-    if isinstance(verdict, Linearizable) and verdict.caveat:
-        found.append(verdict.caveat)
     if isinstance(verdict, Undecided) and not is_built_in(model):
         found += _advice(operations, model)
-    return [*coverage, *found]
+    return found
+
+
+def _few_successes(counts: Statistics) -> Iterator[str]:
+    is_enough = counts.ok >= max(_ENOUGH_SUCCESSES, _ENOUGH_SHARE * counts.operations)
+    if 2 * counts.ok < counts.operations and not is_enough:
+        parts = [f"{counts.failed} failed"] if counts.failed else []
+        if counts.crashed:
+            parts.append(f"{counts.crashed} {_have(counts.crashed)} an unknown outcome")
+        yield (
+            f"most operations did not succeed ({' and '.join(parts)} out of "
+            f"{counts.operations}), so the verdict rests on the {counts.ok} that did"
+        )
 
 
 def _advice(operations: list[Operation], model: Model) -> list[str]:
@@ -164,7 +193,7 @@ def _beginning(history: History) -> tuple[list[Operation], int | None]:
     return list(columns.operations(0, OPERATIONS_MAX)), min(calls[OPERATIONS_MAX:])
 
 
-def _annotation_warnings(process: int | str, first: Operation, model: Model) -> str:
+def _annotator(process: int | str, first: Operation, model: Model) -> str:
     return (
         f"process {show(process)} performs no operation of the model {model.name} (first "
         f"{first.f!r}, {place_of(first)}), so its events are treated as annotations and are not "
@@ -172,31 +201,9 @@ def _annotation_warnings(process: int | str, first: Operation, model: Model) -> 
     )
 
 
-def _keys(operations: list[Operation], model: Model) -> Iterator[str]:
-    yield from _numbers_as_text("key", "object", {operation.key for operation in operations})
-    if defines(model, "partition"):
-        return
-    without = [operation for operation in operations if operation.key is None]
-    if without and len(without) < len(operations):
-        yield (
-            f"{_count(len(without), 'operation')} of {len(operations)} {_have(len(without))} no "
-            f"key (first {place_of(without[0])}); operations without a key are checked together as "
-            "a separate object"
-        )
-
-
-def _named_keys(operations: list[Operation], model: Model) -> set[Hashable]:
-    """Return the keys of operations and of micro-operations, if their type matters to the model."""
-    if traits_of(model).has_keys_as_strings:
-        return set()
-    steps = (step for o in operations if is_transaction(o.value) for step in o.value)
-    inner = (key for step in steps if isinstance(step, list | tuple) for key in step[1:2])
-    return {*(token(o.key) for o in operations), *map(token, inner)}
-
-
-def _numbers_as_text(name: str, noun: str, values: Collection[Any]) -> Iterator[str]:
-    """Warn if a number and its string both occur, such as 7 and "7"."""
-    found = sorted(value for value in values if type(value) is int and str(value) in values)
+def _numbers_as_text(name: str, noun: str, values: Iterable[Any]) -> Iterator[str]:
+    """Say so if a number and its string both occur, such as 7 and "7"."""
+    found = twins(values)
     if found:
         one, other = show(found[0]), show(str(found[0]))
         yield (
@@ -207,7 +214,7 @@ def _numbers_as_text(name: str, noun: str, values: Collection[Any]) -> Iterator[
 
 
 def _arguments(operations: list[Operation], model: Model) -> Iterator[str]:
-    """Warn about reads with an argument, which may be an undeclared key."""
+    """Point out reads with an argument, which may be an undeclared key."""
     found = [
         operation
         for operation in operations
@@ -228,28 +235,26 @@ def _arguments(operations: list[Operation], model: Model) -> Iterator[str]:
         )
 
 
-def _answers(operations: list[Operation], model: Model) -> Iterator[str]:
-    """Warn about results that the model ignores, and that are therefore not checked."""
+def _answers(history: History, model: Model) -> Iterator[str]:
+    """Name results that the model ignores, and that say more than "ok"."""
     found = [
-        operation
-        for operation in operations
-        if operation.outcome is Outcome.OK
-        and operation.f in model.answers
-        and is_unused(model.answers[operation.f], operation.value, operation.output)
+        row
+        for row in (first_rows(history, _RESULTS_MAX) if model.answers else ())
+        if row.outcome is Outcome.OK
+        and row.f in model.answers
+        and is_unused(model.answers[row.f], row.value, row.output)
+        and meaning_of(row.output) != "ok"
     ]
-    informative = [operation for operation in found if meaning_of(operation.output) != "ok"]
-    found = informative or found
-    for operation in found[:_EXAMPLES_MAX]:
-        asked = operation.f if operation.value is None else f"{operation.f} {show(operation.value)}"
-        warning = (
-            f"{asked} returned {show(operation.output)} ({place_of(operation)})"
+    for row in found[:_EXAMPLES_MAX]:
+        asked = row.f if row.value is None else f"{row.f} {show(row.value)}"
+        yield (
+            f"{asked} returned {show(row.output)} ({row.place})"
             f"{_more(len(found))}: the model {model.name} ignores this result, so it is not checked"
         )
-        yield warning if informative else MinorWarning(warning)
 
 
 def _overlaps(operations: list[Operation]) -> Iterator[str]:
-    """Warn about overlapping operations of one process, unless sessions allow them."""
+    """Point out overlapping operations of one process, unless sessions allow them."""
     last: dict[int | str, Operation] = {}
     found: list[tuple[Operation, Operation]] = []
     tick = tick_of(operations)
@@ -300,7 +305,6 @@ def _times(operations: list[Operation]) -> Iterator[str]:
             "violations that a finer clock would show"
         )
     yield from _clock(operations)
-    yield from _mixed_clocks(operations)
 
 
 def _clock(operations: list[Operation]) -> Iterator[str]:
@@ -318,33 +322,20 @@ def _clock(operations: list[Operation]) -> Iterator[str]:
     ]
     if steps_back:
         before, after, operation = max(steps_back, key=lambda step: step[0] - step[1])
-        warning = (
+        yield (
             f"time goes back from {before} to {after} ({place_of(operation)}), but gong uses "
             "the order of the file. Check whether the file was reordered or the times come "
             "from several clocks"
         )
-        yield MinorWarning(warning) if before - after < _DISORDER_MAX_NS else warning
-    if points and _WALL_CLOCK.start <= points[0][1] < _WALL_CLOCK.stop:
-        yield MinorWarning(
+    if points and WALL_CLOCK.start <= points[0][1] < WALL_CLOCK.stop:
+        yield (
             "times look like a wall clock (ns since 1970), which may be set back or differ "
             "between machines: record time.monotonic_ns() on a single machine"
         )
 
 
-def _mixed_clocks(operations: list[Operation]) -> Iterator[str]:
-    """Warn about a mix of wall-clock times and times since boot, which cannot be compared."""
-    since_start = [o for o in operations if 0 <= o.call_time < _YEAR]
-    since_1970 = [o for o in operations if o.call_time > _WALL_CLOCK.start]
-    if since_start and since_1970:
-        yield (
-            f"times come from two different clocks ({place_of(since_start[0])} and "
-            f"{place_of(since_1970[0])} are years apart), so they cannot be compared. "
-            "Use one clock for all events"
-        )
-
-
 def _missing_read_results(operations: list[Operation]) -> Iterator[str]:
-    """Warn if the recorder seems to omit read results, which looks like the loss of all writes."""
+    """Say so if the recorder seems to omit read results, which looks like the loss of all writes."""
     gets = [o for o in operations if o.outcome is Outcome.OK and o.f in READS]
     puts = [o for o in operations if o.outcome is Outcome.OK and o.f in OVERWRITES]
     if not gets or not puts or any(o.output is not None for o in gets):
@@ -361,7 +352,7 @@ def _missing_read_results(operations: list[Operation]) -> Iterator[str]:
 
 
 def _values(operations: list[Operation], model: Model, horizon: int | None) -> Iterator[str]:
-    """Warn about values that were read but never written, or written only by failed operations.
+    """Point out values that were read but never written, or written only by failed operations.
 
     An operation that returned after `horizon` is skipped, because it may have seen a write that is
     not among `operations`.

@@ -30,19 +30,21 @@ def run(
     history: Iterable[Operation] | HasOperations, model: Model, budget: Budget, options: Options
 ) -> Verdict:
     """Take a history through all stages. `gong.checker.check` documents the arguments and errors."""
-    return plain_and_questioned(history, model, budget, options)[1]
+    return finish(begin(history, model, budget, options))
 
 
-def plain_and_questioned(
+def begin(
     history: Iterable[Operation] | HasOperations, model: Model, budget: Budget, options: Options
-) -> tuple[Verdict, Verdict]:
-    """Like `run`, but return the verdict both without and with the caveats of a recording."""
-    if isinstance(model, GuaranteeModel):  # such a model decides and explains by itself
-        verdict, valid = decide_guarantee(Case(history, model, Meter(budget), options), model)
-        verdict = with_counts(verdict, valid)
-        return verdict, verdict
-    if budget.time_limit_s is not None:  # the limit is for checking, not for imports
-        preload(model, options)
-    case = Case(history, model, Meter(budget), options)
-    plain = _run_stages(case)
-    return plain, doubts.of_recording(case, plain)
+) -> Case:
+    """Start the clock of a check."""
+    if budget.time_limit_s is not None and not isinstance(model, GuaranteeModel):
+        preload(model, options)  # the limit is for checking, not for imports
+    return Case(history, model, Meter(budget), options)
+
+
+def finish(case: Case) -> Verdict:
+    """Return the verdict, and leave the valid history in the case."""
+    if isinstance(case.model, GuaranteeModel):  # such a model decides and explains by itself
+        verdict, case.names.history = decide_guarantee(case, case.model)
+        return with_counts(verdict, case.history)
+    return doubts.of_recording(case, _run_stages(case))

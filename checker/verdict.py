@@ -10,16 +10,17 @@ Verdicts are designed for `match`:
 A model with a guarantee of its own (`GuaranteeModel`) has `Valid` and `Invalid` in place of the
 first two.
 
-Verdicts also work with `assert check(operations, model)`. A verdict is true if the history has the
-guarantee and false if it does not. Using an undecided verdict as a boolean raises `UndecidedError`.
+Verdicts also work with `assert check(operations, model)`. A verdict is true if its `outcome` is
+"passed", and false if it is "failed". Using any other as a boolean raises `UndecidedError`.
 """
 
 from collections.abc import Collection, Iterable, Sequence
 from dataclasses import dataclass, field, replace
 from enum import StrEnum
-from typing import Any, ClassVar, Literal, NoReturn, Protocol, Self
+from typing import Any, ClassVar, Literal, Protocol, Self
 
 from gong.checker.assumptions import NO_ASSUMPTIONS, Assumptions
+from gong.checker.doubts import Doubt
 from gong.checker.errors import ModelError, UndecidedError
 from gong.checker.explain.explanation import Anomaly, Explanation, TimelineStep
 from gong.checker.explain.hard_keys import HardKey, Suspicion, advice, suspicion_among
@@ -169,25 +170,56 @@ class Counterexample:
         return Anomaly.NO_VALID_ORDER if self.details is None else self.details.anomaly
 
     @property
+    def without_faults(self) -> str:
+        """The explanation without its `fault_lines`."""
+        return self.explanation.rsplit("\n", self.fault_lines)[0]
+
+    @property
     def timeline(self) -> tuple[TimelineStep, ...]:
         """The numbered steps of the explanation, which `--json` calls "steps"."""
         return () if self.details is None else self.details.steps
 
 
-class _Passed:
+@dataclass(frozen=True, slots=True)
+class KnownFailure:
+    """A finding that a declaration of the user has accepted."""
+
+    declaration: str
+    anomaly: str
+    """The name of the anomaly or the doubt."""
+    text: str
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class _Verdict:
+    known_failures: tuple[KnownFailure, ...] = field(default=(), compare=False, repr=False)
+    """The findings that `known_failure=` has accepted. A violation has them only if it passes."""
+
+
+class _Passed(_Verdict):
     __slots__ = ()
+
+    @property
+    def outcome(self) -> Literal["passed"]:
+        """What a test concludes from the verdict."""
+        return "passed"
 
     def __bool__(self) -> Literal[True]:
         """Return True, so that `assert check(...)` passes."""
         return True
 
 
-class _Failed:
+class _Failed(_Verdict):
     __slots__ = ()
 
-    def __bool__(self) -> Literal[False]:
-        """Return False, so that `assert check(...)` fails."""
-        return False
+    @property
+    def outcome(self) -> Literal["passed", "failed"]:
+        """What a test concludes from the verdict and its known failures."""
+        return "passed" if self.known_failures else "failed"
+
+    def __bool__(self) -> bool:
+        """Return False, so that `assert check(...)` fails, unless the violation is a known failure."""
+        return bool(self.known_failures)
 
 
 @dataclass(frozen=True, slots=True)
@@ -198,7 +230,7 @@ class Linearizable(_Passed):
     witness: Witness
     statistics: Statistics = field(default_factory=Statistics, compare=False)
     caveat: str | None = field(default=None, compare=False)
-    """A warning, if a user's model appears unable to reject anything."""
+    """A note on what a recording has left unchecked, such as calls that raised exceptions."""
     assumptions: Assumptions = field(default=NO_ASSUMPTIONS, compare=False)
     """The declared facts, which the order of each object respects too."""
 
@@ -272,7 +304,7 @@ class Invalid(_Failed):
 
 
 @dataclass(frozen=True, slots=True)
-class Undecided:
+class Undecided(_Verdict):
     """A limit was reached, or the history does not allow a conclusion. `reason` says which."""
 
     kind: ClassVar = VerdictKind.UNDECIDED
@@ -291,6 +323,15 @@ class Undecided:
 
     Otherwise, such as at a limit, the history may have a violation that the check has not found.
     """
+    doubts: tuple[Doubt, ...] = field(default=(), compare=False, repr=False)
+    """The doubts about the `formal` verdict that no declaration has accepted."""
+    formal: "Verdict | None" = field(default=None, compare=False, repr=False)
+    """If there are doubts, the verdict that the history has without them."""
+
+    @property
+    def outcome(self) -> Literal["passed", "undecided"]:
+        """What a test concludes from the verdict and its known failures."""
+        return "passed" if self.known_failures and not self.doubts else "undecided"
 
     @property
     def advice(self) -> list[str]:
@@ -307,9 +348,18 @@ class Undecided:
         """The reason, followed by where the history is hard and what to change in the test."""
         return "\n".join([self.reason, *self.advice])
 
-    def __bool__(self) -> NoReturn:
-        """Raise `UndecidedError`, because both True and False would be misleading."""
+    def __bool__(self) -> Literal[True]:
+        """Raise `UndecidedError` unless the user has accepted the reason. False would mislead too."""
+        if self.outcome == "passed":
+            return True
         raise UndecidedError(f"undecided: {self.reason}")
 
 
 Verdict = Linearizable | NotLinearizable | Undecided | Valid | Invalid
+
+
+def formal_verdict(verdict: Verdict) -> Verdict:
+    """Return the verdict without its doubts and its known failures."""
+    if isinstance(verdict, Undecided) and verdict.formal is not None:
+        return verdict.formal
+    return replace(verdict, known_failures=()) if verdict.known_failures else verdict

@@ -25,6 +25,12 @@ has digests of the attributes before the first call, and `unseen_changes` lists 
 FORWARDED: Final = "forwarded"
 """The header field that lists the methods and properties which were used without being recorded."""
 
+UNCHECKED: Final = "unchecked"
+"""The header field that lists those of them which a test has evidently meant to be checked."""
+
+LACKS_WORKER: Final = "lacks_worker"
+"""The header field with the line at which a worker process has created a recording of its own."""
+
 WAIT_PARAMETERS: Final = frozenset({"block", "blocking", "timeout"})
 """These usually say only how a method waits. They are not in `value`, and a model need not have them."""
 

@@ -20,7 +20,8 @@ from typing import Final
 import msgspec
 from msgspec import Struct, structs
 
-from gong.checker import Budget, Model, NotLinearizable, check, cut_down, find_model
+from gong.checker import Budget, Model, NotLinearizable, cut_down, find_model
+from gong.checker.formal import check
 from gong.checker.values import Value
 from gong.checker.verifier.certificate import certify
 from gong.checker.verifier.verify import Flaw, verify

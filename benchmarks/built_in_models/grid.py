@@ -45,7 +45,8 @@ from benchmarks.built_in_models.grid_histories import (
     Cell,
     history_of,
 )
-from gong.checker import Budget, Valid, Verdict, check, peak_resident_mb
+from gong.checker import Budget, Valid, Verdict, peak_resident_mb
+from gong.checker.formal import check
 from gong.checker.verdict import Linearizable, Undecided
 
 PROCESSES: Final = (5, 20, 100)

@@ -29,7 +29,8 @@ from typing import TextIO
 
 from benchmarks.cpu_time import children_cpu_s
 from benchmarks.tables import add_write_option, format_table, write_table
-from gong.checker import check, find_model, peak_resident_mb
+from gong.checker import find_model, peak_resident_mb
+from gong.checker.formal import check
 from gong.history import load
 
 COLUMNS = ("Register operations", "Processes", "CPU time of `gong check`")

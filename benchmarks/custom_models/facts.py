@@ -19,7 +19,8 @@ from msgspec import structs
 
 from benchmarks.custom_models.fact_classes import REQUESTS
 from benchmarks.custom_models.fact_histories import DEADLINE_S, Bug, Server, simulate
-from gong.checker import Model, check, model_of, peak_resident_mb
+from gong.checker import Model, model_of, peak_resident_mb
+from gong.checker.formal import check
 from gong.history import Operation
 
 FACTS: Final[dict[str, dict[str, Any]]] = {

@@ -1,7 +1,7 @@
 """Find the acknowledged writes that the final reads of a history miss.
 
 A guarantee without real time, such as snapshot isolation or sequential consistency, allows every read
-to be stale. A store that loses all its data therefore satisfies it. `gong check` only warns about such
+to be stale. A store that loses all its data therefore satisfies it. A check is undecided about such
 writes. A run first gives the replicas time to catch up, and then fails.
 
 A write counts as missing only if no order of the writes explains its absence: it appended an element
@@ -25,7 +25,11 @@ _MODELS: Final = frozenset(
 )
 _IN_REAL_TIME: Final = frozenset({"linearizable", "mdl", "strict-serializable"})
 _OPERATIONS_MAX: Final = 200_000
-"""`gong check` does not examine a longer history, because that would take longer than the check."""
+"""A check examines so many operations before the last reads. More would take longer than the check."""
+
+_LAG_NS: Final = 10**9
+_LAG_IN_REQUESTS: Final = 100
+"""Guesses at the usual lag of a replica. The second is for times without a unit."""
 
 _Kind = Literal["read", "write", "append"]
 _KINDS: Final[dict[str, _Kind]] = {
@@ -103,24 +107,29 @@ def describe(missing: Sequence[MissingWrite]) -> str:
     )
 
 
-def loss_warnings(history: History, model: Model, guarantees: Sequence[str]) -> Iterator[str]:
-    """Yield a warning if the reads at the end of a valid history miss acknowledged writes."""
+def missing_at_end(history: History, model: Model, guarantee: str) -> list[MissingWrite]:
+    """Return the acknowledged writes that the reads at the end of a valid history miss, long afterwards."""
     operations = history.operations
-    if not may_hide_losses(model, guarantees) or not history.has_invocations:
-        return
-    if len(operations) > _OPERATIONS_MAX:
-        return
-    if history.format.startswith("jepsen") and not model.name.startswith("txn-"):
-        return  # a read of nil has an unknown result there
+    if not may_hide_losses(model, guarantee.split(",")) or not history.has_invocations:
+        return []
     first = len(operations)
     while first and all(each.kind == "read" for each in _accesses(operations[first - 1])):
         first -= 1
     finals = [operations[index] for index in range(first, len(operations))]
-    if missing := missing_writes(operations, finals):
-        yield (
-            f"data may have been lost: {describe(missing)}. The guarantee allows stale reads, so "
-            "this is not a violation"
-        )
+    if not finals:
+        return []
+    missing = missing_writes(operations[max(0, first - _OPERATIONS_MAX) :], finals)
+    return [each for each in missing if not _may_lag(each, history)]
+
+
+def _may_lag(missing: MissingWrite, history: History) -> bool:
+    """Under a weak guarantee, the last read of a correct system often misses the latest writes."""
+    write, read = missing.write.operation, missing.read.operation
+    acknowledged = write.return_time or write.call_time
+    if history.has_times and not history.unitless_time:
+        return read.call_time - acknowledged < _LAG_NS
+    longest = max(acknowledged - write.call_time, (read.return_time or 0) - read.call_time)
+    return read.call_time - acknowledged < _LAG_IN_REQUESTS * longest
 
 
 def _accesses(operation: Operation) -> Iterator[_Access]:

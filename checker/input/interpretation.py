@@ -8,54 +8,33 @@ nothing. A certificate's digest covers the operations as they were recorded.
 
 import dataclasses
 import re
-from collections.abc import Hashable, Iterable, Iterator, Sequence
-from typing import Final, overload
+from collections import Counter
+from collections.abc import Callable, Collection, Sequence
+from functools import lru_cache
+from typing import overload
 
 from msgspec.structs import replace
 
-from gong.checker.input.beginning import place_of
 from gong.checker.limits import is_over, watched
 from gong.checker.model import Model
 from gong.checker.models.built_in import is_built_in, traits_of
 from gong.checker.models.swaps import SWAPS, Swapped, as_register_operation
-from gong.checker.values import Value, show, token
+from gong.checker.values import Value
 from gong.history import History, Operation, Outcome
 from gong.history.columns import Columns, OperationsView
-from gong.history.errors import MinorWarning
 from gong.history.files.columnar import columns_of
-from gong.history.operation import READS, TAKES, reports_empty
-from gong.history.schema.fields import plain
+from gong.history.operation import TAKES, reports_empty
 
-_ABSENT: Final = (
-    r"notfound|nosuch|notexist|doesntexist|nonode|nokey|missing|absent|notpresent|^404$"
-)
 
-_NO_VALUE: Final = re.compile(rf"^empty$|{_ABSENT}")
+@lru_cache(maxsize=1024)
+def _joined(name: str) -> str:
+    """Return the same for `add-and-get`, `add_and_get` and `addAndGet`."""
+    return re.sub(r"(?<=[^\W_])[-_](?=[^\W_])", "", name).lower()
 
-_DOUBTFUL: Final = (
-    (
-        TAKES,
-        re.compile(rf"^$|empty|exhausted|no(more)?(message|item|element|job|data)|{_ABSENT}"),
-        "the collection was empty, record an ok with the value null",
-    ),
-    (
-        frozenset({"read", "get"}),
-        _NO_VALUE,
-        "there was no value, record an ok with the value null (in EDN, as a :get of the kv model)",
-    ),
-    (
-        frozenset({"contains", "remove"}),
-        re.compile(rf"notamember|notmember|{_ABSENT}"),
-        "the element was absent, record an ok with the value false",
-    ),
-    (
-        frozenset({"add"}),
-        re.compile(r"^(key|element|member|node)?(already)?(exists|present)|duplicate"),
-        "the element was already there, record an ok with the value false",
-    ),
-)
-"""Operations, errors that may be observations, and advice. None is certain: "not found" may refer to
-a table or a route, and "already exists" may be the response to the client's own retry."""
+
+def _by(fold: Callable[[str], str], names: Collection[str]) -> dict[str, str]:
+    counts = Counter(map(fold, names))
+    return {fold(name): name for name in names if counts[fold(name)] == 1}
 
 
 class Interpreter:
@@ -63,16 +42,15 @@ class Interpreter:
 
     def __init__(self, model: Model) -> None:
         self._exact = frozenset(model.operations)
-        lower = [name.lower() for name in self._exact]
-        self._by_lower = {
-            name.lower(): name for name in model.operations if lower.count(name.lower()) == 1
-        }
+        self._spellings = [(fold, _by(fold, self._exact)) for fold in (str.lower, _joined)]
         # A user's model may reject a null result, for example that of a blocking queue.
         self._takes = TAKES & self._exact if traits_of(model).is_collection else frozenset()
 
     def name(self, f: str) -> str:
-        """The model's spelling of `f`, if exactly one of its operations differs only in case."""
-        return f if f in self._exact or not isinstance(f, str) else self._by_lower.get(f.lower(), f)
+        """The model's spelling of `f`, if exactly one operation differs only in case or separators."""
+        if f in self._exact or not isinstance(f, str):
+            return f
+        return next((names[fold(f)] for fold, names in self._spellings if fold(f) in names), f)
 
     def found_empty(self, f: str, error: Value) -> bool:
         """Whether an `f` that failed with `error` certainly observed an empty collection."""
@@ -174,74 +152,3 @@ def _renamed(
     else:
         operations = interpreter.operations(history.operations)
     return dataclasses.replace(history, operations=operations, columns=columns)
-
-
-def doubtful_failures(history: History | Iterable[Operation], model: Model) -> list[str]:
-    """Warnings about failures that the check ignores although they may be observations."""
-    interpreter = Interpreter(model)
-    found: dict[str, tuple[Operation, int]] = {}
-    for first, count in _failures(history):
-        if interpreter.found_empty(first.f, first.error):
-            continue
-        for names, pattern, advice in _DOUBTFUL:
-            if first.f.lower() in names and _matches(pattern, first.error):
-                earliest, total = found.get(advice, (first, 0))
-                found[advice] = min(earliest, first, key=lambda o: o.index), total + count
-    warnings = []
-    for advice, (first, count) in found.items():
-        warning = _warning(first, count, advice)
-        is_read = first.f.lower() in READS and traits_of(model).is_register
-        if is_read and isinstance(history, History) and not _misses_update(history.operations):
-            warning = MinorWarning(warning)
-        warnings.append(warning)
-    return warnings
-
-
-def _misses_update(operations: Sequence[Operation]) -> bool:
-    """Whether a read found no key after another operation had succeeded on it."""
-    first_success: dict[Hashable, int] = {}
-    misses = []
-    for o in operations:
-        if o.outcome is Outcome.OK and o.return_ is not None:
-            key = token(o.key)
-            first_success[key] = min(o.return_, first_success.get(key, o.return_))
-        elif o.outcome is Outcome.FAILED and o.f.lower() in READS and _matches(_NO_VALUE, o.error):
-            misses.append(o)
-    return any(first_success.get(token(read.key), read.call) < read.call for read in misses)
-
-
-def _matches(pattern: re.Pattern[str], error: Value) -> bool:
-    """Errors may be structured, such as `[:key-does-not-exist "no key 3"]`."""
-    parts = error.values() if isinstance(error, dict) else error
-    if isinstance(error, dict | list):
-        return any(part is not None and _matches(pattern, part) for part in parts)
-    return pattern.search("" if error is None else plain(str(error))) is not None
-
-
-def _failures(history: History | Iterable[Operation]) -> Iterator[tuple[Operation, int]]:
-    """Failed operations that may be doubtful, each with the number of failures that it represents."""
-    columns = history.columns if isinstance(history, History) else None
-    if columns is None:
-        operations = history.operations if isinstance(history, History) else history
-        yield from ((o, 1) for o in operations if o.outcome is Outcome.FAILED)
-        return
-    errors = columns.native.error
-    for names, pattern, _ in _DOUBTFUL:
-        for f in (f for f in columns.native.names if f.lower() in names):
-            # The output of a failure is null, so that column can stand in for missing errors.
-            column = columns.native.output if errors is None else errors
-            words = columns.words(column, [f], Outcome.FAILED)
-            wanted = [word for word in words if _matches(pattern, columns.value(word))]
-            groups: dict[int, list[int]] = {}
-            for index in columns.find(wanted, column, [f], Outcome.FAILED) if wanted else ():
-                groups.setdefault(column[index], []).append(index)
-            yield from ((columns.operation(group[0]), len(group)) for group in groups.values())
-
-
-def _warning(first: Operation, count: int, advice: str) -> str:
-    how = "without an error" if first.error is None else f"with the error {show(first.error)}"
-    more = f", as did {count - 1} more like it" if count > 1 else ""
-    return (
-        f"{first.f} ({place_of(first)}) failed {how}{more}. Failed operations are not checked, so "
-        f"this may hide a violation. If the failure means that {advice}"
-    )

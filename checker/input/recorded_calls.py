@@ -1,6 +1,5 @@
 """Question the verdict of a class where it rests on how calls and results were recorded."""
 
-from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 from itertools import pairwise
@@ -14,7 +13,7 @@ from gong.checker.model import Model
 from gong.checker.models.classes.model import ClassModel, class_model
 from gong.checker.models.classes.snapshots import restored
 from gong.checker.verdict import Counterexample, Linearizable, NotLinearizable, Verdict
-from gong.history import History, Operation, Outcome
+from gong.history import History, Operation
 from gong.history.python_calls import INSTANCE, OUTSIDE_STATE, SOLE_INSTANCE, WAIT_PARAMETERS
 from gong.history.recording.unseen import Change, digests
 from gong.history.typed_values import opaque_parts
@@ -34,7 +33,7 @@ def questioned(
     operations = history.operations if isinstance(history, History) else history
     recorded = [o for o in operations if o.pycall is not None and o.f in own.operations]
     if isinstance(verdict, Linearizable):
-        notes = [unchecked_exceptions(recorded), *_unchecked_results(recorded, own)]
+        notes = [unchecked_exceptions(recorded)]
     else:
         if changed := header.get(OUTSIDE_STATE):
             reject_recorded_changes(own, operations, changed)
@@ -59,26 +58,8 @@ def questioned(
     sentences = [note.removesuffix(".") for note in (verdict.caveat, *notes) if note]
     if not any(notes):
         return verdict
-    end = "." if isinstance(verdict, NotLinearizable) else ""  # a warning has no full stop
+    end = "." if isinstance(verdict, NotLinearizable) else ""
     return replace(verdict, caveat=". ".join(sentences) + end)
-
-
-def _unchecked_results(operations: Sequence[Operation], model: ClassModel) -> Iterator[str]:
-    """Any acknowledgement matches a method without a result.
-
-    It may say more if it comes and goes, or comes from an instance of the model's own class.
-    """
-    are_instances = all(o.pycall and o.pycall.is_instance for o in operations)
-    returned: dict[str, Counter[bool]] = {}
-    for o in operations:
-        if o.outcome is Outcome.OK and not model.returns(o.f) and model.action(o).output is None:
-            returned.setdefault(o.f, Counter())[o.output is not None] += 1
-    for f, counts in returned.items():
-        if counts[True] and (counts[False] or are_instances):
-            yield (
-                f"{f} returned a value in {counts[True]} of {counts.total()} calls, which was not "
-                f"checked, because {model.name}.{f} returns nothing"
-            )
 
 
 def _reject_identities(operations: Sequence[Operation]) -> None:

@@ -19,7 +19,7 @@ from gong.checker.linearizability.shrink.explaining import current_explaining
 from gong.checker.model import defines
 from gong.checker.models.classes.model import class_model
 from gong.checker.stages.case import Case, Decision, Options, Unshrunk, listed
-from gong.checker.verdict import Linearizable, NotLinearizable, Undecided, Verdict
+from gong.checker.verdict import NotLinearizable, Undecided, Verdict
 from gong.history import Operation
 
 
@@ -53,7 +53,7 @@ def confirm(case: Case, decision: Decision) -> tuple[Verdict, Unshrunk | None]:
 
 def _is_for_verifier(verdict: Verdict, options: Options) -> bool:
     if not isinstance(verdict, NotLinearizable):
-        return True
+        return False
     if verdict.assumptions:  # it has been verified
         return False
     # The verifier knows only the order of real time. A violation of `mdl` has steps if it breaks that.
@@ -62,15 +62,11 @@ def _is_for_verifier(verdict: Verdict, options: Options) -> bool:
 
 
 def verified(case: Case, verdict: Verdict, unshrunk: Unshrunk | None, meter: Meter) -> Verdict:
-    """Question a pass or a violation of linearizability, for a model that gong has no tests of."""
-    if isinstance(verdict, Linearizable) and class_model(case.model) is not None:
-        return verdict  # gong compares the results of a class itself
-    from gong.checker.linearizability import confirmation
-
-    if isinstance(verdict, Linearizable):
-        return confirmation.with_caveat(verdict, listed(case.history), case.model, meter)
+    """Question a violation of linearizability, for a model that gong has no tests of."""
     if not isinstance(verdict, NotLinearizable):
         return verdict
+    from gong.checker.linearizability import confirmation
+
     found = None if unshrunk is None else unshrunk.found.counterexample
     return confirmation.confirmed(verdict, found, listed(case.history), case.model, meter)
 

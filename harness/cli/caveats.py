@@ -1,72 +1,96 @@
-"""What `gong check` says beside a verdict: its warnings, and the verdict that Jepsen has stored."""
+"""What `gong check` says beside a verdict: its notes, and the verdict that Jepsen has stored."""
 
-from collections.abc import Iterator, Sequence
-from typing import Any
+from collections.abc import Sequence
+from dataclasses import replace
+from typing import Any, NamedTuple
 
-from gong.checker import (
-    Linearizable,
-    Model,
-    Undecided,
-    Valid,
-    Verdict,
-    lint,
-)
+from gong.checker import Model, Undecided, Verdict
 from gong.checker.input.coverage import never_succeeded
 from gong.checker.input.guarantee_lists import holds
 from gong.checker.input.interpretation import interpreted
+from gong.checker.lint import hints_about, limits_of
 from gong.harness.cli.models import Specification
 from gong.harness.cli.not_checked import not_checked, not_checked_text
 from gong.history import History
-from gong.history.errors import minor_warnings
+from gong.history.errors import Dropped, NilAfterWrite
 
 
-def requiring_successes(verdict: Verdict, history: History, model: Model) -> Verdict:
-    """Return the verdict in the light of any kind of operation that never succeeded.
+class Remarks(NamedTuple):
+    """The notes about a file, which are not part of the explanation of its verdict."""
 
-    That explains a lack of operations, and a run of Jepsen does not pass with it, as in Jepsen.
-    """
-    is_lacking = isinstance(verdict, Undecided) and verdict.lacks_operations
-    is_passed_run = history.is_of_jepsen_run and holds(verdict)
-    if not (is_lacking or is_passed_run):
+    shown: Sequence[str] = ()
+    routine: Sequence[str] = ()
+    """Only `--verbose` prints these."""
+
+
+def explaining_lack(verdict: Verdict, history: History, model: Model) -> Verdict:
+    """If a verdict lacks operations, give as its reason those that never succeeded."""
+    if not (isinstance(verdict, Undecided) and verdict.lacks_operations):
         return verdict
-    if (reason := never_succeeded(interpreted(history, model), model)) is None:
-        return verdict
-    findings = verdict.findings if isinstance(verdict, Valid | Undecided) else None
-    return Undecided(reason, verdict.statistics, findings, lacks_operations=True)
+    reason = never_succeeded(interpreted(history, model), model)
+    return verdict if reason is None else replace(verdict, reason=reason)
 
 
 def caveats_of(
-    verdict: Verdict,
-    history: History,
-    specified: Specification,
-    guarantees: Sequence[str],
-    notes: Sequence[str],
+    verdict: Verdict, history: History, specified: Specification, notes: Sequence[str]
 ) -> dict[str, Any]:
     """Return the fields of a result that qualify its verdict. They include the earlier `notes`."""
-    model, is_violated = specified.model, holds(verdict) is False
-    found = [*_warnings(verdict, history, model, guarantees), *specified.warnings]
+    model = specified.model
     unsuccessful = never_succeeded(interpreted(history, model), model)
-    if isinstance(verdict, Undecided) and verdict.reason == unsuccessful:
-        found.remove(verdict.reason)
-    elif unsuccessful and is_violated and history.is_of_jepsen_run:
-        # This is the first thing to fix, and warnings come only after the explanation.
-        found.remove(unsuccessful)
-        notes = [f"In this run, {unsuccessful}.", *notes]
-    minor = minor_warnings(found)
-    if is_violated and not history.is_of_jepsen_run:
-        # Any oddity of an unknown recorder, such as a wall clock, may have caused the violation.
-        minor = []
+    if unsuccessful and holds(verdict) is False and history.is_of_jepsen_run:
+        notes = [f"In this run, {unsuccessful}.", *notes]  # this is the first thing to fix
     if stored := _stored_verdict(verdict, history, specified):
         notes = [*notes, f"The run's {stored_verdict_text(stored)}."]
     omitted = not_checked(history, model)
     return {
-        "warnings": [str(warning) for warning in found],
-        "minor_warnings": minor,
         "notes": [*notes, *not_checked_text(omitted, history)],
         "not_checked": omitted,
         "never_succeeded": unsuccessful,
         "stored_verdict": stored,
     }
+
+
+def remarks_on(verdict: Verdict, history: History, specified: Specification) -> Remarks:
+    """Return the notes about a file whose formal verdict this is."""
+    model = specified.model
+    shown = [*limits_of(history, model, verdict), *specified.warnings]
+    shown += (note for note in history.notes if isinstance(note, Dropped))
+    of_reader = [note for note in history.notes if not isinstance(note, Dropped)]
+    of_reader += (doubt for doubt in history.doubts if isinstance(doubt, NilAfterWrite))
+    hints = hints_about(history, model, verdict)
+    if "masked" in history.header:
+        shown.append(
+            "secrets in its keys or values are masked, which can mislead a model that joins, sorts "
+            "or parses strings"
+        )
+    if not holds(verdict):
+        # Any oddity of an unknown recorder, such as a wall clock, may have caused a violation.
+        if history.is_of_jepsen_run:
+            return Remarks([*shown, *hints], of_reader)
+        return Remarks([*shown, *hints, *of_reader])
+    routine = [*hints, *of_reader]
+    if history.annotations:
+        from gong.harness.timeline import timeline, warnings  # noqa: PLC0415 - only with faults
+
+        history = interpreted(history, model)
+        usual = {*warnings.routine_notes(timeline.Timeline(history))}
+        for note in warnings.fault_warnings(history):
+            (routine if note in usual else shown).append(note)
+    return Remarks(shown, routine)
+
+
+def add_remarks(result: dict[str, Any], remarks: Remarks) -> Remarks:
+    """Add the remarks to a result, and return those that its reason and its notes do not have already."""
+    said = "\n".join([result["reason"] or "", *result["notes"]])
+    shown, routine = (
+        [str(note) for note in notes if not all(part in said for part in note.split("; no "))]
+        for notes in remarks
+    )
+    # Released scripts find what may explain a result in `warnings`. A pass has none.
+    warnings = [] if result["outcome"] == "passed" else shown
+    result["warnings"] = [*(each["text"] for each in result["doubts"]), *warnings]
+    result["notes"] = [*result["notes"], *(n for n in (*shown, *routine) if n not in warnings)]
+    return Remarks(shown, routine)
 
 
 def _stored_verdict(
@@ -93,25 +117,3 @@ def stored_verdict_text(stored: dict[str, Any]) -> str:
     if stored["differs"]:
         text += ", which DIFFERS from gong's verdict"
     return text
-
-
-def _warnings(
-    verdict: Verdict, history: History, model: Model, guarantees: Sequence[str]
-) -> Iterator[str]:
-    yield from lint(history, model, verdict)
-    yield from history.warnings
-    if "masked" in history.header:
-        yield (
-            "secrets in its keys or values are masked, which can mislead a model that joins, sorts "
-            "or parses strings"
-        )
-    if not isinstance(verdict, Linearizable | Valid):
-        return
-    if list(guarantees) != ["linearizable"]:
-        from gong.checker.follow_up.final_state import loss_warnings  # noqa: PLC0415 - only if needed
-
-        yield from loss_warnings(interpreted(history, model), model, guarantees)
-    if history.annotations:
-        from gong.harness.timeline.warnings import fault_warnings  # noqa: PLC0415 - only with faults
-
-        yield from fault_warnings(interpreted(history, model))

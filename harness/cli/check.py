@@ -15,15 +15,14 @@ from gong.checker import (
     GuaranteeModel,
     Model,
     OperationError,
-    VerdictKind,
 )
 from gong.checker.budget import default_memory_limit_mb
 from gong.checker.linearizability.shrink.explaining import Explaining
 from gong.harness.cli import ExitCode, InputError
 from gong.harness.cli.common_options import (
     list_option,
-    minor_warnings_option,
-    print_warnings,
+    notes_option,
+    print_notes,
     single_option,
 )
 from gong.harness.cli.file_check import INTERRUPTED, Checked, check_files, without_history
@@ -44,6 +43,7 @@ from gong.harness.cli.files import (
 )
 from gong.harness.cli.models import Specification, named_model, specification
 from gong.harness.cli.numbers import POSITIVE, SECONDS, Seconds
+from gong.harness.cli.outcome import Acceptance
 from gong.harness.cli.scheduler import connect, portable_name, scheduler_options
 from gong.harness.cli.stored_run import with_run_result
 from gong.harness.exit_codes import report_crash, show_input_error
@@ -51,11 +51,9 @@ from gong.harness.formatting.terminal import echo
 from gong.history import History
 
 _EXIT_CODES: Final = {
-    VerdictKind.LINEARIZABLE: ExitCode.VALID,
-    VerdictKind.NOT_LINEARIZABLE: ExitCode.NOT_VALID,
-    VerdictKind.VALID: ExitCode.VALID,
-    VerdictKind.INVALID: ExitCode.NOT_VALID,
-    VerdictKind.UNDECIDED: ExitCode.UNDECIDED,
+    "passed": ExitCode.VALID,
+    "failed": ExitCode.NOT_VALID,
+    "undecided": ExitCode.UNDECIDED,
 }
 
 _WORST_FIRST: Final = (
@@ -78,7 +76,7 @@ Examples:
   gong check store
   gong check --model cas-register --initial 0 --time-limit 60 history.jsonl
 \b
-Exit status: 0 the guarantee holds, 1 it is violated, 2 undecided, 254 invalid
+Exit status: 0 passed, 1 the guarantee is violated, 2 undecided, 254 invalid
 arguments or input. With several files, the status is the worst one, in the
 order 254, 1, 2, 0.
 """
@@ -122,7 +120,7 @@ _TIME_LIMIT: Final = click.option(
 
 def history_options(function: _Command) -> _Command:
     """Add the options that say how to read a history, and what to check it against."""
-    reading = READER, format_option(), keyed_option, KEY_FIELDS, FIELDS, minor_warnings_option
+    reading = READER, format_option(), keyed_option, KEY_FIELDS, FIELDS, notes_option
     for option in reversed((_MODEL, _INITIAL, _CONSISTENCY, _TIME_LIMIT, *reading)):
         function = option(function)
     return function
@@ -211,6 +209,13 @@ def _assumption(name: str, claim: str) -> Callable[[_Command], _Command]:
     help="For transactions: exit with status 0 if no anomaly was found, as Elle does, even if no "
     "schedule proves the level. The verdict is still printed as undecided.",
 )
+@click.option(
+    "--known-failure",
+    metavar="NAME",
+    multiple=True,
+    help="Accept the doubt or the anomaly that has this name, such as 'no result' or 'stale read'. "
+    "NAME: REGEX accepts it only if its text matches. Repeat the option for several findings.",
+)
 @_assumption("wfr-keys", "a transaction's write to a key follows the version that it read")
 @_assumption("sequential-keys", "each process sees the versions of a key in order")
 @_assumption("linearizable-keys", "the versions of a key are seen in real-time order")
@@ -275,7 +280,7 @@ def command(
     judged = judge(files, explaining=options.explaining(), announce=None if is_json else echo)
     report = options.report_of(judged, files)
     if is_json:
-        options.print_warnings(" + ".join(files), judged)
+        options.print_notes(" + ".join(files), judged)
         _print_json(report.result)
     else:
         options.print_report(" + ".join(files), judged, report.words)
@@ -300,6 +305,7 @@ class CheckOptions(NamedTuple):
     memory_limit_mb: float | None = None
     needs_certificate: bool = False
     passes_unproved: bool = False
+    known_failure: tuple[str, ...] = ()
     assumptions: tuple[str, ...] = ()
     trust_stamps: bool | None = None
     effect_within_s: float | None = None
@@ -358,6 +364,7 @@ class CheckOptions(NamedTuple):
             load=self.load if loaded is None else lambda _: loaded,
             specify=partial(self._specify, None if name is None else named_model(name, initial)),
             engine=self.engine,
+            acceptance=Acceptance(self.known_failure, self.passes_unproved),
             trust_stamps=self.trust_stamps,
             effect_within_s=self.effect_within_s,
             trace=_print_trace if self.trace_engines else None,
@@ -404,6 +411,7 @@ class CheckOptions(NamedTuple):
         """Complete the options, and refuse those that the model cannot follow."""
         specified = self._completed(named, history, source, files)
         model = specified.model
+        Acceptance(self.known_failure).conclusion(model)  # refuse a misspelt name before the check
         if (
             self.needs_certificate
             and isinstance(model, GuaranteeModel)
@@ -437,17 +445,17 @@ class CheckOptions(NamedTuple):
         return report
 
     def print_report(self, name: str, judged: Checked, words: str) -> None:
-        """Print what is left of the words. No warning comes between a verdict and its explanation."""
+        """Print what is left of the words. No note comes between a verdict and its explanation."""
         if judged.is_announced:
             echo(words.partition("\n")[2])
-            self.print_warnings(name, judged)
+            self.print_notes(name, judged)
         else:
-            self.print_warnings(name, judged)
+            self.print_notes(name, judged)
             echo(words)
 
-    def print_warnings(self, name: str, judged: Checked) -> None:
-        """Print the history's warnings, and name the options that its model does not use."""
-        print_warnings(name, judged.result["warnings"], judged.result["minor_warnings"])
+    def print_notes(self, name: str, judged: Checked) -> None:
+        """Print the notes about the file, and name the options that its model does not use."""
+        print_notes(name, judged.remarks.shown, judged.remarks.routine)
         if judged.specification is None:
             return
         model = judged.specification.model
@@ -461,8 +469,7 @@ class CheckOptions(NamedTuple):
 
     def exit_code(self, judged: Checked) -> ExitCode:
         """Return the exit status for one history."""
-        is_passed = self.passes_unproved and judged.result.get("unproved")
-        return ExitCode.VALID if is_passed else _EXIT_CODES[judged.verdict.kind]
+        return _EXIT_CODES[judged.result["outcome"]]
 
 
 def _write_files(
@@ -500,7 +507,7 @@ def _report(
         options.print_report(file, judged, words)
         words = ""
     else:
-        options.print_warnings(file, judged)
+        options.print_notes(file, judged)
     code, result = options.exit_code(judged), {"file": file, **judged.result}
     return FileReport(code, result, words, span_of(judged.history))
 
@@ -520,7 +527,7 @@ def _until_interrupt(files: Sequence[str], reports: Iterable[FileReport]) -> Ite
 
 
 def quiet_report(options: CheckOptions, judged: Checked, file: str) -> FileReport:
-    """Return the verdict on one run of a store, without printing its warnings."""
+    """Return the verdict on one run of a store, without printing its notes."""
     result = {"file": file, **judged.result}
     return with_run_result(FileReport(options.exit_code(judged), result, judged.in_words()), file)
 

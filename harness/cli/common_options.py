@@ -58,9 +58,7 @@ _verbose_option = partial(
 verbose_option = _verbose_option(
     help="Also print all figures and notes, a row for each fault, and the clients' errors."
 )
-minor_warnings_option = _verbose_option(
-    help="Also print the warnings that do not put the result in doubt."
-)
+notes_option = _verbose_option(help="Also print the routine notes about the history.")
 
 
 def is_verbose() -> bool:
@@ -69,15 +67,12 @@ def is_verbose() -> bool:
     return context is not None and bool(context.meta.get(_VERBOSE))
 
 
-def print_warnings(name: str, warnings: Sequence[str], minor: Sequence[str]) -> None:
-    """Print the warnings about a history, and with `--verbose` also the minor ones."""
-    lines = [f"{name}: warning: {warning}" for warning in warnings if warning not in minor]
-    if is_verbose():
-        lines += [f"{name}: note: {warning}" for warning in minor]
-    for line in lines:
+def print_notes(name: str, notes: Sequence[str], routine: Sequence[str]) -> None:
+    """Print the notes about a history, and with `--verbose` also the routine ones."""
+    for note in (*notes, *(routine if is_verbose() else ())):
         from gong.harness.formatting.text import visible  # noqa: PLC0415 - slow to import
 
-        echo(visible(line), err=True)
+        echo(visible(f"{name}: note: {note}"), err=True)
 
 
 out_option = partial(

@@ -1,11 +1,10 @@
 """Load a history within the limits, call `gong.check`, and collect what `gong check` reports."""
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from contextlib import nullcontext
 from functools import partial
 from time import monotonic
 from typing import Any, Final, NamedTuple
-from warnings import catch_warnings
 
 from msgspec.structs import replace
 
@@ -16,15 +15,14 @@ from gong.checker import (
     Invalid,
     Linearizable,
     Model,
-    ModelWarning,
     NotLinearizable,
     Undecided,
     Valid,
     Verdict,
-    check,
     peak_resident_mb,
 )
 from gong.checker.budget import Meter, meter_since
+from gong.checker.formal import case_of, check
 from gong.checker.input.faithful import trusting_recorder_of
 from gong.checker.input.guarantee_lists import OUTCOMES, holds, worst
 from gong.checker.input.keys import with_keys_for
@@ -32,10 +30,12 @@ from gong.checker.linearizability.shrink.explaining import Explaining, explainin
 from gong.checker.stages.engines import tracing
 from gong.checker.stages.explanation import with_counts
 from gong.checker.support.garbage import without_gc
-from gong.harness.cli.caveats import caveats_of, requiring_successes
+from gong.checker.verdict import formal_verdict
+from gong.harness.cli.caveats import Remarks, add_remarks, caveats_of, explaining_lack, remarks_on
 from gong.harness.cli.check_progress import showing_progress
 from gong.harness.cli.models import Specification, initial_value, reporting_errors_of
 from gong.harness.cli.not_checked import with_ignored_fields
+from gong.harness.cli.outcome import Acceptance, outcome_fields
 from gong.harness.cli.verdict_text import as_json, headline, in_words
 from gong.harness.errors import as_input_error
 from gong.history import History
@@ -49,12 +49,16 @@ class Checked(NamedTuple):
 
     history: History
     verdict: Verdict
+    """The formal verdict."""
     result: dict[str, Any]
     """What `--json` prints."""
     specification: Specification | None
     """None if the history did not fit into memory."""
     is_announced: bool = False
     """Whether the first line of `in_words` has been printed."""
+    notes: Sequence[str] = ()
+    """The notes that belong to the explanation."""
+    remarks: Remarks = Remarks()
 
     def in_words(self) -> str:
         """Return the verdict and its explanation for the terminal."""
@@ -76,9 +80,21 @@ class Checked(NamedTuple):
             else ()
         )
         first, *rest = words.split("\n  ")
-        if isinstance(self.verdict, Undecided) and self.verdict.lacks_operations:
+        if result["doubts"]:
+            doubted_verdict = Undecided(result["reason"], self.verdict.statistics)
+            first = in_words(doubted_verdict, result["consistency"], result["seconds"], ())
+            negation = {True: "", False: "NOT ", None: "perhaps "}[result["valid"]]
+            first += (
+                f"\n  As recorded, the history is {negation}{_guarantee(self.verdict, result)}."
+            )
+        elif isinstance(self.verdict, Undecided) and self.verdict.lacks_operations:
             first += f"\n  {rest.pop(0)}"  # the reason matters more than the choice of the model
-        return "\n  ".join((first, *result["notes"], *rest, *evidence, *others))
+        known = (f"Known failure: {each['text']}" for each in result["known_failures"])
+        return "\n  ".join((first, *self.notes, *rest, *evidence, *others, *known))
+
+
+def _guarantee(verdict: Verdict, result: Mapping[str, Any]) -> str:
+    return verdict.guarantee if isinstance(verdict, Valid | Invalid) else str(result["consistency"])
 
 
 class _FirstLine:
@@ -113,6 +129,7 @@ def check_files(
     budget: Budget,
     trust_stamps: bool | None = None,
     effect_within_s: float | None = None,
+    acceptance: Acceptance,
     explaining: Explaining | None = None,
     announce: Callable[[str], None] | None = None,
 ) -> Checked:
@@ -127,12 +144,14 @@ def check_files(
             history = load(files[0] if len(files) == 1 else files)
     except MemoryLimitReached as why:
         return without_history(f"{why} while the history was loaded", monotonic() - started)
-    load_s = monotonic() - started
-    specified = specify(history, name, files)
+    load_s, specified = monotonic() - started, specify(history, name, files)
     explaining = explaining or Explaining()
-    # The stored result of a run may overrule the verdict on its masked history.
-    first_line = _FirstLine(None if "masked" in history.header else announce)
-    options = {"engine": engine, "trust_stamps": trust_stamps, "effect_within_s": effect_within_s}
+    first_line = _FirstLine(None if _may_be_overruled(history) else announce)
+    options: dict[str, Any] = {
+        "engine": engine,
+        "trust_stamps": trust_stamps,
+        "effect_within_s": effect_within_s,
+    }
     with (
         as_input_error(CheckerError, where=name),
         reporting_errors_of(specified.model),
@@ -150,8 +169,7 @@ def check_files(
             verdict, specified, reviewed = _reviewed(
                 verdict, history, specified, budget, started, **options
             )
-        valid[name] = holds(verdict)
-        reviewed["warnings"] = [*specified.warnings, *map(str, history.warnings)]
+        valid[name], remarks = holds(verdict), Remarks([*specified.warnings, *history.notes])
         with explaining.optional():
             first_line.show(verdict, name)
             if not explaining.is_interrupted:
@@ -160,19 +178,36 @@ def check_files(
                 reviewed["notes"] += _assumed_promise(verdict, specified)
                 verdict = with_ignored_fields(verdict, history)
                 verdict = _with_faults(verdict, history, specified.model, name, meter)
-            reviewed |= caveats_of(verdict, history, specified, [*verdicts], reviewed["notes"])
+            reviewed |= caveats_of(verdict, history, specified, reviewed["notes"])
+            remarks = remarks_on(verdict, history, specified)
+        case_for = partial(case_of, history, specified.model, budget=budget, **options)
+        concluded = acceptance.concluded(verdicts | {name: verdict}, case_for)
         evidence_s = monotonic() - started - check_s
-    if explaining.is_interrupted and not isinstance(verdict, Undecided):
-        reviewed["notes"].append("Ctrl-C cut the explanation short.")
     result = {
         **_result(verdict, specified, load_s=load_s, check_s=check_s, evidence_s=evidence_s),
         **reviewed,
+        **outcome_fields(name, concluded),
         **_of_file(history),
         **({"is_interrupted": True} if explaining.is_interrupted else {}),
         **({"guarantees": valid} if len(valid) > 1 else {}),
         **({"together": list(files)} if len(files) > 1 else {}),
     }
-    return Checked(history, verdict, result, specified, first_line.is_shown)
+    checked = Checked(history, verdict, result, specified, first_line.is_shown)
+    return _with_notes(checked, concluded[name], remarks)
+
+
+def _with_notes(checked: Checked, concluded: Verdict, remarks: Remarks) -> Checked:
+    result = checked.result
+    if result.get("is_interrupted") and not isinstance(checked.verdict, Undecided):
+        result["notes"].append("Ctrl-C cut the explanation short.")
+    if isinstance(concluded, NotLinearizable | Invalid):  # it may name an undeclared anomaly
+        checked = checked._replace(verdict=formal_verdict(concluded))
+    return checked._replace(notes=result["notes"], remarks=add_remarks(result, remarks))
+
+
+def _may_be_overruled(history: History) -> bool:
+    """The stored result of a run outranks a violation in its masked history, and so do some doubts."""
+    return "masked" in history.header or any(each.invalidates for each in history.doubts)
 
 
 def _of_file(history: History) -> dict[str, Any]:
@@ -212,7 +247,7 @@ def _reviewed(
         fields["probable_initial"] = initial_value(found.initial)
     if found.corrected is not None:
         model = specified.model.with_initial(fields["probable_initial"])
-        verdict = requiring_successes(found.corrected, history, model)
+        verdict = explaining_lack(found.corrected, history, model)
         specified = specified._replace(model=model, initial=found.initial)
     if found.doubt is None or found.corrected is not None:
         notes += filter(None, [found.remark])
@@ -242,13 +277,12 @@ def _verdicts(
     with (
         # The checks that such a model makes itself do not give its verdict.
         explaining_with(None if isinstance(model, GuaranteeModel) else explaining),
-        catch_warnings(action="ignore", category=ModelWarning),  # `lint` reports the same
         explaining.optional(),
     ):
         for name in names:
             if not explaining.is_interrupted:
                 verdict = check(history, model, budget=budget, consistency=name, **options)
-                verdicts[name] = requiring_successes(verdict, history, model)
+                verdicts[name] = explaining_lack(verdict, history, model)
     for name in names[len(verdicts) :]:
         known = first_line.violation
         verdicts[name] = with_counts(Undecided(INTERRUPTED), history) if known is None else known
@@ -273,6 +307,9 @@ def _result(
         "evidence_seconds": round(evidence_s, 6),
         "total_seconds": round(load_s + check_s + evidence_s, 6),
         "peak_rss_mb": round(peak_resident_mb(), 1),
+        "outcome": verdict.outcome,
+        "doubts": [],
+        "known_failures": [],
         "warnings": [],
         "minor_warnings": [],
         "never_succeeded": None,

@@ -39,7 +39,7 @@ def write_files(
         _write_certificate(certificate_path, judged, specified.initial)
     if html_path is not None:
         if run := report.result.get("run"):
-            judged.result["warnings"].append(f"the run did not pass: {run['reason']}")
+            judged.result["notes"].append(f"the run did not pass: {run['reason']}")
         _write_html(html_path, judged, specified, files, reading=reading, excerpt=excerpt)
 
 

@@ -15,9 +15,9 @@ from gong.checker import (
     NotLinearizable,
     Undecided,
     Verdict,
-    check,
 )
 from gong.checker.budget import WORK_PER_S, Meter
+from gong.checker.formal import check
 from gong.checker.inference.initial import EarlyValue, early_value, first_values, is_about_beginning
 from gong.checker.input.beginning import place_of
 from gong.checker.input.interpretation import interpreted

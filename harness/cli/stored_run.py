@@ -44,7 +44,10 @@ def with_run_result(report: FileReport, file: str) -> FileReport:
         report = amended("failed", explanation, f"{headline}\n{indent(explanation, '  ')}")
         if not isinstance(file, InRunDirectory):
             return report
-        violation = {name: stored.get(name) for name in _VIOLATION} | {"valid": False}
+        violation = {name: stored.get(name) for name in _VIOLATION} | {
+            "valid": False,
+            "outcome": "failed",
+        }
         return report._replace(code=ExitCode.NOT_VALID, result=report.result | violation)
     if stored.get("verdict") in ("invalid", "not-linearizable"):
         reason = f"its check found that the history is not {_violated(stored)}"
@@ -71,6 +74,8 @@ def _as_before_masking(report: FileReport, path: Path) -> FileReport:
     code = _CODES.get(str(stored.get("verdict")))
     made = run.get("model"), stored.get("consistency")
     is_same_check = made == (report.result["model"], report.result["consistency"])
+    if report.result["doubts"] or report.result["known_failures"]:
+        return report
     if not is_same_check or code in (None, report.code) or _broken_invariant(stored):
         return report
     holds = code is ExitCode.VALID
@@ -79,6 +84,7 @@ def _as_before_masking(report: FileReport, path: Path) -> FileReport:
         "(see result.json). The masks of its secrets mislead the model."
     )
     found = {name: stored.get(name) for name in _VIOLATION} | {"valid": holds, "reason": None}
+    found["outcome"] = "passed" if holds else "failed"
     return report._replace(code=code, result=report.result | found, words=words)
 
 

@@ -16,7 +16,6 @@ from gong.harness.overview.store_page import StoredVerdict, render_store
 from gong.harness.report import ReportError
 from gong.harness.report.assembly import write_page
 from gong.harness.stats.sources import Skipped, Source
-from gong.history.errors import serious_warnings
 
 _OUTCOMES: Final = {
     ExitCode.NOT_VALID: "not valid",
@@ -52,15 +51,14 @@ def _findings(result: Mapping[str, Any]) -> Iterator[str]:
         return
     if reason := result.get("reason") or (result.get("counterexample") or {}).get("anomaly"):
         yield reason.partition("\n")[0]
-    if (unsuccessful := result.get("never_succeeded")) and unsuccessful != reason:
+    if (unsuccessful := result.get("never_succeeded")) and unsuccessful not in (reason or ""):
         yield unsuccessful
     is_decided = result.get("is_model_inferred") and result["valid"] is not None
     if is_decided and "probable_initial" in result:
         yield f"inferred initial value {value_text(result['probable_initial'])}"
     if stored := result.get("stored_verdict"):
         yield stored_verdict_text(stored)
-    if warnings := serious_warnings(result.get("warnings", ()), result.get("minor_warnings", ())):
-        yield count_of(len(warnings), "warning")
+    yield from (f"known failure: {each['anomaly']}" for each in result.get("known_failures", ()))
 
 
 def line_of(report: FileReport) -> str:
@@ -82,7 +80,7 @@ def last_lines(reports: Sequence[FileReport], skipped: Sequence[Skipped]) -> Ite
     parts = (f"{counts[name]} {name}" for name in (*_OUTCOMES.values(), "skipped") if counts[name])
     yield (
         f"{count_of(counts.total(), 'run')}: {', '.join(parts)}. For the explanation and the "
-        "warnings of a run, check it alone."
+        "notes of a run, check it alone."
     )
 
 

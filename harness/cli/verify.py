@@ -112,8 +112,8 @@ def command(
             if certificate.initial is not UNSET:
                 model = model.with_initial(certificate.initial)
             history = with_keys_for(history, model)
-            for warning in history.warnings:
-                echo(f"{file}: warning: {warning}", err=True)
+            for note in history.warnings:  # a certificate claims only the formal verdict
+                echo(f"{file}: note: {note}", err=True)
             flaw = verify(
                 history.operations, certificate, model, configurations_max=configurations_max
             )

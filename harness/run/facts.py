@@ -2,7 +2,7 @@
 
 from gong.checker import UnsupportedError, find_model
 from gong.checker.assumptions import Assumptions
-from gong.checker.check import reject_unusable
+from gong.checker.formal import reject_unusable
 from gong.checker.input.guarantee_lists import guarantees
 from gong.checker.models.by_name import BUILT_IN_NAMES
 from gong.harness.planning.options import RunOptions

@@ -4,7 +4,8 @@ No call goes unchecked in silence:
 
     an operation of the test's model              is recorded in the test's history
     an operation of another built-in model        is recorded in a history for that model
-    any other public method                       causes an UncheckedCall warning
+    an operation that no model can record         leaves the test undecided
+    any other public method                       is named in a note
 """
 
 from collections.abc import Callable
@@ -16,7 +17,7 @@ from gong.checker import find_model
 from gong.harness.cluster.run_keys import keys_of
 from gong.harness.cluster.session import Session
 from gong.harness.testing.loop import LoopThread
-from gong.harness.testing.recording import has_key, warning_first
+from gong.harness.testing.recording import has_key
 from gong.harness.workloads import Request
 from gong.harness.workloads.load import TXN
 from gong.history.recording.stamps import Stamping, StampSlot, current_slot
@@ -113,9 +114,11 @@ class CheckedClient:
         client: object,
         model: str | None,
         record: Callable[[object, str | None], tuple[Any, Any]],
+        note_unchecked: Callable[[str], object] = str,
     ) -> None:
         """`record` returns a recording proxy of the client for a model, and its operations."""
         vars(self).update(unchecked=client, _record=record, _proxies=[record(client, model)])
+        vars(self).update(_note_unchecked=note_unchecked)
 
     unchecked: Any
     """The client without recording, for calls that are not part of the test."""
@@ -137,11 +140,13 @@ class CheckedClient:
             if hasattr(self.unchecked, method) and self._can_add(model, name):
                 self._proxies.append(self._record(self.unchecked, model))
                 return getattr(self._proxies[-1][0], name)
-        return warning_first(
-            found,
-            f"the call of {name}() is not checked, because it is not an operation of the test's "
-            f"model: pass model= to client(), or call client.unchecked.{name}() instead",
-        )
+
+        @wraps(found)
+        def call(*args: object, **named: object) -> object:
+            self._note_unchecked(name)
+            return found(*args, **named)
+
+        return call
 
     def _can_add(self, model: str, name: str) -> bool:
         """Return whether the model has the operation, and shares none that the client records."""

@@ -22,4 +22,4 @@ class RunFailed(AssertionError):
 
 
 class UncheckedCall(UserWarning):
-    """A test called a method of a recorded client that no model checks."""
+    """gong issues no such warning: a call that no model checks is a doubt or a note of the verdict."""

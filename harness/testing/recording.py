@@ -6,21 +6,21 @@ store.put("x", 1)                                 recorded, because the model ha
 
 import os
 import time
-import warnings
 from collections.abc import Callable, Mapping, Sequence
-from functools import partial, wraps
+from functools import partial
 from typing import Any, Final, TypeVar
 
 from msgspec.structs import replace
 
-from gong.checker import Budget, Model, find_model, model_of
+from gong.checker import Budget, Model, UnsupportedError, find_model, model_of
 from gong.checker.assumptions import NO_ASSUMPTIONS, Assumptions
+from gong.checker.known.conclusion import Conclusion
 from gong.checker.models.classes.model import ClassModel, class_model
-from gong.harness.testing.errors import Misuse, UncheckedCall
+from gong.harness.testing.errors import Misuse
 from gong.history import Call, Info, Operation, Recorder, Recording, pair
 from gong.history.event import Value
 from gong.history.formats.merge import in_one_order
-from gong.history.python_calls import WAIT_PARAMETERS
+from gong.history.python_calls import FORWARDED, UNCHECKED, WAIT_PARAMETERS
 from gong.history.recording.calls import Signature, listed
 from gong.history.recording.log import MethodCall
 from gong.history.recording.objects import Named
@@ -59,6 +59,10 @@ class SharedRecording(Recording[Any]):
         self.was_read = False
         """Whether the test has read the operations, and so may have checked them itself."""
         self.is_used = False
+        self.known_failures: list[str] = []
+        """The findings of the history's check that the test accepts."""
+        self._meant: set[str] = set()
+        """The operations of other models, which a client would seem to record, but only forwards."""
         self._load: Recorder | None = None
 
     def __call__(
@@ -72,6 +76,7 @@ class SharedRecording(Recording[Any]):
         node: str | Callable[[], str | None] | None = None,
         trust_stamps: bool | None = None,
         effect_within_s: float | None = None,
+        known_failure: str | Sequence[str] | None = None,
     ) -> T:
         """Return a proxy for `client` that records its operations. All clients share one history.
 
@@ -88,6 +93,7 @@ class SharedRecording(Recording[Any]):
                 function that returns the name after each call.
             trust_stamps: see `declare`.
             effect_within_s: see `declare`.
+            known_failure: the doubts and anomalies to accept in the whole history, as for `gong.check`.
         """
         __tracebackhide__ = True
         self.declare(trust_stamps=trust_stamps, effect_within_s=effect_within_s)
@@ -95,6 +101,11 @@ class SharedRecording(Recording[Any]):
             self.judge_by(model, consistency)
         elif consistency is not None:
             raise Misuse("recording: pass the model together with the consistency")
+        try:
+            declared = Conclusion.declaring(known_failure, self.model).declarations
+        except UnsupportedError as why:
+            raise Misuse(f"recording: {why}") from None
+        self.known_failures += (d.given for d in declared if d.given not in self.known_failures)
         is_by_name = methods is None
         if methods is None:
             methods = self._named_as_in_the_model(client)
@@ -108,13 +119,8 @@ class SharedRecording(Recording[Any]):
         calls |= {name: how for name, how in methods.items() if not isinstance(how, str)}
         calls = {name: replace(call, node=call.node or node) for name, call in calls.items()}
         recorded: T = self._proxy(client, calls)
-        for name in _ARGUMENTS if is_by_name else ():
-            if name not in calls and callable(method := getattr(client, name, None)):
-                said = (
-                    f"the call of {name}() is not checked, because it is not an operation of the "
-                    "test's model: record it with gong.record and a model that has it"
-                )
-                setattr(type(recorded), name, staticmethod(warning_first(method, said)))
+        if is_by_name:
+            self._meant.update(name for name in _ARGUMENTS if name not in calls)
         return recorded
 
     def wrap(self, another: T) -> T:
@@ -148,7 +154,14 @@ class SharedRecording(Recording[Any]):
     @property
     def header(self) -> dict[str, Any]:
         """The header of the history, which has the declared facts."""
-        return super().header | self.assumptions.header
+        header = super().header | self.assumptions.header
+        unchecked = sorted(self._meant.intersection(header.get(FORWARDED, ())))
+        return header | {UNCHECKED: unchecked} if unchecked else header
+
+    def note_unchecked(self, name: str) -> None:
+        """Note that the test has called a client's method for which gong has no model."""
+        self._forwarded.add(name)
+        self._meant.update(_ARGUMENTS.keys() & {name})
 
     @property
     def load(self) -> Recorder:
@@ -279,17 +292,6 @@ def has_key(
 def _values(signature: Signature, args: Sequence[Any], named: Mapping[str, Any]) -> list[Any]:
     """Return the arguments that a call gives, in the order of the parameters."""
     return listed([one for one in signature.bind(args, named) if one[1] != "default"])
-
-
-def warning_first(method: Callable[..., Any], message: str) -> Callable[..., Any]:
-    """Return a version of `method` that issues an UncheckedCall warning when it is called."""
-
-    @wraps(method)
-    def call(*args: object, **named: object) -> object:
-        warnings.warn(message, UncheckedCall, stacklevel=2)
-        return method(*args, **named)
-
-    return call
 
 
 def _joined(loaded: list[Operation], by_hand: list[Operation]) -> list[Operation]:

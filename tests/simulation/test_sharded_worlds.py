@@ -13,7 +13,8 @@ from typing import Any
 import pytest
 from msgspec import structs
 
-from gong.checker import Verdict, check
+from gong.checker import Verdict
+from gong.checker.formal import check
 from gong.harness.simulation.programs.rates import MS, SECOND
 from gong.harness.simulation.programs.trace import Trace
 from gong.harness.store.mutants import MUTANTS

@@ -1,6 +1,5 @@
 """Check the history of a run with the model and the invariants of its workload."""
 
-import warnings
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 from functools import partial
@@ -12,29 +11,40 @@ from gong.checker import (
     Invalid,
     Linearizable,
     Model,
-    ModelWarning,
     Undecided,
     Verdict,
-    check,
     find_model,
 )
 from gong.checker.budget import default_memory_limit_mb
+from gong.checker.doubting.coverage import without_success
+from gong.checker.doubting.survey import doubts_about
+from gong.checker.doubts import Doubt, DoubtKind
+from gong.checker.formal import check
 from gong.checker.input.guarantee_lists import OUTCOMES, guarantees, holds, rank, worst
 from gong.checker.input.suspect_answers import placeholders_as_values
 from gong.checker.models.built_in import is_built_in
 from gong.checker.models.by_name import BUILT_IN_NAMES
 from gong.checker.support.user_code import place_in_user_code
 from gong.checker.values import show
-from gong.checker.verdict import NotLinearizable, Statistics
+from gong.checker.verdict import NotLinearizable, Statistics, formal_verdict
 from gong.harness.errors import TooFewEffects, UserCodeError
 from gong.harness.planning.options import RunOptions
-from gong.harness.run.checks.findings import Checked, EndedRun, Finding, Level, findings
+from gong.harness.run.checks.findings import (
+    UNLESS_FAILED,
+    Checked,
+    EndedRun,
+    Finding,
+    Level,
+    findings,
+    hints,
+)
 from gong.harness.run.checks.first_loss import first_loss
 from gong.harness.run.checks.invariants import (
     Unconfirmed,
     check_invariants,
     guarantee_of,
     late_work,
+    name_of,
 )
 from gong.harness.run.checks.mistakes import UPDATES, find_mistake
 from gong.harness.run.observations import Observed
@@ -69,6 +79,7 @@ def remark_on_first_loss(run: EndedRun) -> Iterator[Finding]:
 
 def check_history(run: EndedRun) -> Iterator[Finding]:
     """The history must have the guarantee of its model, and satisfy the invariants."""
+    yield from _doubts(run)
     if run.is_violated:
         is_own = run.checked.has_broken_invariant
         kind = FindingKind.BROKEN_INVARIANT if is_own else FindingKind.VIOLATION
@@ -93,7 +104,22 @@ def check_history(run: EndedRun) -> Iterator[Finding]:
     if is_broken and quiet and quiet.ending == "no effect":
         # A search gives up if its first runs all have this kind of finding.
         yield Finding(Level.INCONCLUSIVE, "no request had an effect", kind=FindingKind.NEVER_WORKED)
-    yield from findings(Level.WARNING, [late_work(quiet)], ["passed"])
+    yield from hints([late_work(quiet)], ["passed"])
+
+
+def _doubts(run: EndedRun) -> Iterator[Finding]:
+    """Yield the checker's doubts, except those about which the run knows more than its history."""
+    for doubt in run.checked.doubts:
+        match doubt.kind:
+            case DoubtKind.NO_SUCCESS if doubt.subject in run.observed.load.asked:
+                continue  # `check_coverage` also knows what was asked for and never sent
+            case DoubtKind.LOST_DATA if run.observed.final_reads or run.options.expect_losses:
+                continue  # `check_final_reads` knows that the system had time to catch up
+            case _:
+                level = Level.SUSPECT if doubt.is_suspected_defect else Level.INCONCLUSIVE
+                yield Finding(
+                    level, doubt.text, UNLESS_FAILED, kind=doubt.kind, subject=doubt.subject
+                )
 
 
 def check_run(
@@ -116,12 +142,16 @@ def check_run(
     if found is not None and (isinstance(found, Invalid) or (model is None and by_model is None)):
         verdict = replace(found, statistics=Statistics.of(history.operations))
         checked.guarantee = guarantee_of(invariants)
+        checked.doubts += without_success(history, None)
     else:
         if by_model is None:
-            verdict = _check_with_model(workload, options, history, checked)
+            verdict, doubts = _check_with_model(workload, options, history, checked)
         else:
-            verdict = with_faults(by_model, history, model_used(workload, history))
+            doubts = [*by_model.doubts] if isinstance(by_model, Undecided) else []
+            verdict = with_faults(formal_verdict(by_model), history, model_used(workload, history))
             checked.guarantee = history.header.get("consistency") or "linearizable"
+        # An invariant may compare the updates with the final state, although they have no results.
+        checked.doubts += (d for d in doubts if not (invariants and d.kind is DoubtKind.NO_RESULT))
         if isinstance(found, Undecided):
             checked.invariants_undecided = found.reason
             verdict = min(found, verdict, key=rank)
@@ -129,9 +159,10 @@ def check_run(
     if mistake := find_mistake(
         history, observed.start.client, model, invariants, is_violated=is_violated
     ):
+        checked.doubts.clear()  # the mistake may have caused them
         return Undecided(mistake), checked
     if isinstance(verdict, Linearizable) and verdict.caveat:
-        checked.warnings.append(verdict.caveat)
+        checked.hints.append(verdict.caveat)
     elif isinstance(verdict, NotLinearizable) and verdict.confirmation and not verdict.is_confirmed:
         checked.notes.append(verdict.confirmation)
     if isinstance(verdict, NotLinearizable | Invalid) and verdict.counterexample.operations:
@@ -155,15 +186,18 @@ def model_used(workload: Workload | None, history: History) -> Model | None:
 
 def _check_with_model(
     workload: Workload | None, options: RunOptions, history: History, checked: Checked
-) -> Verdict:
+) -> tuple[Verdict, list[Doubt]]:
     model = find_model(history.header["model"]) if workload is None else model_of(workload)
     assert model is not None
     names = guarantees_of(options, history.header, model)
-    with (
-        placeholders_as_values() as reads,
-        warnings.catch_warnings(action="ignore", category=ModelWarning),
-    ):
-        verdicts = {name: check_model(model, history, name, budget_of(options)) for name in names}
+    budget = budget_of(options)
+    with placeholders_as_values() as reads:
+        verdicts = {name: check_model(model, history, name, budget) for name in names}
+        doubts = dict.fromkeys(
+            doubt
+            for name, each in verdicts.items()
+            for doubt in doubts_about(each, history, model, budget=budget, consistency=name)
+        )
     checked.guarantee = worst(verdicts)
     verdict = verdicts.pop(checked.guarantee)
     checked.notes += (
@@ -174,7 +208,7 @@ def _check_with_model(
             f"A read returned {show(reads[0].output)}, which no operation wrote. If that is not "
             "damaged data, make the client return None for a missing value, and raise errors."
         )
-    return verdict
+    return verdict, [*doubts]
 
 
 def guarantees_of(
@@ -223,18 +257,26 @@ def _check_invariants(
         memory_limit_mb=budget.memory_limit_mb,
     )
     for invariant in invariants:
+        compared = [*compared_strings(invariant, "f")]
         absent = {
             f: f"an invariant looks for {f!r} ({place}), but the history has no such operation"
-            for f, place in compared_strings(invariant, "f")
+            for f, place in compared
             if f not in names
         }
-        checked.warnings += absent.values()
-        if impossible := [text for f, text in absent.items() if f not in observed.start.client]:
+        impossible = [text for f, text in absent.items() if f not in observed.start.client]
+        if observed.start.client and impossible and len(impossible) == len(dict(compared)):
+            text = f"{impossible[0]}, and neither has the client, so the invariant checks nothing"
+            checked.doubts.append(Doubt(DoubtKind.NO_RESULT, text, subject=name_of(invariant)))
+        else:
+            checked.hints += absent.values()
+        if impossible:
             typos += impossible
         else:
             sound.append(invariant)
     try:
-        verdict = try_each(invariants, warnings=checked.warnings, held=checked.invariants)
+        gaps: list[str] = []
+        verdict = try_each(invariants, warnings=gaps, held=checked.invariants)
+        checked.doubts += (Doubt(DoubtKind.UNCHECKED_RESULT, text) for text in gaps)
         if typos and isinstance(verdict, Invalid):
             verdict = try_each(sound)
             if not isinstance(verdict, Invalid):

@@ -8,6 +8,7 @@ import pytest
 
 import gong
 from gong import Invalid, Operation, Outcome, Undecided, Valid
+from gong.checker import formal
 
 KV = gong.find_model("kv")
 SEEDS = 700
@@ -33,7 +34,7 @@ def check(text, **options):
         for process, session in enumerate(text.split("|"))
         for f, key, n in session.split()
     ]
-    return gong.check(history(steps), KV, consistency="causal", **options)
+    return formal.check(history(steps), KV, consistency="causal", **options)
 
 
 @pytest.mark.parametrize(
@@ -149,7 +150,7 @@ def test_the_verdict_is_that_of_the_definition(is_plain):
     for seed in range(SEEDS):
         operations = random_history(Random(seed), is_plain=is_plain)
         engine = ("auto", "reference")[seed % 2]
-        verdict = gong.check(operations, KV, consistency="causal", engine=engine)
+        verdict = formal.check(operations, KV, consistency="causal", engine=engine)
         counts[type(verdict)] += 1
         if is_plain or not isinstance(verdict, Undecided):
             assert isinstance(verdict, Invalid) != is_causal(operations), seed

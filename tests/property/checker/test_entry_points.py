@@ -20,7 +20,8 @@ from typing import Any, Final
 import msgspec
 import pytest
 
-from gong.checker import CheckerError, Model, StreamingChecker, check, find_model
+from gong.checker import CheckerError, Model, StreamingChecker, find_model
+from gong.checker.formal import check
 from gong.checker.models.catalogue import MODELS
 from gong.history import (
     Event,

@@ -5,7 +5,8 @@ import random
 import pytest
 from msgspec.structs import replace
 
-from gong.checker import VerdictKind, check
+from gong.checker import VerdictKind
+from gong.checker.formal import check
 from gong.checker.linearizability.search.lowering import native_search
 from gong.checker.verifier.certificate import certify
 from gong.checker.verifier.verify import verify

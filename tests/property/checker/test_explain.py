@@ -16,7 +16,7 @@ from typing import get_args
 import pytest
 from msgspec import structs
 
-from gong.checker import ILLEGAL, Anomaly, Model, NotLinearizable, check
+from gong.checker import ILLEGAL, Anomaly, Model, NotLinearizable
 from gong.checker.budget import Budget, Meter
 from gong.checker.explain.diagnosis import diagnose
 from gong.checker.explain.findings import (
@@ -40,6 +40,7 @@ from gong.checker.explain.findings import (
     WronglyRefused,
 )
 from gong.checker.explain.wording import one_of
+from gong.checker.formal import check
 from gong.checker.linearizability import columnar
 from gong.checker.linearizability.key_engine import Refuted
 from gong.checker.linearizability.plan import key_engines

@@ -17,9 +17,10 @@ from typing import Final
 
 import pytest
 
-from gong.checker import Budget, Model, StreamingChecker, VerdictKind, check, find_model
+from gong.checker import Budget, Model, StreamingChecker, VerdictKind, find_model
 from gong.checker.budget import Meter
 from gong.checker.follow_up.weaker_orders import with_weaker_orders
+from gong.checker.formal import check
 from gong.checker.limits import LimitReached, limited
 from gong.checker.linearizability.key_engine import Accepted, Declined, KeyEngine
 from gong.checker.linearizability.plan import key_engines

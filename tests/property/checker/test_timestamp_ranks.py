@@ -6,7 +6,8 @@ from typing import Any
 import pytest
 from msgspec.structs import replace
 
-from gong.checker import NotLinearizable, check, cut_down, lint, with_weaker_orders
+from gong.checker import NotLinearizable, cut_down, lint, with_weaker_orders
+from gong.checker.formal import check
 from gong.checker.verifier.certificate import certify
 from gong.checker.verifier.verify import verify
 from gong.history import History, Operation, Outcome

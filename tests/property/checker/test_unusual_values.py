@@ -11,11 +11,11 @@ from gong.checker import (
     CheckerError,
     NotLinearizable,
     Undecided,
-    check,
     cut_down,
     lint,
     with_weaker_orders,
 )
+from gong.checker.formal import check
 from gong.checker.models.catalogue import MODELS
 from gong.checker.verifier.certificate import certify
 from gong.checker.verifier.verify import verify

@@ -13,7 +13,8 @@ import msgspec
 import pytest
 from msgspec.structs import replace
 
-from gong.checker import Model, NotLinearizable, VerdictKind, check
+from gong.checker import Model, NotLinearizable, VerdictKind
+from gong.checker.formal import check
 from gong.checker.linearizability.shrink.work import Facts, Work
 from gong.checker.support.shrink_steps import Rule, Step
 from gong.checker.verifier.certificate import (

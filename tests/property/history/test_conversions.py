@@ -8,6 +8,7 @@ import pytest
 
 import gong
 from gong.checker import find_model
+from gong.checker.formal import check
 from gong.checker.models.by_name import BUILT_IN_NAMES
 from gong.harness.cli import main
 from gong.history.formats.saving import save
@@ -24,7 +25,7 @@ def converts(source, target):
 
 
 def verdict_of(path, name):
-    return gong.check(gong.load(path), find_model(name), shrink=False).kind
+    return check(gong.load(path), find_model(name), shrink=False).kind
 
 
 def as_csv(source, target):
@@ -105,9 +106,7 @@ def test_saving_keeps_final_marks_and_null_results(tmp_path):
 @pytest.mark.parametrize("name", ["versioned-kv", "offset-log", "kafka-log"])
 def test_a_table_can_have_text_with_versions(name, tmp_path):
     saved(tmp_path / "in.jsonl", SAMPLES[name]("red", "red"))
-    assert gong.check(
-        gong.load(as_csv(tmp_path / "in.jsonl", tmp_path / "in.csv")), find_model(name)
-    )
+    assert check(gong.load(as_csv(tmp_path / "in.jsonl", tmp_path / "in.csv")), find_model(name))
 
 
 @pytest.mark.parametrize(

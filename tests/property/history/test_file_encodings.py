@@ -12,7 +12,8 @@ from typing import Any, Final
 import pytest
 from hypothesis import given, strategies as st
 
-from gong.checker import Budget, CheckerError, VerdictKind, check, find_model
+from gong.checker import Budget, CheckerError, VerdictKind, find_model
+from gong.checker.formal import check
 from gong.history import HistoryError, load
 from tests.support.history.file_encodings import FORMATS, WAYS
 

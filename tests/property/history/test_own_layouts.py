@@ -7,6 +7,7 @@ from random import Random
 import pytest
 
 import gong
+from gong.checker.formal import check
 
 pytestmark = pytest.mark.slow
 
@@ -76,7 +77,7 @@ def test_no_layout_changes_the_verdict_if_a_declaration_undoes_it(tmp_path):
         for read in [one for one in operations if one["f"] == "get"][: seed % 2]:
             written = [o["value"] for o in operations if o["key"] == read["key"]]
             read["output"] = random.choice(written)
-        expected = gong.check(loaded(path, operations), KV).kind
+        expected = check(loaded(path, operations), KV).kind
         seen.add(expected)
         records, paths = disguised(operations, random)
 
@@ -88,10 +89,10 @@ def test_no_layout_changes_the_verdict_if_a_declaration_undoes_it(tmp_path):
         rules = {field: ".".join(steps) for field, steps in paths.items()}
         pairs = [{**o, "key": None, "value": [o["key"], o["value"]]} for o in operations]
         kinds = [
-            gong.check(loaded(path, records, reader=read), KV).kind,
-            gong.check(loaded(path, records, fields=rules), KV).kind,
-            gong.check(loaded(path, pairs, keyed=True), KV).kind,
-            gong.check(loaded(path, pairs), gong.model_of(Store)).kind,
+            check(loaded(path, records, reader=read), KV).kind,
+            check(loaded(path, records, fields=rules), KV).kind,
+            check(loaded(path, pairs, keyed=True), KV).kind,
+            check(loaded(path, pairs), gong.model_of(Store)).kind,
         ]
         assert kinds == [expected] * 4, seed
     assert len(seen) == 2
@@ -121,17 +122,17 @@ def test_coarse_times_never_convict_a_correct_history(tmp_path, coarse):
     for seed in range(80):
         operations = simulated(Random(seed))
         for history in coarse_histories(tmp_path / "h.jsonl", operations, coarse):
-            assert gong.check(history, KV), seed
+            assert check(history, KV), seed
             assert not any("in flight at once" in one for one in gong.checker.lint(history, KV))
             for consistency in ("sequential", "mdl", "causal"):
-                verdict = gong.check(history, KV, consistency=consistency)
+                verdict = check(history, KV, consistency=consistency)
                 assert not isinstance(verdict, gong.NotLinearizable), (seed, consistency)
         plain_sums = [
             o | {"call": coarse(o["call"]), "return": coarse(o["call"]) + coarse(took)}
             for o in operations
             for took in [o["return"] - o["call"]]
         ]
-        convicted_by_sums += not gong.check(loaded(tmp_path / "h.jsonl", plain_sums), KV)
+        convicted_by_sums += not check(loaded(tmp_path / "h.jsonl", plain_sums), KV)
     assert convicted_by_sums or coarse is round
 
 
@@ -144,7 +145,7 @@ def test_coarse_times_never_convict_the_sessions_of_correct_transactions(tmp_pat
             transactions.append(o | {"f": "txn", "key": None, "value": steps, "output": steps})
         for history in coarse_histories(tmp_path / "h.jsonl", transactions, math.floor):
             for level in ("strong-session-serializable", "strict-serializable"):
-                verdict = gong.check(history, model, consistency=level)
+                verdict = check(history, model, consistency=level)
                 assert not isinstance(verdict, gong.checker.Invalid), (seed, level)
 
 
@@ -160,5 +161,5 @@ def test_equal_calls_are_ordered_by_their_returns_if_those_differ(
         {"process": 1, "f": "put", "value": 2, "call": 20, "return": 20},
         {"process": 1, "f": "put", "value": 1, "call": 10, "return": 12},
     ]
-    verdict = gong.check(loaded(tmp_path / "h.jsonl", records), KV, consistency="sequential")
+    verdict = check(loaded(tmp_path / "h.jsonl", records), KV, consistency="sequential")
     assert verdict.kind.name.lower() == kind

@@ -3,7 +3,8 @@
 import random
 from collections.abc import Sequence
 
-from gong.checker import Invalid, Undecided, Valid, check
+from gong.checker import Invalid, Undecided, Valid
+from gong.checker.formal import check
 from gong.checker.models.isolation import LEVEL_NAMES
 from gong.checker.transactions.results import Isolation
 from gong.checker.verifier.certificate import certify

@@ -4,7 +4,8 @@ import random
 from collections.abc import Sequence
 from typing import Any
 
-from gong.checker import Findings, Invalid, Model, Undecided, Valid, check
+from gong.checker import Findings, Invalid, Model, Undecided, Valid
+from gong.checker.formal import check
 from gong.checker.linearizability.columnar.operations import IS_NATIVE
 from gong.checker.models.isolation import CYCLES, LEVEL_NAMES, CycleClass
 from gong.checker.transactions.model import TransactionModel

@@ -9,7 +9,8 @@ from typing import Final
 
 from msgspec import UNSET
 
-from gong.checker import Budget, Verdict, check
+from gong.checker import Budget, Verdict
+from gong.checker.formal import check
 from gong.checker.models import kv
 from gong.history import Invocation, Operation as HistoryOperation, Recorder, pair
 from gong.node.types import OPEN_SESSION, ClientId, Command, Query, RequestNumber

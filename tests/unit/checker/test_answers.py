@@ -6,16 +6,9 @@ from typing import Any
 
 import pytest
 
-from gong.checker import (
-    Linearizable,
-    NotLinearizable,
-    OperationError,
-    Verdict,
-    check,
-    find_model,
-    lint,
-)
+from gong.checker import Linearizable, NotLinearizable, OperationError, Verdict, find_model, lint
 from gong.checker.answers import Answer
+from gong.checker.formal import check
 from gong.checker.linearizability.variants.counter_sums import has_returned_sums
 from gong.checker.models.catalogue import MODELS
 from gong.history import Call, History, Operation, record

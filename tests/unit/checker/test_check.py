@@ -18,9 +18,9 @@ from gong.checker import (
     Undecided,
     UnsupportedError,
     VerdictKind,
-    check,
     find_model,
 )
+from gong.checker.formal import check
 from gong.checker.linearizability.search.lowering import native_search
 from gong.history import Operation, Outcome
 from tests.support.strategies import ask_cas_register, atomic_history, operation, timeline

@@ -14,8 +14,9 @@ from typing import Any
 
 import pytest
 
-from gong.checker import Undecided, VerdictKind, check, find_model
+from gong.checker import Undecided, VerdictKind, find_model
 from gong.checker.budget import Budget, Meter
+from gong.checker.formal import check
 from gong.checker.limits import LimitReached, limited, watched
 from gong.checker.linearizability.key_engine import Accepted
 from gong.history import Operation, Outcome

@@ -6,7 +6,8 @@ from decimal import Decimal
 
 import pytest
 
-from gong.checker import Budget, Linearizable, OperationError, check, find_model
+from gong.checker import Budget, Linearizable, OperationError, find_model
+from gong.checker.formal import check
 from gong.checker.values import show, token, value_of
 from gong.history import Operation
 from gong.history.values import Double

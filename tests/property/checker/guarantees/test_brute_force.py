@@ -12,6 +12,7 @@ import pytest
 
 import gong
 from gong import Outcome
+from gong.checker.formal import check
 from tests.support.checker.brute_force import subsets
 from tests.support.strategies import operation
 
@@ -188,7 +189,7 @@ def test_a_model_reports_exactly_the_violations_of_its_definition(name, make, is
     model, kinds = gong.find_model(name), Counter()
     for seed in range(SEEDS):
         history = make(Random(seed))
-        verdict = gong.check(history, model)
+        verdict = check(history, model)
         kinds[verdict.kind] += 1
         assert isinstance(verdict, gong.Invalid) == is_violated(history), (seed, verdict)
     assert min(kinds["valid"], kinds["invalid"]) > SEEDS // 10

@@ -12,6 +12,7 @@ from random import Random
 import pytest
 
 import gong
+from gong.checker.formal import check
 from tests.support.checker.brute_force import subsets
 from tests.support.checker.kafka_histories import KEYS, as_edn, as_history, random_actions
 
@@ -154,7 +155,7 @@ def test_the_verdict_on_transactions_is_that_of_the_definition(guarantee, tmp_pa
     model, path, seen = gong.find_model("kafka-log"), tmp_path / "history.edn", Counter()
     for seed in range(SEEDS):
         actions = random_actions(Random(seed))
-        verdict = gong.check(history_of(actions, seed, path), model, consistency=guarantee)
+        verdict = check(history_of(actions, seed, path), model, consistency=guarantee)
         expected = expected_verdict(actions, guarantee)
         # gong does not search the places of a vague send, so it may miss that none is left.
         if (verdict.kind, expected) == ("undecided", "invalid") and has_vague_send(actions):
@@ -172,5 +173,5 @@ def test_a_correct_broker_is_never_accused(tmp_path):
     model, path = gong.find_model("kafka-log"), tmp_path / "history.edn"
     for seed in range(SEEDS):
         actions = random_actions(Random(seed), is_correct=True)
-        verdict = gong.check(history_of(actions, seed, path), model)
+        verdict = check(history_of(actions, seed, path), model)
         assert not isinstance(verdict, gong.Invalid), (seed, verdict)

@@ -6,7 +6,8 @@ from collections.abc import Sequence
 import pytest
 from hypothesis import event, given, settings, strategies as st
 
-from gong.checker import Linearizable, Model, VerdictKind, check, find_model
+from gong.checker import Linearizable, Model, VerdictKind, find_model
+from gong.checker.formal import check
 from gong.checker.linearizability.witness import validate_order
 from gong.history import Operation, Outcome
 from tests.support.checker.brute_force import brute_force

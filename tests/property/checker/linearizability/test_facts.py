@@ -10,6 +10,7 @@ import gong
 from benchmarks.custom_models.fact_classes import REQUESTS
 from benchmarks.custom_models.fact_histories import DEADLINE_S, Server, simulate
 from gong.checker.assumptions import Assumptions
+from gong.checker.formal import check
 from gong.checker.stamps import batching_shards
 from gong.checker.verifier.certificate import certify
 from gong.checker.verifier.facts import has_order_under_facts
@@ -37,7 +38,7 @@ def compare(seed, keys):
     batching, found = batching_shards(history, model), []
     for facts in FACTS:
         expected = has_order(history, kind, batching=batching, **facts)
-        verdict = gong.check(history, model, **facts)
+        verdict = check(history, model, **facts)
         assert bool(verdict) == expected, (seed, facts)
         declared = Assumptions(**facts)
         each_key = {o.key: o for o in history}.values()
@@ -64,8 +65,8 @@ def test_generated_classes_get_the_verdicts_of_brute_force(keys):
 def test_a_deadline_that_never_passes_changes_no_verdict_of_a_built_in_model(name):
     model = KINDS[name].model
     for history in histories(name, 40):
-        plain = gong.check(history, model, shrink=False)
-        verdict = gong.check(history, model, effect_within_s=10**6)
+        plain = check(history, model, shrink=False)
+        verdict = check(history, model, effect_within_s=10**6)
         assert verdict.kind == plain.kind
         if verdict.kind != "undecided":
             assert verify(history, certify(history, verdict, model="kv"), model) is None
@@ -80,7 +81,7 @@ def test_a_correct_server_with_gaps_and_crashes_passes(kind, batch_share):
         history = simulate(
             kind, REQUESTS[kind], server, seed=seed, operations=90, clients=4, crashes=2
         )
-        verdict = gong.check(history, model, trust_stamps=True, effect_within_s=DEADLINE_S)
+        verdict = check(history, model, trust_stamps=True, effect_within_s=DEADLINE_S)
         assert verdict, seed
         assert verify(history, certify(history, verdict, model="kv"), model) is None
 
@@ -89,5 +90,5 @@ def test_a_correct_server_with_gaps_and_crashes_passes(kind, batch_share):
 def test_wrong_stamps_that_are_not_declared_cannot_convict(kind):
     history = simulate(kind, REQUESTS[kind], Server(), seed=1, operations=40, clients=3, crashes=1)
     backwards = [structs.replace(o, stamp=o.stamp and (0, -o.stamp[1])) for o in history]
-    assert gong.check(backwards, gong.model_of(kind))
-    assert not gong.check(backwards, gong.model_of(kind), trust_stamps=True)
+    assert check(backwards, gong.model_of(kind))
+    assert not check(backwards, gong.model_of(kind), trust_stamps=True)

@@ -12,8 +12,9 @@ import pytest
 from msgspec import structs
 
 from benchmarks.built_in_models.grid_histories import Cell, history_of
-from gong.checker import Linearizable, Model, check, find_model
+from gong.checker import Linearizable, Model, find_model
 from gong.checker.budget import Budget, Meter
+from gong.checker.formal import check
 from gong.checker.linearizability import columnar, plan
 from gong.checker.linearizability.key_engine import Accepted
 from gong.checker.linearizability.search import observed_writes

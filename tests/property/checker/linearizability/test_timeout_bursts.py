@@ -12,7 +12,8 @@ import pytest
 
 from benchmarks.built_in_models import shapes
 from benchmarks.built_in_models.grid_histories import Cell
-from gong.checker import UNKNOWN, Action, Budget, Model, check, find_model
+from gong.checker import UNKNOWN, Action, Budget, Model, find_model
+from gong.checker.formal import check
 from gong.checker.linearizability.key_engine import Accepted, Declined
 from gong.checker.linearizability.search.guided import AdditiveSearch, guide_of
 from gong.checker.linearizability.search.lowering import lower, native_search

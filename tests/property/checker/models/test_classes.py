@@ -7,6 +7,7 @@ import pytest
 from msgspec.structs import replace
 
 import gong
+from gong.checker.formal import check
 from gong.history import Outcome
 from tests.support.checker.brute_force import keeps_real_time, subsets
 from tests.support.checker.classes import CLASSES, respond, served
@@ -84,7 +85,7 @@ def verdicts(kind, seed, rng, label):
             history[at] = replace(history[at], output=rng.choice(outputs))
     expected = has_order(kind, history)
     for engine in ("auto", "reference"):
-        verdict = gong.check(history, gong.model_of(kind), engine=engine)
+        verdict = check(history, gong.model_of(kind), engine=engine)
         assert bool(verdict) == expected, (label, seed, engine)
     return expected
 

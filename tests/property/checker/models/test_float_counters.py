@@ -8,14 +8,8 @@ from pathlib import Path
 import msgspec
 import pytest
 
-from gong.checker import (
-    Linearizable,
-    NotLinearizable,
-    StreamingChecker,
-    VerdictKind,
-    check,
-    find_model,
-)
+from gong.checker import Linearizable, NotLinearizable, StreamingChecker, VerdictKind, find_model
+from gong.checker.formal import check
 from gong.checker.verifier.certificate import certify
 from gong.checker.verifier.verify import verify
 from gong.history import Operation, load

@@ -5,8 +5,9 @@ import random
 
 import pytest
 
-from gong.checker import Budget, Linearizable, NotLinearizable, Undecided, check, with_weaker_orders
+from gong.checker import Budget, Linearizable, NotLinearizable, Undecided, with_weaker_orders
 from gong.checker.budget import Meter
+from gong.checker.formal import check
 from gong.checker.linearizability.search.lowering import native_search
 from tests.support.checker.generated_models import DATA_TYPES, DECLARATIONS, generate
 

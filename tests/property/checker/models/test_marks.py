@@ -7,6 +7,7 @@ import pytest
 import gong
 from benchmarks.custom_models import crash_histories, entry_classes
 from benchmarks.custom_models.entries import history_of
+from gong.checker.formal import check
 from gong.checker.support.shrink_steps import Rule
 
 pytestmark = pytest.mark.slow
@@ -29,8 +30,8 @@ def marked(kind):
 def agreed_verdict(history, plain, declared, reads, engine):
     """Return the verdict with the declarations, which must be the verdict without them."""
     assert any(one.f in reads and one.return_ is None for one in history)
-    expected = gong.check(history, plain, engine=engine, shrink=False)
-    verdict = gong.check(history, declared, engine=engine, shrink=False)
+    expected = check(history, plain, engine=engine, shrink=False)
+    verdict = check(history, declared, engine=engine, shrink=False)
     assert verdict.kind == expected.kind != "undecided"
     return verdict
 

@@ -33,6 +33,7 @@ from msgspec.structs import replace
 
 import gong
 from gong.checker.errors import ModelWarning
+from gong.checker.formal import check
 from gong.methods import public_methods
 
 pytestmark = pytest.mark.slow
@@ -151,7 +152,7 @@ def recorded(kind, pool, arguments, without, rng):
 def passes_in_silence(history, model):
     try:
         with warnings.catch_warnings(action="ignore", category=ModelWarning):
-            verdict = gong.check(history, model, shrink=False)
+            verdict = check(history, model, shrink=False)
     except gong.CheckerError:
         return False
     return isinstance(verdict, gong.Linearizable) and not verdict.caveat
@@ -176,7 +177,7 @@ def test_an_object_passes_against_its_own_class_until_a_result_is_changed(
     for seed in SEEDS:
         rng, model = random.Random(seed), gong.model_of(kind, *arguments)
         recording = recorded(kind, pool, arguments, without, rng)
-        verdict = gong.check(recording, model)
+        verdict = check(recording, model)
         assert verdict, f"seed {seed}: {verdict.counterexample.explanation}"
         assert verdict.statistics.crashed == 0, f"seed {seed}: an exception was not checked"
 

@@ -13,6 +13,7 @@ import pytest
 from msgspec.structs import replace
 
 import gong
+from gong.checker.formal import check
 from gong.checker.verifier.certificate import certify
 from gong.checker.verifier.verify import verify
 from gong.history import Outcome
@@ -273,7 +274,7 @@ def test_range_kv_agrees_with_trying_every_order_and_its_certificates_verify():
             continue
         seen[expected := is_linearizable(history)] += 1
         is_certified = seed % 7 == 0  # shrinking takes most of the time
-        verdict = gong.check(history, model, shrink=is_certified)
+        verdict = check(history, model, shrink=is_certified)
         assert bool(verdict) == expected, seed
         if is_certified:
             assert verify(history, certify(history, verdict, model="range-kv"), model) is None, seed
@@ -301,7 +302,7 @@ def test_verdicts_agree_with_trying_every_log(kind, name, guarantee, silent):
         declared = [
             replace(o, value=o.value | {"initial": False}) if o.f == "watch" else o for o in history
         ]
-        verdict = gong.check(declared, model, consistency=guarantee)
+        verdict = check(declared, model, consistency=guarantee)
         if isinstance(verdict, gong.Undecided):
             assert verdict.reason.startswith(("no read succeeded", "no watch delivered")), seed
         assert isinstance(verdict, gong.Invalid) != expected, seed
@@ -313,7 +314,7 @@ def test_the_gaps_of_a_store_that_has_some_are_found_as_by_trying_every_log():
     model, seen = gong.find_model("mvcc-kv"), Counter()
     for seed, history in histories(Store):
         seen[expected := has_log(history, GAPLESS)] += 1
-        verdict = gong.check(history, model, consistency=GAPLESS)
+        verdict = check(history, model, consistency=GAPLESS)
         assert isinstance(verdict, gong.Invalid) != expected, seed
     assert min(seen[True], seen[False]) > SEEDS // 10
 
@@ -327,4 +328,4 @@ def test_long_histories_with_many_timeouts_are_decided(name, guarantee, gaps):
     for seed in range(1 + SEEDS // 1000):
         store = Store(Random(seed), keys=list("abcdefgh"), gaps=gaps, is_gapless=bool(guarantee))
         history = history_of(store, operations=1500, clients=20, unknown=0.1)
-        assert gong.check(history, gong.find_model(name), consistency=guarantee), seed
+        assert check(history, gong.find_model(name), consistency=guarantee), seed

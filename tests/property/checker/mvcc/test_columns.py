@@ -14,6 +14,7 @@ from msgspec.structs import replace
 
 import gong
 from gong.checker.errors import OperationError
+from gong.checker.formal import check
 from gong.checker.linearizability.columnar.operations import IS_NATIVE
 from gong.checker.verdict import Invalid, Valid
 from gong.history.formats import jsonl
@@ -49,7 +50,7 @@ def loaded(operations):
 
 def result_of(history, name, guarantee):
     try:
-        verdict = gong.check(history, gong.find_model(name), consistency=guarantee)
+        verdict = check(history, gong.find_model(name), consistency=guarantee)
     except OperationError as why:
         return str(why)
     return type(verdict), verdict.findings.summary, verdict.findings.figures
@@ -105,7 +106,7 @@ def test_a_long_history_with_timeouts_is_valid(keys, gaps):
     for seed in range(1 + SEEDS // 1000):
         store = Store(Random(seed), keys=[*range(keys)], gaps=gaps)
         history = loaded(history_of(store, operations=1000, clients=20, unknown=0.03))
-        assert gong.check(history, gong.find_model("mvcc-kv"))
+        assert check(history, gong.find_model("mvcc-kv"))
 
 
 @pytest.mark.parametrize("kind", ["info", "fail"])
@@ -121,4 +122,4 @@ def test_the_events_of_a_watch_that_broke_are_checked(kind, first, is_valid, tmp
     ]
     path = tmp_path / "history.jsonl"
     path.write_text("".join(json.dumps(one, separators=(",", ":")) + "\n" for one in records))
-    assert bool(gong.check(gong.load(path), gong.find_model("watch"))) == is_valid
+    assert bool(check(gong.load(path), gong.find_model("watch"))) == is_valid

@@ -11,7 +11,7 @@ from itertools import combinations, pairwise, permutations, product
 
 import pytest
 
-from gong.checker import Linearizable, Model, NotLinearizable, State, VerdictKind, check, find_model
+from gong.checker import Linearizable, Model, NotLinearizable, State, VerdictKind, find_model
 from gong.checker.budget import Budget, Meter
 from gong.checker.explain.findings import (
     Constraint,
@@ -26,6 +26,7 @@ from gong.checker.explain.findings import (
     SuffixRuleBroken,
 )
 from gong.checker.explain.wording import explanation_of
+from gong.checker.formal import check
 from gong.checker.linearizability.key_engine import Refuted
 from gong.checker.linearizability.search.lowering import native_search
 from gong.checker.sequential import Consistency, validate_order

@@ -12,7 +12,8 @@ from itertools import islice
 import pytest
 from msgspec import structs
 
-from gong.checker import Budget, Linearizable, VerdictKind, check, find_model
+from gong.checker import Budget, Linearizable, VerdictKind, find_model
+from gong.checker.formal import check
 from gong.history import Operation, Outcome
 from tests.support.checker.brute_force_sequential import all_orders
 from tests.support.checker.mdl_histories import bursting_history, with_lost_ends

@@ -9,8 +9,9 @@ from collections import Counter
 import pytest
 from msgspec.structs import replace
 
-from gong.checker import Valid, check
+from gong.checker import Valid
 from gong.checker.errors import OperationError
+from gong.checker.formal import check
 from gong.checker.linearizability.columnar.operations import IS_NATIVE
 from gong.checker.models.isolation import LEVEL_NAMES
 from gong.checker.transactions import survey

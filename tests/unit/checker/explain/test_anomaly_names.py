@@ -5,7 +5,8 @@ import random
 import pytest
 from msgspec import structs
 
-from gong.checker import Anomaly, NotLinearizable, StreamingChecker, check, find_model
+from gong.checker import Anomaly, NotLinearizable, StreamingChecker, find_model
+from gong.checker.formal import check
 from gong.checker.linearizability.search.lowering import native_search
 from gong.history import Operation
 from tests.support.checker.anomalies import hold_steps

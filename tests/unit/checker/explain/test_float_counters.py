@@ -5,8 +5,9 @@ from math import inf
 
 import pytest
 
-from gong.checker import Anomaly, check, find_model
+from gong.checker import Anomaly, find_model
 from gong.checker.explain.diagnosis import diagnose
+from gong.checker.formal import check
 from tests.support.strategies import operation
 
 COUNTER = find_model("counter")

@@ -5,8 +5,9 @@ import random
 import pytest
 from hypothesis import given
 
-from gong.checker import ILLEGAL, Linearizable, check, find_model
+from gong.checker import ILLEGAL, Linearizable, find_model
 from gong.checker.follow_up.key_orders.orders import key_orders
+from gong.checker.formal import check
 from gong.checker.guarantee import GuaranteeModel
 from gong.checker.input.interpretation import interpreted
 from gong.history import History, Outcome

@@ -9,6 +9,7 @@ import pytest
 
 import gong
 from gong.checker import ModelError
+from gong.checker.formal import check
 from gong.checker.model import several
 from tests.support.strategies import operation
 
@@ -78,10 +79,10 @@ def test_a_step_that_forgets_unknown_outcomes_is_named(name, style):
     forgetful = model_from(initial, [READ, style.format(result=result, after=after)])
     for length in (1, 2, 6):
         rows = served(name, length, length - 1)
-        assert gong.check(in_turn(*rows), careful)
+        assert check(in_turn(*rows), careful)
         with pytest.raises(ModelError, match=r"forgets gong\.UNKNOWN: update"):
-            gong.check(in_turn(*rows), forgetful)
-        assert not gong.check(in_turn(*rows, ("read", None, "wrong")), careful)
+            check(in_turn(*rows), forgetful)
+        assert not check(in_turn(*rows, ("read", None, "wrong")), careful)
 
 
 def test_an_update_whose_effect_is_among_several_states_already_is_not_forgotten():
@@ -95,26 +96,26 @@ def test_an_update_whose_effect_is_among_several_states_already_is_not_forgotten
             return state if is_unknown or action.output == state else gong.ILLEGAL
 
     rows = [("set", 1, gong.UNKNOWN), ("set", 1, gong.UNKNOWN), ("read", None, 2)]
-    assert isinstance(gong.check(in_turn(*rows), Doubtful()), gong.NotLinearizable)
+    assert isinstance(check(in_turn(*rows), Doubtful()), gong.NotLinearizable)
 
 
 def test_a_step_that_stores_the_marker_is_named():
     body = [READ, "return out if out is UNKNOWN or out == s + 1 else ILLEGAL"]
     with pytest.raises(ModelError, match="stores the marker"):
-        gong.check(in_turn(*served("next id", 3, 2)), model_from("0", body))
+        check(in_turn(*served("next id", 3, 2)), model_from("0", body))
 
 
 @pytest.mark.slow
 def test_a_forgotten_unknown_outcome_is_named_late_in_a_long_history():
     model = model_from("0", [READ, FORGETFUL[0].format(result="s + v", after="s + v")])
     with pytest.raises(ModelError, match="forgets"):
-        gong.check(in_turn(*served("add and get", 900, 800)), model)
+        check(in_turn(*served("add and get", 900, 800)), model)
 
 
 def test_a_model_may_learn_nothing_from_an_unknown_outcome():
     rising = model_from("0", ["return s if out is UNKNOWN else out if out > s else ILLEGAL"])
     rows = [("next", None, 5), ("next", None, gong.UNKNOWN), ("next", None, 4)]
-    assert not gong.check(in_turn(*rows), rising)
+    assert not check(in_turn(*rows), rising)
 
 
 @pytest.mark.parametrize("if_unknown", ["s", "ILLEGAL"])
@@ -125,14 +126,14 @@ def test_a_read_without_a_result_need_not_reveal_that_a_cache_has_dropped_its_va
         "return s if out == s else None if out is None else ILLEGAL",
     ]
     rows = [("put", "a", None), ("put", "b", None), ("get", None, gong.UNKNOWN), ("get", None, "a")]
-    assert isinstance(gong.check(in_turn(*rows), model_from("None", body)), gong.NotLinearizable)
+    assert isinstance(check(in_turn(*rows), model_from("None", body)), gong.NotLinearizable)
 
 
 @pytest.mark.parametrize("effect", ["v", "s + v"])
 def test_an_update_that_may_be_refused_must_still_take_effect_without_a_result(effect):
     model = model_from("0", [READ, f"return {effect} if out is True else s"])
     with pytest.raises(ModelError, match="forgets"):
-        gong.check(in_turn(("update", 3, gong.UNKNOWN), ("read", None, "3")), model)
+        check(in_turn(("update", 3, gong.UNKNOWN), ("read", None, "3")), model)
 
 
 @pytest.mark.parametrize(
@@ -141,7 +142,7 @@ def test_an_update_that_may_be_refused_must_still_take_effect_without_a_result(e
 def test_a_state_is_shown_as_the_expected_result_only_if_it_is_one(result, found, expected):
     body = ["if f == 'add': return (*s, v)", f"return s if out in ({result}, UNKNOWN) else ILLEGAL"]
     rows = [("add", 40, None), ("add", 70, None), ("look", None, found)]
-    verdict = gong.check(in_turn(*rows), model_from("()", body, has_source=False))
+    verdict = check(in_turn(*rows), model_from("()", body, has_source=False))
     assert "expects" not in verdict.counterexample.explanation
     assert (expected or "impossible") in verdict.counterexample.explanation
 
@@ -178,10 +179,10 @@ def test_a_comparison_of_two_forms_of_the_same_data_is_named(own, recorded, word
             model_from("()", [append, comparison.format(form)], has_source=has_source)
             for form in (own, recorded)
         )
-        assert gong.check(in_turn(*appends, ("read", None, right)), correct)
-        assert not gong.check(in_turn(*appends, ("read", None, wrong)), correct)
+        assert check(in_turn(*appends, ("read", None, right)), correct)
+        assert not check(in_turn(*appends, ("read", None, wrong)), correct)
         with pytest.raises(ModelError, match=words):
-            gong.check(in_turn(*appends, ("read", None, right)), mistaken)
+            check(in_turn(*appends, ("read", None, right)), mistaken)
 
 
 @pytest.mark.parametrize(
@@ -197,7 +198,7 @@ def test_a_conversion_that_is_incomplete_is_named(read, words):
     )
     output = {1: "a"} if "get" in read else [[1, "a"]]
     with pytest.raises(ModelError, match=words):
-        gong.check(in_turn(("put", [1, "a"], None), ("read", None, output)), model)
+        check(in_turn(("put", [1, "a"], None), ("read", None, output)), model)
 
 
 def test_integer_arguments_for_the_keys_of_an_object_are_named_but_a_lost_write_is_not():
@@ -206,19 +207,17 @@ def test_integer_arguments_for_the_keys_of_an_object_are_named_but_a_lost_write_
         "return s if out == dict(s).get(v) else ILLEGAL",
     ]
     with pytest.raises(ModelError, match="confuses integers with strings"):
-        gong.check(in_turn(("put", {1: "a"}, None), ("get", 1, "a")), model_from("()", body))
-    assert not gong.check(
-        in_turn(("put", {1: "a"}, None), ("get", "1", None)), model_from("()", body)
-    )
+        check(in_turn(("put", {1: "a"}, None), ("get", 1, "a")), model_from("()", body))
+    assert not check(in_turn(("put", {1: "a"}, None), ("get", "1", None)), model_from("()", body))
 
 
 def test_another_word_for_no_value_is_named_only_if_it_is_a_habit():
     body = ["if f == 'put': return v", "return s if out == s else ILLEGAL"]
     model, rest = model_from("None", body), [("put", "a", None), ("get", None, "a")]
     with pytest.raises(ModelError, match='expects null where get returned ""'):
-        gong.check(in_turn(*[("get", None, "")] * 3, *rest), model)
-    assert not gong.check(in_turn(("get", None, ""), *rest), model)
-    assert not gong.check(in_turn(("put", 0, None), *[("get", None, None)] * 3), model)
+        check(in_turn(*[("get", None, "")] * 3, *rest), model)
+    assert not check(in_turn(("get", None, ""), *rest), model)
+    assert not check(in_turn(("put", 0, None), *[("get", None, None)] * 3), model)
 
 
 # For `lock` and for `unlock`: whether it is legal, and the next state.
@@ -241,7 +240,7 @@ def test_a_lock_that_returns_porcupines_pair_gets_no_verdict_that_differs(initia
         history = in_turn(*((f, "ann", None) for f in ("lock", *names)))
         is_correct = names == ("unlock", "lock", "unlock")
         try:
-            outcome = bool(gong.check(history, model))
+            outcome = bool(check(history, model))
         except ModelError as why:
             outcome = is_correct if "Porcupine" in str(why) else why
         assert outcome == is_correct, names
@@ -263,4 +262,4 @@ def test_a_wrong_result_is_never_taken_for_a_mistake_of_the_model(name):
             value,
             rng.choice([one for one in (None, 0, 7, "", [], False) if one != output]),
         )
-        assert not gong.check(in_turn(*rows), model)
+        assert not check(in_turn(*rows), model)

@@ -6,6 +6,7 @@ import pytest
 
 import gong
 from gong.checker import ModelError, OperationError, find_model
+from gong.checker.formal import check
 
 
 def loaded(tmp_path, *rows):
@@ -49,13 +50,13 @@ def cell(result):
 )
 def test_a_model_that_expects_the_unconverted_output_is_refused(tmp_path, result, rows):
     with pytest.raises(ModelError, match="Return the bare value"):
-        gong.check(loaded(tmp_path, *rows), cell(result))
+        check(loaded(tmp_path, *rows), cell(result))
 
 
 def test_a_model_that_follows_the_advice_gets_both_verdicts(tmp_path):
     model = cell(lambda value: value or None)
-    assert gong.check(loaded(tmp_path, get(""), PUT, get("x")), model)
-    assert isinstance(gong.check(loaded(tmp_path, PUT, get("")), model), gong.NotLinearizable)
+    assert check(loaded(tmp_path, get(""), PUT, get("x")), model)
+    assert isinstance(check(loaded(tmp_path, PUT, get("")), model), gong.NotLinearizable)
 
 
 def test_a_model_that_tests_the_truth_of_a_result_still_convicts(tmp_path):
@@ -67,15 +68,15 @@ def test_a_model_that_tests_the_truth_of_a_result_still_convicts(tmp_path):
                 return 1
             return state if bool(action.output) == bool(state) else gong.ILLEGAL
 
-    assert isinstance(gong.check(loaded(tmp_path, PUT, get("")), Present()), gong.NotLinearizable)
+    assert isinstance(check(loaded(tmp_path, PUT, get("")), Present()), gong.NotLinearizable)
 
 
 def test_an_empty_initial_value_is_refused_in_place_of_a_violation(tmp_path):
     model = find_model("kv")
-    assert gong.check(loaded(tmp_path, PUT, get("x")), model, initial="")
+    assert check(loaded(tmp_path, PUT, get("x")), model, initial="")
     with pytest.raises(OperationError, match="Leave out the initial value"):
-        gong.check(loaded(tmp_path, get("")), model, initial="")
-    assert isinstance(gong.check(loaded(tmp_path, PUT, get("")), model), gong.NotLinearizable)
+        check(loaded(tmp_path, get("")), model, initial="")
+    assert isinstance(check(loaded(tmp_path, PUT, get("")), model), gong.NotLinearizable)
 
 
 def test_a_method_that_returns_nothing_matches_the_zero_of_any_output(tmp_path):
@@ -84,6 +85,6 @@ def test_a_method_that_returns_nothing_matches_the_zero_of_any_output(tmp_path):
             self.value = value
 
     write = {"Op": False, "Value": 7}
-    assert gong.check(loaded(tmp_path, (write, 0)), gong.model_of(Register))
+    assert check(loaded(tmp_path, (write, 0)), gong.model_of(Register))
     with pytest.raises(OperationError, match="never returns a value"):
-        gong.check(loaded(tmp_path, (write, 3)), gong.model_of(Register))
+        check(loaded(tmp_path, (write, 3)), gong.model_of(Register))

@@ -12,9 +12,9 @@ from gong.checker import (
     Explanation,
     OperationError,
     TimelineStep,
-    check,
     find_model,
 )
+from gong.checker.formal import check
 from gong.history import History, load
 
 

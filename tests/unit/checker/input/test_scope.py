@@ -14,12 +14,12 @@ from gong.checker import (
     OperationError,
     StreamingChecker,
     Undecided,
-    check,
     cut_down,
     find_model,
     lint,
     with_weaker_orders,
 )
+from gong.checker.formal import check
 from gong.history import History, Info, Invocation, Ok, Operation, Outcome, load
 from tests.support.strategies import operation
 

@@ -4,16 +4,8 @@ from typing import Any, ClassVar
 
 import pytest
 
-from gong.checker import (
-    ILLEGAL,
-    Action,
-    Model,
-    OperationError,
-    State,
-    VerdictKind,
-    check,
-    find_model,
-)
+from gong.checker import ILLEGAL, Action, Model, OperationError, State, VerdictKind, find_model
+from gong.checker.formal import check
 from gong.history import Operation, Outcome
 
 

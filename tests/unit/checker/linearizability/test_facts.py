@@ -8,6 +8,7 @@ from msgspec import structs
 import gong
 from gong.checker import OperationError, UnsupportedError, find_model
 from gong.checker.assumptions import Assumptions
+from gong.checker.formal import check
 from gong.checker.verifier.certificate import certify, sealed
 from gong.checker.verifier.verify import verify
 from gong.history import History
@@ -51,9 +52,9 @@ def with_unknown_write(read_at):
 
 def test_a_deadline_convicts_only_if_it_is_declared_and_names_the_later_effect():
     carried = History(operations=LATE, header={"effect_within_s": 2})
-    assert gong.check(carried, REGISTER)
-    assert gong.check(LATE, REGISTER, effect_within_s=5)
-    verdict = gong.check(LATE, REGISTER, effect_within_s=2)
+    assert check(carried, REGISTER)
+    assert check(LATE, REGISTER, effect_within_s=5)
+    verdict = check(LATE, REGISTER, effect_within_s=2)
     assert verdict.assumptions == Assumptions(effect_within_s=2)
     text = verdict.counterexample.explanation
     assert "assumes that an operation with an unknown outcome takes effect within 2 s" in text
@@ -63,20 +64,20 @@ def test_a_deadline_convicts_only_if_it_is_declared_and_names_the_later_effect()
 
 def test_the_explanation_says_if_no_later_effect_would_help():
     history = history_of(operation(0, None, "write", 1), operation(5, 6, "read", None, 7))
-    text = gong.check(history, REGISTER, effect_within_s=2).counterexample.explanation
+    text = check(history, REGISTER, effect_within_s=2).counterexample.explanation
     assert "A later effect would not explain the history." in text
 
 
 def test_a_header_declares_facts_until_an_argument_withdraws_them():
     history = History(operations=LATE, header=Assumptions(effect_within_s=2).header)
-    assert not gong.check(history, REGISTER)
-    assert gong.check(history, REGISTER, effect_within_s=inf)
+    assert not check(history, REGISTER)
+    assert check(history, REGISTER, effect_within_s=inf)
 
 
 def test_an_unknown_update_needs_a_gap():
-    assert gong.check(with_unknown_write(11), REGISTER, trust_stamps=True)
-    assert gong.check(with_unknown_write(10), REGISTER)
-    verdict = gong.check(with_unknown_write(10), REGISTER, trust_stamps=True)
+    assert check(with_unknown_write(11), REGISTER, trust_stamps=True)
+    assert check(with_unknown_write(10), REGISTER)
+    verdict = check(with_unknown_write(10), REGISTER, trust_stamps=True)
     assert "a valid order that contradicts the stamps" in verdict.counterexample.explanation
 
 
@@ -91,7 +92,7 @@ def test_only_a_server_with_batches_may_give_an_unknown_update_a_used_position(
         operation(3, 4, "buy", 8, True, stamp=2),
         operation(5, 6, "total", None, 15, stamp=2),
     )
-    assert bool(gong.check(history, TICKETS, trust_stamps=True)) == is_valid
+    assert bool(check(history, TICKETS, trust_stamps=True)) == is_valid
 
 
 def test_a_refused_update_may_repeat_the_number_of_an_unknown_one():
@@ -101,15 +102,15 @@ def test_a_refused_update_may_repeat_the_number_of_an_unknown_one():
         operation(3, 4, "total", None, 100, stamp=2),
         operation(5, 6, "buy", 1, False, stamp=2),
     )
-    assert gong.check(history, TICKETS, trust_stamps=True)
+    assert check(history, TICKETS, trust_stamps=True)
 
 
 def test_a_read_sees_the_update_whose_number_it_has():
     history = history_of(
         operation(0, 3, "write", 1, stamp=5), operation(1, 2, "read", None, None, stamp=5)
     )
-    assert gong.check(history, REGISTER)
-    assert not gong.check(history, REGISTER, trust_stamps=True)
+    assert check(history, REGISTER)
+    assert not check(history, REGISTER, trust_stamps=True)
 
 
 @pytest.mark.parametrize(("shard", "is_valid"), [(0, False), ("other", True)])
@@ -118,7 +119,7 @@ def test_numbers_are_compared_across_keys_but_not_across_shards(shard, is_valid)
         operation(0, 1, "write", 1, stamp=9, key="x"),
         operation(2, 3, "write", 1, stamp=(shard, 8), key="y"),
     )
-    assert bool(gong.check(history, REGISTER, trust_stamps=True)) == is_valid
+    assert bool(check(history, REGISTER, trust_stamps=True)) == is_valid
 
 
 def test_a_position_that_is_used_twice_marks_the_lost_write():
@@ -126,7 +127,7 @@ def test_a_position_that_is_used_twice_marks_the_lost_write():
         *(operation(2 * n, 2 * n + 1, "buy", n, True, stamp=n) for n in (1, 2, 3, 4)),
         operation(10, 11, "buy", 7, True, stamp=3),
     )
-    verdict = gong.check(history, TICKETS, trust_stamps=True, effect_within_s=1)
+    verdict = check(history, TICKETS, trust_stamps=True, effect_within_s=1)
     found = verdict.counterexample
     assert (found.anomaly, found.operations) == ("lost write", (2, 3, 4))
     assert "Step 1 and step 3 have the same position" in found.explanation
@@ -142,14 +143,14 @@ def test_the_explanation_shows_the_lost_or_repeated_write(total, anomaly):
         *(operation(2 * n, 2 * n + 1, "buy", 2**n, True, stamp=n) for n in range(5)),
         operation(20, 21, "total", None, total, stamp=4),
     )
-    found = gong.check(history, TICKETS, trust_stamps=True).counterexample
+    found = check(history, TICKETS, trust_stamps=True).counterexample
     assert (found.anomaly, found.operations) == (anomaly, (1, 5))
 
 
 def test_the_sums_that_a_counter_returns_are_still_checked():
     def verdict(second):
         history = history_of(operation(0, 1, "add", 2, 12, 1), operation(2, 3, "add", 3, second, 2))
-        return gong.check(history, find_model("counter"), initial=10, trust_stamps=True).kind
+        return check(history, find_model("counter"), initial=10, trust_stamps=True).kind
 
     assert (verdict(15), verdict(13)) == ("linearizable", "undecided")
 
@@ -158,7 +159,7 @@ def test_the_other_engines_take_turns_and_convict_without_an_assumption():
     history = history_of(
         *(operation(0, 1, "enqueue", n) for n in range(30)), operation(2, 3, "dequeue", None, None)
     )
-    verdict = gong.check(history, find_model("fifo-queue"), effect_within_s=1)
+    verdict = check(history, find_model("fifo-queue"), effect_within_s=1)
     assert (verdict.kind, verdict.assumptions) == ("not-linearizable", Assumptions())
     assert verdict.counterexample.core
 
@@ -180,8 +181,8 @@ def test_a_nondeterministic_model_may_be_read_after_an_unknown_update():
             operation(5, 6, "look", None, second, stamp=1),
         )
 
-    assert gong.check(looks("heads"), Coin(), trust_stamps=True)
-    assert gong.check(looks("tails"), Coin(), trust_stamps=True).is_confirmed
+    assert check(looks("heads"), Coin(), trust_stamps=True)
+    assert check(looks("tails"), Coin(), trust_stamps=True).is_confirmed
 
 
 @pytest.mark.slow
@@ -201,19 +202,16 @@ def test_stamps_that_are_not_declared_find_an_order_that_a_search_would_not():
         *(operation(0, 1, "note", n, stamp=order.index(n)) for n in range(30)),
         operation(2, 3, "digest", None, hash(tuple(order)) % 2**31, stamp=30),
     )
-    verdict = gong.check(history, gong.model_of(Chain), budget=gong.Budget(time_limit_s=20))
+    verdict = check(history, gong.model_of(Chain), budget=gong.Budget(time_limit_s=20))
     assert verdict
     assert not verdict.assumptions
 
     limit = gong.Budget(time_limit_s=2)
     wrong = [*history[:-1], structs.replace(history[-1], output=1)]
-    suspected = gong.check(wrong, gong.model_of(Chain), budget=limit)
+    suspected = check(wrong, gong.model_of(Chain), budget=limit)
     assert "To declare that, pass --trust-stamps" in suspected.explanation
     bare = [structs.replace(o, stamp=None) for o in history]
-    assert (
-        "record it as the `stamp`"
-        in gong.check(bare, gong.model_of(Chain), budget=limit).explanation
-    )
+    assert "record it as the `stamp`" in check(bare, gong.model_of(Chain), budget=limit).explanation
 
 
 @pytest.mark.parametrize(
@@ -240,7 +238,7 @@ def test_stamps_that_are_not_declared_find_an_order_that_a_search_would_not():
 )  # fmt: skip
 def test_a_fact_that_cannot_be_used_is_refused(history, model, arguments, error, words):
     with pytest.raises(error, match=words):
-        gong.check(history, find_model(model), **arguments)
+        check(history, find_model(model), **arguments)
 
 
 @pytest.mark.slow
@@ -253,11 +251,11 @@ def test_every_built_in_model_uses_trusted_stamps_or_refuses_them(tmp_path, name
     model = find_model(name)
     if isinstance(model, gong.checker.GuaranteeModel):
         with pytest.raises(UnsupportedError, match=f"does not apply to the model {name}"):
-            gong.check(stamped(1), model, trust_stamps=True)
+            check(stamped(1), model, trust_stamps=True)
     else:
-        assert gong.check(stamped(1), model, trust_stamps=True).assumptions
-        assert gong.check(stamped(-1), model)
-        assert not gong.check(stamped(-1), model, trust_stamps=True)
+        assert check(stamped(1), model, trust_stamps=True).assumptions
+        assert check(stamped(-1), model)
+        assert not check(stamped(-1), model, trust_stamps=True)
 
 
 def test_a_certificate_holds_only_under_its_own_assumptions():
@@ -266,7 +264,7 @@ def test_a_certificate_holds_only_under_its_own_assumptions():
         changed = sealed(structs.replace(certificate, assumptions=Assumptions(**facts)))
         return verify(LATE, changed, REGISTER)
 
-    violation, passed = (gong.check(LATE, REGISTER, effect_within_s=s) for s in (2, 5))
+    violation, passed = (check(LATE, REGISTER, effect_within_s=s) for s in (2, 5))
     assert flaw(violation, effect_within_s=2) is None
     assert "has an order" in flaw(violation, effect_within_s=5).reason
     assert "wrong kind of evidence" in flaw(violation).reason

@@ -17,11 +17,11 @@ from gong.checker import (
     Model,
     NotLinearizable,
     State,
-    check,
     cut_down,
     find_model,
 )
 from gong.checker.budget import Meter
+from gong.checker.formal import check
 from gong.checker.limits import LimitReached
 from gong.checker.linearizability.shrink.shrinker import READABLE_MAX, shrink
 from gong.checker.model import ANYWHERE

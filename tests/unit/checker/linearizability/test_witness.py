@@ -4,7 +4,8 @@ import random
 
 import pytest
 
-from gong.checker import Linearizable, check, find_model
+from gong.checker import Linearizable, find_model
+from gong.checker.formal import check
 from gong.checker.linearizability.witness import merge, validate_order
 from gong.history import Outcome
 from tests.support.strategies import ask_cas_register, atomic_history, operation, timeline

@@ -18,9 +18,9 @@ from gong.checker import (
     OperationError,
     State,
     VerdictKind,
-    check,
     find_model,
 )
+from gong.checker.formal import check
 from gong.checker.linearizability.columnar import IS_NATIVE
 from tests.support.checker.generators import KINDS, legal_history
 from tests.support.paths import ROOT

@@ -18,11 +18,11 @@ from gong.checker import (
     NotLinearizable,
     Undecided,
     VerdictKind,
-    check,
     find_model,
     peak_resident_mb,
 )
 from gong.checker.budget import Meter
+from gong.checker.formal import check
 from gong.checker.linearizability.key_engine import Accepted, Refuted
 from gong.checker.sequential import Consistency, validate_order
 from gong.checker.sequential.decide import search_history

@@ -14,9 +14,9 @@ from gong.checker import (
     Undecided,
     UnsupportedError,
     Valid,
-    check,
     find_model,
 )
+from gong.checker.formal import check
 from gong.checker.models.isolation import LEVEL_NAMES
 from gong.checker.transactions import found as budgets
 from gong.history import load

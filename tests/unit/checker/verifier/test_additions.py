@@ -7,7 +7,8 @@ import pytest
 from msgspec.structs import replace
 
 from benchmarks.built_in_models.cores import alterations, model_of, valid
-from gong.checker import Budget, NotLinearizable, VerdictKind, check, find_model
+from gong.checker import Budget, NotLinearizable, VerdictKind, find_model
+from gong.checker.formal import check
 from gong.checker.linearizability.shrink.shrinker import READABLE_MAX
 from gong.checker.support.shrink_steps import Rule, Step
 from gong.checker.verifier.certificate import certify

@@ -5,7 +5,8 @@ import random
 import pytest
 from msgspec.structs import replace
 
-from gong.checker import VerdictKind, check
+from gong.checker import VerdictKind
+from gong.checker.formal import check
 from gong.checker.models.isolation import (
     ANOMALIES,
     CYCLES,

@@ -6,7 +6,8 @@ from pathlib import Path
 import pytest
 from msgspec.structs import replace
 
-from gong.checker import Action, Model, State, VerdictKind, check, find_model
+from gong.checker import Action, Model, State, VerdictKind, find_model
+from gong.checker.formal import check
 from gong.checker.support.shrink_steps import Rule, Step
 from gong.checker.verifier import (
     additions,

@@ -8,6 +8,7 @@ import pytest
 
 import gong
 from gong.checker import OperationError
+from gong.checker.formal import check
 from gong.history import HistoryError, load
 
 PUT: dict[str, Any] = {
@@ -123,12 +124,12 @@ def test_inputs_and_outputs_are_kept_whole_and_fill_a_class(write, rows, names, 
     history = loaded(write(*rows), tmp_path)
     assert [(one.value, one.output) for one in history.operations] == rows
     assert [one.f for one in history.operations] == names
-    assert gong.check(history, gong.model_of(Store))
+    assert check(history, gong.model_of(Store))
     for wrong in (6, 0):
         stale = loaded(write(*rows, (rows[-1][0], rows[-1][1] | {"Value": wrong})), tmp_path)
-        assert not gong.check(stale, gong.model_of(Store))
+        assert not check(stale, gong.model_of(Store))
     with pytest.raises(OperationError, match="Pass a model of your own"):
-        gong.check(history, gong.find_model("kv"))
+        check(history, gong.find_model("kv"))
 
 
 def test_an_operation_may_hold_its_own_result(tmp_path):
@@ -147,10 +148,10 @@ def test_a_field_that_is_set_needs_a_parameter_unless_it_is_the_key(tmp_path):
     records = go(*(({"Op": 1, "Key": key, "NewValue": 5}, None) for key in "xy"))
     assert "pass --key-fields Key" in loaded(records, tmp_path).warnings[0]
     with pytest.raises(OperationError, match="a parameter for each field that is set"):
-        gong.check(loaded(records, tmp_path), gong.model_of(Register))
+        check(loaded(records, tmp_path), gong.model_of(Register))
     history = loaded(records, tmp_path, key_fields="Key")
     assert [one.key for one in history.operations] == ["x", "y"]
-    assert gong.check(history, gong.model_of(Register))
+    assert check(history, gong.model_of(Register))
 
 
 @pytest.mark.parametrize(

@@ -7,6 +7,7 @@ import pytest
 
 import gong
 from gong.checker import CheckerError
+from gong.checker.formal import check
 
 KV = gong.find_model("kv")
 TABLE = "process,f,value,call,return,stamp"
@@ -25,7 +26,7 @@ def porcupine(*outputs):
 
 
 def checked(*lines, **options):
-    return gong.check(gong.load(io.BytesIO("\n".join([*lines, ""]).encode())), KV, **options)
+    return check(gong.load(io.BytesIO("\n".join([*lines, ""]).encode())), KV, **options)
 
 
 @pytest.mark.parametrize(

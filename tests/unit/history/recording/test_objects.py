@@ -10,7 +10,8 @@ from typing import Any
 import pytest
 import trio
 
-from gong.checker import VerdictKind, check, find_model, lint
+from gong.checker import VerdictKind, find_model, lint
+from gong.checker.formal import check
 from gong.history import Call, HistoryError, Operation, Outcome, record, tickets
 
 

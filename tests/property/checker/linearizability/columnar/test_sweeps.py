@@ -15,8 +15,9 @@ from typing import Any
 import pytest
 
 from benchmarks.built_in_models.grid_histories import OBJECTS, Cell, history_of
-from gong.checker import Model, NotLinearizable, check, cut_down, find_model
+from gong.checker import Model, NotLinearizable, cut_down, find_model
 from gong.checker.budget import Budget, Meter
+from gong.checker.formal import check
 from gong.checker.linearizability.columnar import IS_NATIVE, sweeps
 from gong.checker.linearizability.excerpts import windows
 from gong.checker.linearizability.plan import plan_of

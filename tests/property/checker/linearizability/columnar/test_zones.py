@@ -13,7 +13,8 @@ from typing import Any
 
 import pytest
 
-from gong.checker import Linearizable, Model, NotLinearizable, check, find_model
+from gong.checker import Linearizable, Model, NotLinearizable, find_model
+from gong.checker.formal import check
 from gong.checker.linearizability import columnar
 from gong.checker.linearizability.columnar.operations import columns_for
 from gong.checker.linearizability.witness import validate_order

@@ -10,7 +10,8 @@ from collections.abc import Sequence
 
 import pytest
 
-from gong.checker import Linearizable, VerdictKind, check, find_model
+from gong.checker import Linearizable, VerdictKind, find_model
+from gong.checker.formal import check
 from gong.checker.linearizability.search.lowering import native_search
 from gong.checker.linearizability.witness import validate_order
 from tests.support.checker.brute_force import brute_force

@@ -13,7 +13,8 @@ from itertools import combinations, permutations, product
 
 import pytest
 
-from gong.checker import Linearizable, check, find_model
+from gong.checker import Linearizable, find_model
+from gong.checker.formal import check
 from gong.checker.linearizability.search.lowering import native_search
 from gong.history import Operation, Outcome
 

@@ -9,8 +9,9 @@ import random
 
 import pytest
 
-from gong.checker import Budget, Linearizable, VerdictKind, check
+from gong.checker import Budget, Linearizable, VerdictKind
 from gong.checker.budget import Meter
+from gong.checker.formal import check
 from gong.checker.linearizability.search.lowering import NativeResult, lower, native_search, run
 from gong.checker.linearizability.search.prepare import prepare
 from gong.checker.linearizability.witness import validate_order

@@ -11,8 +11,9 @@ from collections.abc import Sequence
 import pytest
 from msgspec import structs
 
-from gong.checker import Budget, NotLinearizable, VerdictKind, check, find_model
+from gong.checker import Budget, NotLinearizable, VerdictKind, find_model
 from gong.checker.budget import Meter
+from gong.checker.formal import check
 from gong.checker.linearizability.search.lowering import (
     NO_STATE,
     NativeResult,

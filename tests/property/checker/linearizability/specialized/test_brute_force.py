@@ -11,7 +11,8 @@ from collections.abc import Sequence
 import pytest
 from msgspec import structs
 
-from gong.checker import Model, check, find_model
+from gong.checker import Model, find_model
+from gong.checker.formal import check
 from gong.checker.linearizability.key_engine import Accepted, Declined, Refuted
 from gong.checker.linearizability.plan import key_engines
 from gong.checker.linearizability.search.lowering import native_search

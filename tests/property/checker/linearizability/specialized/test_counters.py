@@ -11,7 +11,8 @@ from itertools import combinations_with_replacement, product
 import pytest
 from msgspec import structs
 
-from gong.checker import Model, check, find_model
+from gong.checker import Model, find_model
+from gong.checker.formal import check
 from gong.checker.linearizability.key_engine import Accepted, Declined, KeyEngine, Refuted
 from gong.checker.linearizability.search.lowering import native_search
 from gong.checker.linearizability.specialized.counters import rising_sums

@@ -11,7 +11,8 @@ from typing import Any
 import pytest
 from msgspec import UNSET, structs
 
-from gong.checker import Model, VerdictKind, check, find_model
+from gong.checker import Model, VerdictKind, find_model
+from gong.checker.formal import check
 from gong.checker.linearizability.streaming.checker import StreamingChecker, StreamingVerdict
 from gong.history import MISMATCH, Event, Fail, Info, Invocation, Ok, Operation, Outcome, pair
 from tests.support.strategies import (

@@ -13,7 +13,8 @@ from dataclasses import replace
 import pytest
 from msgspec import structs
 
-from gong.checker import Budget, Linearizable, Model, VerdictKind, check
+from gong.checker import Budget, Linearizable, Model, VerdictKind
+from gong.checker.formal import check
 from gong.checker.linearizability.streaming.checker import StreamingChecker
 from gong.history import Event, Operation, pair
 from tests.support.checker.event_streams import events_of, spoilt

@@ -11,7 +11,8 @@ from typing import Any
 
 import pytest
 
-from gong.checker import UNKNOWN, Action, Model, VerdictKind, check, find_model
+from gong.checker import UNKNOWN, Action, Model, VerdictKind, find_model
+from gong.checker.formal import check
 from gong.checker.linearizability.streaming.checker import StreamingChecker
 from gong.history import MISMATCH, Event, Fail, Info, Invocation, Ok, pair
 

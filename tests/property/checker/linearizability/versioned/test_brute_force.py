@@ -11,6 +11,7 @@ import pytest
 from msgspec.structs import replace
 
 import gong
+from gong.checker.formal import check
 from gong.checker.support.shrink_steps import Rule, Step
 from gong.checker.verdict import Counterexample
 from gong.checker.verifier.certificate import certify
@@ -86,7 +87,7 @@ def test_verdicts_agree_with_the_oracle_and_their_certificates_verify(name):
         expected = is_linearizable(name, history)
         seen[expected] += 1
         for engine in ("auto", "reference"):
-            verdict = gong.check(history, model, engine=engine)
+            verdict = check(history, model, engine=engine)
             assert bool(verdict) == expected, (seed, engine)
             assert verify(history, certify(history, verdict, model=name), model) is None, seed
     assert min(seen[True], seen[False]) > SEEDS // 10
@@ -116,10 +117,10 @@ def test_no_core_of_a_linearizable_history_is_accepted_as_a_contradiction(name):
 def test_long_histories_with_many_timeouts_need_no_search(name):
     model = gong.find_model(name)
     history = versioned_history(name, seed=1, operations=3000, clients=30, keys=3, unknown=0.05)
-    assert gong.check(history, model).statistics.engines.keys() == {"versions"}
+    assert check(history, model).statistics.engines.keys() == {"versions"}
     *_, read = (o for o in history if o.f in ("get", "read") and o.output)
     history[read.index] = replace(read, output=None, value=None)
-    verdict = gong.check(history, model)
+    verdict = check(history, model)
     assert verdict.statistics.engines.keys() == {"versions"}
     assert read.index in verdict.counterexample.core
     assert len(verdict.counterexample.core) <= 3

@@ -12,6 +12,7 @@ import gong
 from gong.checker.budget import Budget
 from gong.checker.errors import OperationError
 from gong.checker.follow_up.other_keys import with_violated_keys
+from gong.checker.formal import check
 from gong.checker.linearizability.columnar.operations import IS_NATIVE
 from gong.checker.linearizability.witness import validate_order
 from gong.history import History
@@ -45,7 +46,7 @@ def histories(name, most):
 
 def outcome_of(history, model):
     try:
-        verdict = gong.check(history, model)
+        verdict = check(history, model)
     except OperationError as why:
         return str(why)
     if isinstance(verdict, gong.Linearizable):
@@ -69,7 +70,7 @@ def test_the_keys_with_a_violation_are_counted_as_in_a_list(name):
     model, counts = gong.find_model(name), set()
     for seed, history in histories(name, most=14):
         history = with_wrong_result(history, Random(-seed))  # noqa: PLW2901 - a second one
-        verdict = gong.check(history, model, shrink=False)
+        verdict = check(history, model, shrink=False)
         if isinstance(verdict, gong.NotLinearizable):
             # A long time since the start gives the count as much time.
             ours, expected = (

@@ -16,9 +16,9 @@ from gong.checker import (
     State,
     Undecided,
     VerdictKind,
-    check,
     find_model,
 )
+from gong.checker.formal import check
 from gong.history import Operation
 from tests.support.strategies import ask_cas_register, atomic_history, operation
 

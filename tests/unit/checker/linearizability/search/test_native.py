@@ -28,10 +28,10 @@ from gong.checker import (
     State,
     Undecided,
     VerdictKind,
-    check,
     find_model,
     peak_resident_mb,
 )
+from gong.checker.formal import check
 from gong.checker.linearizability.search.lowering import native_search
 from gong.checker.model import several
 from gong.history import Operation, Outcome

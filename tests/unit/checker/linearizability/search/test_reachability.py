@@ -16,9 +16,9 @@ from gong.checker import (
     NotLinearizable,
     State,
     VerdictKind,
-    check,
     find_model,
 )
+from gong.checker.formal import check
 from gong.checker.linearizability.search.lowering import native_search
 from gong.checker.model import ANYWHERE
 from gong.history import Operation

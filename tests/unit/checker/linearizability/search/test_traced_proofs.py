@@ -8,8 +8,9 @@ import pytest
 
 from benchmarks.custom_models.plain_histories import WORKLOADS, history_of
 from gong import ILLEGAL, UNKNOWN, Model
-from gong.checker import NotLinearizable, Undecided, check
+from gong.checker import NotLinearizable, Undecided
 from gong.checker.budget import Budget, Meter
+from gong.checker.formal import check
 from gong.checker.linearizability import confirmation
 from gong.checker.linearizability.search.lowering import native_search
 from gong.checker.models.source import symbols

@@ -12,10 +12,10 @@ from gong.checker import (
     NotLinearizable,
     State,
     VerdictKind,
-    check,
     find_model,
 )
 from gong.checker.budget import Budget, Meter
+from gong.checker.formal import check
 from gong.checker.linearizability.search.lowering import native_search
 from gong.checker.linearizability.search.prepare import prepare
 from gong.checker.linearizability.search.wing_gong import SearchAccepted, search

@@ -5,7 +5,8 @@ from typing import Any
 
 import pytest
 
-from gong.checker import Linearizable, NotLinearizable, check, find_model
+from gong.checker import Linearizable, NotLinearizable, find_model
+from gong.checker.formal import check
 from gong.checker.verifier.certificate import certify
 from gong.checker.verifier.verify import verify
 from gong.history import Operation

@@ -4,7 +4,8 @@ import random
 
 import pytest
 
-from gong.checker import CONSISTENCIES, Undecided, check, find_model, lint
+from gong.checker import CONSISTENCIES, Undecided, find_model, lint
+from gong.checker.formal import check
 from gong.history import Call, History, Operation, record
 from tests.support.strategies import operation, timeline
 

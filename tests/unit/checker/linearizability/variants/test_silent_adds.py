@@ -10,11 +10,11 @@ from gong.checker import (
     NotLinearizable,
     StreamingChecker,
     Undecided,
-    check,
     cut_down,
     find_model,
     with_weaker_orders,
 )
+from gong.checker.formal import check
 from gong.checker.verifier.certificate import certify
 from gong.checker.verifier.verify import verify
 from gong.history import Invocation, Ok, Operation, record

@@ -1,0 +1,106 @@
+"""Doubt a history that shows too little, because operations never succeeded or had no results."""
+
+from collections.abc import Iterator, Sequence
+from typing import Final
+
+from gong.checker.answers import Answer, is_number
+from gong.checker.doubts import Doubt, DoubtKind
+from gong.checker.input.beginning import InputRow, first_rows
+from gong.checker.input.coverage import describe_failures, unsuccessful_kinds
+from gong.checker.model import Model
+from gong.checker.models.built_in import traits_of
+from gong.history import History, Operation, Outcome
+
+ATTEMPTS_MIN: Final = 10
+"""If half of all requests fail, so many fail in a row once in a thousand histories."""
+
+_REFUSALS_MIN: Final = 50
+"""The same for an operation that a correct system refuses seven times in eight, such as Jepsen's cas."""
+
+_CONDITIONAL: Final = frozenset({"acquire", "cas", "release"})
+
+
+def without_success(history: History, model: Model | None) -> Iterator[Doubt]:
+    """Yield a doubt for each kind of operation that has failed too often for chance, and always."""
+    for f, attempts in unsuccessful_kinds(history, model).items():
+        if len(attempts) >= (_REFUSALS_MIN if _are_refusals(f, attempts) else ATTEMPTS_MIN):
+            text = f"{describe_failures(f, attempts)}, so the history does not show that {f} works"
+            yield Doubt(DoubtKind.NO_SUCCESS, text, subject=f)
+
+
+def _are_refusals(f: str, attempts: Sequence[Operation]) -> bool:
+    return f in _CONDITIONAL and any(each.outcome is Outcome.FAILED for each in attempts)
+
+
+def without_result(history: History, model: Model) -> Doubt | None:
+    """Doubt a pass of a built-in model that a system would get although it discards all updates."""
+    if traits_of(model).is_transactional:
+        return _without_flow(history, model)
+    if not model.answers or traits_of(model).is_lock or history.nil_reads:
+        return None
+    succeeded = _succeeded(history)
+    kinds = {model.answers.get(f) for f in succeeded}
+    if None in kinds or Answer.SWAPPED in kinds:
+        return None
+    rows = first_rows(history, len(history.operations)) if kinds - {Answer.DONE} else ()
+    if any(row.outcome is Outcome.OK and _says_more(row, model.answers[row.f]) for row in rows):
+        return None
+    return no_result(history, sorted(succeeded))
+
+
+def no_result(history: History, succeeded: Sequence[str]) -> Doubt:
+    """Say that only these kinds of operation have succeeded, none of which has a result."""
+    failed = unsuccessful_kinds(history, None)
+    failures = "; ".join(describe_failures(f, failed[f]) for f in failed)
+    return Doubt(
+        DoubtKind.NO_RESULT,
+        f"no result could have been wrong, because only {' and '.join(succeeded)} succeeded. A "
+        "system that discards all updates would pass too. "
+        + (f"Find out why {failures}" if failed else "Add operations that read the data"),
+    )
+
+
+def _succeeded(history: History) -> set[str]:
+    if (columns := history.columns) is None:
+        return {o.f for o in history.operations if o.outcome is Outcome.OK}
+    native = columns.native
+    return {f for f in native.names if columns.words(native.process, [f], Outcome.OK)}
+
+
+def _says_more(row: InputRow, kind: Answer) -> bool:
+    """Whether the result of an update depends on the state."""
+    if kind is Answer.SUM:
+        return is_number(row.output) and row.output != row.value
+    return kind is not Answer.DONE and isinstance(row.output, bool)
+
+
+def _without_flow(history: History, model: Model) -> Doubt | None:
+    """Weak isolation levels allow every read to be empty."""
+    from gong.checker.input.value_flow import flow_of  # noqa: PLC0415 - only for transactions
+
+    flow = flow_of(model)
+    if flow is None or any(
+        value is not None and (key, value) not in flow.written(row)
+        for row in first_rows(history, len(history.operations))
+        if row.outcome is Outcome.OK
+        for key, value in flow.read(row)
+    ):
+        return None
+    text = (
+        "no transaction read a value that another one wrote, so a database that discards all "
+        "writes would pass too"
+    )
+    if not any(map(_has_result, history.operations)):
+        text += ". Check that the completions have the results of the reads"
+    return Doubt(DoubtKind.NO_RESULT, text)
+
+
+def _has_result(transaction: Operation) -> bool:
+    """Return whether a read returned something other than null, such as an empty list."""
+    steps = transaction.output if transaction.outcome is Outcome.OK else None
+    for step in steps if isinstance(steps, list | tuple) else ():
+        match step:
+            case [str(f), _, result] if f.removeprefix(":") in ("r", "read", "rp"):
+                if result is not None:
+                    return True
+    return False

@@ -1,0 +1,133 @@
+"""Doubt a pass of a user's model that has compared no result, or not all of them."""
+
+from collections import Counter
+from collections.abc import Hashable, Iterator, Sequence
+from contextlib import suppress
+from itertools import islice
+from typing import Final
+
+from msgspec import structs
+
+from gong.checker.budget import Budget, Meter
+from gong.checker.doubting.coverage import no_result
+from gong.checker.doubts import Doubt, DoubtKind
+from gong.checker.errors import ModelError
+from gong.checker.limits import LimitReached, limited, watched
+from gong.checker.model import ILLEGAL, UNKNOWN, Action, Model, State
+from gong.checker.models.classes.model import class_model
+from gong.checker.stages.case import Case
+from gong.checker.support.user_code import place_of_definition
+from gong.checker.values import Value, token
+from gong.checker.verdict import Linearizable
+from gong.history import History, Operation, Outcome
+
+_TRIED_MAX: Final = 50
+"""The number of operations of each kind that are tried with other results and in other states."""
+
+_WORK: Final = 1_000_000
+_WORK_PER_OPERATION: Final = 100
+"""This is enough for one replay of the order, and for the trials."""
+
+
+def unchecked_results(history: History, model: Model) -> Iterator[Doubt]:
+    """Any acknowledgement matches a method without a result.
+
+    It may say more if it comes and goes, or comes from an instance of the model's own class.
+    """
+    if (own := class_model(model)) is None:
+        return
+    recorded = [o for o in history.operations if o.pycall is not None and o.f in own.operations]
+    are_instances = all(o.pycall and o.pycall.is_instance for o in recorded)
+    returned: dict[str, Counter[bool]] = {}
+    for o in recorded:
+        if o.outcome is Outcome.OK and not own.returns(o.f) and own.action(o).output is None:
+            returned.setdefault(o.f, Counter())[o.output is not None] += 1
+    for f, counts in returned.items():
+        if counts[True] and (counts[False] or are_instances):
+            text = (
+                f"{f} returned a value in {counts[True]} of {counts.total()} calls, which was not "
+                f"checked, because {own.name}.{f} returns nothing. Let that method return the "
+                "expected result"
+            )
+            yield Doubt(DoubtKind.UNCHECKED_RESULT, text, subject=f)
+
+
+def rejects_nothing(verdict: Linearizable, history: History, case: Case) -> Doubt | None:
+    """Doubt a pass if the model also accepts other results, and the operations in other states."""
+    model, operations = case.model, history.operations
+    succeeded = (o for o in operations if o.outcome is Outcome.OK)
+    own = class_model(model)
+    # gong compares the results of a class itself.
+    if own and any(own.returns(o.f) or own.action(o).output is not None for o in succeeded):
+        return None
+    meter = Meter(Budget(memory_limit_mb=case.meter.budget.memory_limit_mb))
+    allowed = meter.allowing(_WORK + _WORK_PER_OPERATION * len(operations))
+    with suppress(LimitReached, ModelError), limited(allowed):
+        model = model.reading(operations)
+        if _accepts_all(verdict.witness.order, operations, model, varies_results=own is None):
+            return _explained(history, model)
+    return None
+
+
+def _explained(history: History, model: Model) -> Doubt:
+    succeeded = [o for o in history.operations if o.outcome is Outcome.OK]
+    if not any(_has_result(model.action(o)) for o in succeeded):
+        return no_result(history, sorted({o.f for o in succeeded}))
+    return Doubt(
+        DoubtKind.BLIND_MODEL,
+        f"the model {model.name} appears unable to reject anything: `step` also accepted wrong "
+        "results, and operations in the wrong state. It must return gong.ILLEGAL for a result "
+        f"that is impossible ({place_of_definition(model.step)})",
+    )
+
+
+def _accepts_all(
+    order: Sequence[int], operations: Sequence[Operation], model: Model, *, varies_results: bool
+) -> bool:
+    """Replay the order, and try some operations of each kind with other results and in other states."""
+    by_index = {o.index: o for o in watched(operations)}
+    states: dict[Hashable, State] = {}
+    tried = Counter[tuple[str, bool]]()
+    for operation in map(by_index.__getitem__, watched(order)):
+        action, part = model.action(operation), model.partition(operation)
+        state = states.get(part, model.initial)
+        states[part] = after = model.after(state, action)
+        if after is ILLEGAL:
+            return False
+        tried[kind := (action.f, _has_result(action))] += 1
+        if tried[kind] > _TRIED_MAX or action.output is UNKNOWN:
+            continue
+        trials = [(model.initial, action), (after, action)]
+        if varies_results:
+            trials += [(state, structs.replace(action, output=o)) for o in _others(action.output)]
+        for trial in trials:
+            with suppress(ModelError):  # the model need not expect these
+                if model.after(*trial) is ILLEGAL:
+                    return False
+    return True
+
+
+def _has_result(action: Action) -> bool:
+    """Whether the action says something. Many recorders repeat the argument of a write as its result."""
+    output = action.output
+    return output is not None and output is not UNKNOWN and token(output) != token(action.value)
+
+
+def _others(output: Value) -> Iterator[Value]:
+    """Yield results of the same form that differ from this one."""
+    if output is None:
+        yield from (0, "?")
+        return
+    if isinstance(output, bool):
+        yield not output
+    elif isinstance(output, int | float):
+        yield from (output + 1, -1 - abs(output) * 2)
+    elif isinstance(output, str):
+        yield f"{output}?"
+    elif isinstance(output, list | tuple):
+        yield [*output[:-1]] if output else [0]
+        yield from ([other, *output[1:]] for first in output[:1] for other in _others(first))
+    elif isinstance(output, dict):
+        for name, item in islice(output.items(), 1):
+            yield from ({**output, name: other} for other in _others(item))
+    yield None

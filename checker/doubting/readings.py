@@ -1,0 +1,194 @@
+"""Check the other readings of a history that has passed. A doubt remains only if one does not pass."""
+
+from collections.abc import Hashable, Iterable, Iterator
+from dataclasses import replace
+from itertools import repeat
+
+from msgspec import structs
+
+from gong.checker.assumptions import NO_ASSUMPTIONS
+from gong.checker.doubting.absences import as_observations, describe, late_absences
+from gong.checker.doubts import Doubt, DoubtKind
+from gong.checker.errors import CheckerError
+from gong.checker.guarantee import GuaranteeModel
+from gong.checker.input.beginning import LOOKED_AT, first_rows, place_of
+from gong.checker.model import Model
+from gong.checker.models.built_in import traits_of
+from gong.checker.stages.case import Case
+from gong.checker.stages.decision import recheck
+from gong.checker.values import Value, show, token
+from gong.checker.verdict import Linearizable, NotLinearizable, Undecided, Verdict
+from gong.history import History, Operation, Outcome
+from gong.history.columns import ABSENT, FALSE, NULL, NUMBER, OUTCOMES, TEXT
+from gong.history.operation import is_transaction
+
+_LockRow = tuple[int, bool, Hashable, Hashable, Outcome]
+"""The position of an operation, whether it is an acquire, its key, its process and its outcome."""
+
+
+def of_readings(case: Case, history: History) -> Iterator[Doubt]:
+    """Yield a doubt for each other reading in which the history does not pass."""
+    yield from _lost_data(case, history)
+    yield from _numbers_as_text(case, history)
+    if not isinstance(case.model, GuaranteeModel):
+        yield from _absences(case, history)
+    if traits_of(case.model).is_lock:
+        yield from _foreign_releases(case, history)
+
+
+def _verdict(case: Case, operations: list[Operation]) -> Verdict:
+    """Check another reading. A declared fact such as a stamp need not hold in it."""
+    options = structs.replace(case.options, assumptions=NO_ASSUMPTIONS, shrink=False)
+    try:
+        return recheck(operations, options, case.model, case.meter.rest())
+    except CheckerError as why:
+        return Undecided(str(why))
+
+
+def _consequence(verdict: Verdict, case: Case) -> str:
+    if isinstance(verdict, Undecided):
+        return f"gong cannot check the history ({verdict.reason})"
+    return f"the history is not {case.options.consistency}"
+
+
+def _lost_data(case: Case, history: History) -> Iterator[Doubt]:
+    if case.options.consistency == "linearizable":
+        return
+    from gong.checker.follow_up import final_state  # noqa: PLC0415 - only for other guarantees
+
+    if missing := final_state.missing_at_end(history, case.model, case.options.consistency):
+        yield Doubt(
+            DoubtKind.LOST_DATA,
+            f"data may have been lost: {final_state.describe(missing)}. The guarantee allows "
+            "stale reads, so read again after the system has caught up",
+        )
+
+
+def _absences(case: Case, history: History) -> Iterator[Doubt]:
+    if not (positions := late_absences(history)):
+        return
+    operations = [*history.operations]
+    observed = as_observations(operations, positions)
+    verdict = _verdict(case, observed)
+    if isinstance(verdict, Linearizable):
+        if not any(_lost_data(case, history)):
+            yield from _lost_data(case, replace(history, operations=observed, columns=None))
+        return
+    cited = [operations[at] for at in positions]
+    if isinstance(verdict, NotLinearizable):
+        found = verdict.counterexample
+        involved = {*found.operations}
+        cited.sort(key=lambda o: (o.index != found.operation, o.index not in involved))
+    seen, advice = describe(cited[0])
+    yield Doubt(DoubtKind.NOT_FOUND, f"{seen}, {_consequence(verdict, case)}. {advice}")
+
+
+def _numbers_as_text(case: Case, history: History) -> Iterator[Doubt]:
+    """A number never equals a string, so the keys 7 and "7" are two objects."""
+    if not (numbers := twins(keys_of(history, case.model))):
+        return
+    text = f'the keys {numbers[0]} and "{numbers[0]}" were checked as two objects'
+    if not isinstance(case.model, GuaranteeModel):
+        both = {*numbers}
+        merged = [
+            structs.replace(o, key=str(o.key)) if type(o.key) is int and o.key in both else o
+            for o in history.operations
+        ]
+        if isinstance(verdict := _verdict(case, merged), Linearizable):
+            return
+        text += f". If they are one, {_consequence(verdict, case)}"
+    yield Doubt(DoubtKind.UNCLEAR_KEYS, f"{text}. Record each key with one type")
+
+
+def twins(values: Iterable[Value]) -> list[int]:
+    """Return the numbers that also occur as strings."""
+    distinct = {value for value in values if type(value) in (int, str)}
+    return sorted(value for value in distinct if type(value) is int and str(value) in distinct)
+
+
+def keys_of(history: History, model: Model) -> Iterator[Value]:
+    """Yield the keys of operations and of the first transactions, if their types may differ and matter."""
+    if traits_of(model).has_keys_as_strings:
+        return
+    if (columns := history.columns) is None:
+        yield from (o.key for o in history.operations)
+    elif columns.native.key is not None:
+        words = columns.words(columns.native.key, columns.native.names)
+        if {word & 3 for word in words} >= {NUMBER, TEXT}:
+            yield from map(columns.value, words)
+    for row in first_rows(history, LOOKED_AT) if isinstance(model, GuaranteeModel) else ():
+        for step in row.value if is_transaction(row.value) else ():
+            yield from step[1:2] if isinstance(step, list | tuple) else ()
+
+
+def _foreign_releases(case: Case, history: History) -> Iterator[Doubt]:
+    """Without sessions, any process may release a lock. The other reading makes each process a session."""
+    if (pair := _first_foreign_release(history)) is None:
+        return
+    owned = [
+        structs.replace(o, session=f"process {o.process}") if o.session is None else o
+        for o in history.operations
+    ]
+    if isinstance(verdict := _verdict(case, owned), Linearizable):
+        return
+    acquire, release = (history.operations[at] for at in pair)
+    yield Doubt(
+        DoubtKind.FOREIGN_RELEASE,
+        f"process {show(release.process)} released a lock ({place_of(release)}) that process "
+        f"{show(acquire.process)} had acquired ({place_of(acquire)}). If only its holder may "
+        f"release the lock, {_consequence(verdict, case)}. Record the lock's owner in the field "
+        "`session` of every acquire and release",
+    )
+
+
+def _first_foreign_release(history: History) -> tuple[int, int] | None:
+    """Return the positions of the latest acquire of a lock, and of a release by another process."""
+    holders: set[tuple[Hashable, Hashable]] = set()
+    acquired: dict[Hashable, int] = {}
+    for at, is_acquire, key, process, outcome in _lock_rows(history):
+        if is_acquire:
+            holders.add((key, process))
+            acquired[key] = at
+        elif (key, process) in holders:
+            if outcome is Outcome.OK:
+                holders.remove((key, process))
+        elif outcome is Outcome.OK and key in acquired:
+            return acquired[key], at
+    return None
+
+
+def _lock_rows(history: History) -> Iterator[_LockRow]:
+    """Yield the operations without a session that may have changed a lock, in the order of their calls."""
+    columns = history.columns
+    if columns is None:
+        for at, o in sorted(enumerate(history.operations), key=lambda row: row[1].call):
+            if _may_change_lock(o):
+                yield at, o.f == "acquire", token(o.key), o.process, o.outcome
+        return
+    native = columns.native
+    if native.session is not None and not columns.words(native.session, native.names) & {NULL}:
+        return
+    calls, _, _ = columns.points
+    rows = zip(
+        calls, range(len(columns)), native.f, native.key or repeat(ABSENT), native.process,
+        native.outcome, native.output, native.session or repeat(NULL), strict=False,
+    )  # fmt: skip
+    names = native.names
+    for _, index, f, key, process, outcome, output, session in sorted(rows):
+        is_lock = names[f] in ("acquire", "release")
+        if (
+            is_lock
+            and session == NULL
+            and output != FALSE
+            and OUTCOMES[outcome] is not Outcome.FAILED
+        ):
+            yield index, names[f] == "acquire", key, process, OUTCOMES[outcome]
+
+
+def _may_change_lock(operation: Operation) -> bool:
+    return (
+        operation.f in ("acquire", "release")
+        and operation.session is None
+        and operation.output is not False
+        and operation.outcome is not Outcome.FAILED
+    )

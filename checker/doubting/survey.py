@@ -1,0 +1,91 @@
+"""Collect all doubts about the formal verdict of a case."""
+
+# ruff: noqa: PLC0415 - a check imports only what its history needs
+
+from collections.abc import Iterable, Iterator
+from dataclasses import replace
+from typing import Any
+
+from gong.checker.doubting import coverage, readings, recording
+from gong.checker.doubts import Doubt
+from gong.checker.formal import case_of
+from gong.checker.guarantee import GuaranteeModel
+from gong.checker.input.faithful import trusting_recorder_of
+from gong.checker.input.interpretation import interpreted
+from gong.checker.input.scope import client_history
+from gong.checker.model import Model
+from gong.checker.models.built_in import is_built_in
+from gong.checker.stages.case import Case, HasOperations, well_formed
+from gong.checker.verdict import Linearizable, Undecided, Valid, Verdict
+from gong.history import History, Operation
+
+
+def doubts_about(
+    verdict: Verdict,
+    history: Iterable[Operation] | HasOperations,
+    model: Model,
+    **options: Any,  # noqa: ANN401 - those of `case_of`
+) -> list[Doubt]:
+    """Return the doubts about a verdict that an earlier check with these arguments has given."""
+    if isinstance(verdict, Undecided):
+        return []
+    return doubts_in(with_valid_history(case_of(history, model, **options)), verdict)
+
+
+def with_valid_history(case: Case) -> Case:
+    """Give a new case the history that deciding it would leave there."""
+    valid, is_whole = well_formed(case), isinstance(case.model, GuaranteeModel)
+    case.names.history = valid if is_whole else client_history(valid, case.model, case.names)
+    return case
+
+
+def doubts_in(case: Case, verdict: Verdict, *, only_invalidating: bool = False) -> list[Doubt]:
+    """Return the doubts about the verdict of a case, beginning with the suspected defects.
+
+    A violation has only those that would remain if the user accepted it.
+    """
+    if isinstance(verdict, Undecided):
+        return []
+    if only_invalidating:
+        return [doubt for doubt in recording.of_reader(case.given) if doubt.invalidates]
+    with trusting_recorder_of(case.given):
+        found = [*_doubts(case, clients_of(case), verdict)]
+    return sorted(found, key=lambda doubt: (not doubt.invalidates, not doubt.is_suspected_defect))
+
+
+def clients_of(case: Case) -> History:
+    """Return the operations that have been checked, with what the reader has said about them."""
+    valid, given = case.history, case.given
+    if not isinstance(valid, History):
+        base = given if isinstance(given, History) else History(operations=())
+        valid = replace(base, operations=valid, columns=None, nil_reads=_nil_reads(valid, base))
+    return interpreted(valid, case.model) if isinstance(case.model, GuaranteeModel) else valid
+
+
+def _nil_reads(clients: list[Operation], given: History) -> list[int]:
+    """Return the positions that the nil reads have among the clients' operations."""
+    indices = set(given.nil_reads)
+    return [at for at, o in enumerate(clients) if o.index in indices] if indices else []
+
+
+def _doubts(case: Case, history: History, verdict: Verdict) -> Iterator[Doubt]:
+    model = case.model
+    yield from recording.of_reader(case.given)
+    yield from (unsuccessful := [*coverage.without_success(history, model)])
+    yield from recording.of_calls(case, history)
+    if not isinstance(verdict, Linearizable | Valid):
+        return
+    yield from readings.of_readings(case, history)
+    yield from recording.of_keys(history, model)
+    yield from recording.of_times(history)
+    if is_built_in(model):
+        empty = coverage.without_result(history, model)
+    elif isinstance(verdict, Linearizable):
+        from gong.checker.doubting import own_models
+
+        yield from own_models.unchecked_results(history, model)
+        empty = own_models.rejects_nothing(verdict, history, case)
+    else:
+        empty = None  # only the user's `decide` knows what its results are
+    if empty is not None and not unsuccessful:  # those are its cause, and one name accepts both
+        yield empty

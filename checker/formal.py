@@ -1,0 +1,128 @@
+"""The formal verdict on a history, without the doubts and the known failures of `gong.check`.
+
+Checks that serve another check, and tests that compare engines, need only this verdict.
+"""
+
+from collections.abc import Iterable, Sequence
+from functools import partial
+from typing import TYPE_CHECKING, Any, Final
+
+from gong.checker import pipeline
+from gong.checker.assumptions import Assumptions
+from gong.checker.budget import Budget, sharing_memory, with_memory_limit
+from gong.checker.errors import UnsupportedError
+from gong.checker.guarantee import GuaranteeModel
+from gong.checker.input.arguments import validate_arguments, validate_budget
+from gong.checker.input.faithful import trusting_recorder_of
+from gong.checker.input.keys import doubting_keys, with_keys_for
+from gong.checker.input.ties import doubting_ties
+from gong.checker.linearizability.search import NATIVE, REFERENCE
+from gong.checker.model import Model
+from gong.checker.stages.case import Case, HasOperations, Options
+from gong.checker.support.indices import indices_of
+from gong.checker.support.native_part import native_part, no_native_engine
+from gong.checker.values import Value
+from gong.checker.verdict import Verdict
+from gong.history import Operation
+
+if TYPE_CHECKING:
+    from concurrent.futures import Executor
+
+ENGINES: Final = ("auto", NATIVE, REFERENCE)
+CONSISTENCIES: Final = Model.guarantees
+
+
+class Initial:
+    """Stands for the model's own initial state, because None is a valid initial value."""
+
+
+INITIAL: Final = Initial()
+
+
+def check(
+    history: Iterable[Operation] | HasOperations,
+    model: Model | str,
+    **options: Any,  # noqa: ANN401 - those of `case_of`
+) -> Verdict:
+    """Return the formal verdict. `gong.check` documents the arguments and the errors."""
+    return verdict_on(case_of(history, model, **options))
+
+
+def case_of(
+    history: Iterable[Operation] | HasOperations,
+    model: Model | str,
+    *,
+    initial: Value | Initial = INITIAL,
+    engine: str = "auto",
+    budget: Budget | None = None,
+    consistency: str | None = None,
+    shrink: bool = True,
+    partitioned: bool = True,
+    executor: "Executor | None" = None,
+    proposed: Sequence[Operation | int] | None = None,
+    trust_stamps: bool | None = None,
+    effect_within_s: float | None = None,
+) -> Case:
+    """Validate the arguments of a check, and start its clock."""
+    _validate_engine(engine)
+    model = as_model(model)
+    validate_arguments(history, model)
+    validate_budget(budget)
+    if not isinstance(initial, Initial):
+        model = model.with_initial(initial)
+    history = with_keys_for(history, model)
+    header = getattr(history, "header", {})
+    facts = Assumptions.declared(header, trust_stamps=trust_stamps, effect_within_s=effect_within_s)
+    options = Options(
+        engine=engine, consistency=model.guarantee(consistency), shrink=shrink,
+        partitioned=partitioned, executor=executor,
+        proposed=None if proposed is None else indices_of(proposed), assumptions=facts,
+    )  # fmt: skip
+    reject_unusable(options.assumptions, model, options.consistency)
+    with sharing_memory(_processes(executor)):
+        budget = with_memory_limit(budget)
+    return pipeline.begin(history, model, budget, options)
+
+
+def verdict_on(case: Case) -> Verdict:
+    """Decide the case, and the other readings that its history has."""
+    history, model, options = case.given, case.model, case.options
+    recheck = partial(pipeline.run, model=model, budget=case.meter.budget, options=options)
+    with trusting_recorder_of(history):
+        verdict = doubting_ties(pipeline.finish(case), history, model, options.consistency, recheck)
+        return doubting_keys(verdict, history, recheck)
+
+
+def as_model(model: Model | str) -> Model:
+    """Return the model itself, or the one that has this name."""
+    if not isinstance(model, str):
+        return model
+    from gong.checker.models.by_name import find_model  # noqa: PLC0415 - only for a name
+
+    return find_model(model)
+
+
+def reject_unusable(facts: Assumptions, model: Model, consistency: str) -> None:
+    """Raise `UnsupportedError` if a check of this model and guarantee would ignore the facts."""
+    if facts and isinstance(model, GuaranteeModel):
+        raise UnsupportedError(f"{facts.flags[0]} does not apply to the model {model.name}")
+    if facts and consistency != "linearizable":
+        raise UnsupportedError(
+            f"{facts.flags[0]} applies only to linearizability, not to {consistency}"
+        )
+
+
+def _processes(executor: "Executor | None") -> int:
+    """Return how many processes the executor has on this machine. Each has a limit of its own."""
+    if executor is None:
+        return 1
+    from concurrent.futures import ProcessPoolExecutor  # noqa: PLC0415 - only with an executor
+
+    return vars(executor)["_max_workers"] if isinstance(executor, ProcessPoolExecutor) else 1
+
+
+def _validate_engine(engine: str) -> None:
+    if engine not in ENGINES:
+        raise UnsupportedError(f"no engine {engine!r}; expected one of {', '.join(ENGINES)}")
+    if engine == NATIVE and native_part("search") is None:
+        raise no_native_engine()

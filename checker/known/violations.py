@@ -1,0 +1,73 @@
+"""Accept the violation of a check if all anomalies that its history has are declared."""
+
+from collections.abc import Iterator, Sequence
+from dataclasses import replace
+from math import inf
+from typing import TypeVar
+
+from gong.checker.doubting.survey import clients_of
+from gong.checker.explain.explanation import Anomaly
+from gong.checker.follow_up.damage import with_damage
+from gong.checker.follow_up.lost_writes import Recovery
+from gong.checker.formal import check
+from gong.checker.known.declarations import VIOLATION, Declaration, Sighting
+from gong.checker.known.rest_of_history import RestOfHistory
+from gong.checker.model import Model
+from gong.checker.stages.case import Case
+from gong.checker.verdict import Invalid, KnownFailure, NotLinearizable, Verdict
+from gong.history import History
+
+_Violation = TypeVar("_Violation", bound=NotLinearizable | Invalid)
+
+
+def accepted_violations(
+    case: Case, verdict: _Violation, declarations: Sequence[Declaration]
+) -> tuple[list[KnownFailure], _Violation]:
+    """Return the accepted anomalies, or none and a verdict that names the first undeclared one."""
+    model, options = case.model, case.options
+
+    def check_part(part: History, guarantee: str) -> Verdict:
+        found = check(
+            part, model, budget=case.meter.rest().as_budget(), consistency=guarantee,
+            engine=options.engine, trust_stamps=options.assumptions.trust_stamps,
+            effect_within_s=options.assumptions.effect_within_s or inf,
+        )  # fmt: skip
+        is_violated = isinstance(found, NotLinearizable | Invalid)
+        return _with_losses(found, part, model) if is_violated else found  # type: ignore[type-var]
+
+    rest = RestOfHistory(clients_of(case), model, [options.consistency], check_part)
+    known: dict[str, KnownFailure] = {}
+    for each in _sightings(verdict, rest):
+        declared = next((d for d in declarations if d.describes(each, VIOLATION)), None)
+        if declared is None:
+            return [], _with_line(verdict, f"No known failure covers this: {each.anomaly}.")
+        first_line = each.text.partition("\n")[0]
+        known.setdefault(each.anomaly, KnownFailure(declared.given, str(each.anomaly), first_line))
+    if unchecked := rest.account.describe_unjudged(rest.history):
+        name, first = next(iter(known.items()))
+        known[name] = replace(first, text=f"{first.text} {unchecked}.")
+    return [*known.values()], verdict
+
+
+def _sightings(verdict: NotLinearizable | Invalid, rest: RestOfHistory) -> Iterator[Sighting]:
+    """The further checks may name the first violation differently, so its own name comes first."""
+    found = verdict.counterexample
+    yield Sighting(anomaly=found.anomaly, text=found.without_faults)
+    if found.lost_writes:
+        yield Sighting(anomaly=Anomaly.LOST_WRITE, text=found.without_faults)
+    yield from rest.sightings()
+
+
+def _with_losses(verdict: _Violation, history: History, model: Model) -> _Violation:
+    """Name a lost write as a run does, because the declaration of a stale read must not accept it."""
+    heals = [e.time for e in history.annotations if e.f == "heal" and e.time is not None]
+    is_run = "nemesis" in history.header
+    recovery = Recovery(final_reads=max(heals, default=inf) if is_run else inf)
+    found = with_damage(verdict.counterexample, history, model, recovery)
+    return replace(verdict, counterexample=found)
+
+
+def _with_line(verdict: _Violation, line: str) -> _Violation:
+    found = verdict.counterexample
+    found = replace(found, explanation=f"{found.explanation}\n{line}")
+    return replace(verdict, counterexample=found)
