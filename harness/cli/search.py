@@ -26,7 +26,7 @@ from gong.harness.run.stored.directory import RunDirectory
 from gong.harness.run.supervised.inputs import import_path_of
 from gong.harness.search.cpu_meter import CpuMeter
 from gong.harness.search.planning import changed_variables, try_check, try_out
-from gong.harness.search.replaced_calls import ReplacedCalls, calls_in
+from gong.harness.search.replacements import Replacements, calls_in
 from gong.harness.search.retries import Retry
 from gong.harness.search.running import Search
 from gong.harness.search.scenario import scenario_of
@@ -190,7 +190,7 @@ def _to_check(run: Path, given: dict[str, Any], *, is_local: bool) -> tuple[Retr
         run = run.parent / run.readlink()
     is_exact = is_local and not given and scenario.options["virtual_time"]
     first = Job(replay=run, has_own_environment=True) if is_exact else None
-    replaced = ReplacedCalls(calls_in(RunDirectory(run).read_result()))
+    replaced = Replacements(calls_in(RunDirectory(run).read_result()))
     options = {name: value for name, value in (named | {"seed": seed}).items() if value is not None}
     return Retry(run, scenario, first, replaced), options
 

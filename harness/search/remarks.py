@@ -11,9 +11,10 @@ from msgspec.structs import replace
 
 from gong.harness.formatting.plurals import count_of
 from gong.harness.run.result import FindingKind, Found, RunResult
+from gong.harness.search.gaps import hint
 
-_WITHOUT_EXAMPLE: Final = (FindingKind.FAULT_GAP, FindingKind.TOO_QUIET, FindingKind.REMARK)
-"""These say all that there is to say, so the directory of their run would show nothing more."""
+_WITHOUT_EXAMPLE: Final = (FindingKind.FAULT_GAP, FindingKind.TOO_QUIET)
+"""These only say what a run has not tested, so its directory would show nothing more."""
 _SHOWN_MAX: Final = 5
 """A search lists so many reasons for undecided runs, so many notes, and all that is untested."""
 
@@ -59,8 +60,6 @@ class Remarks:
             found = self._examples[key].found
             group = undecided if found.left_undecided else untested if found.untested else notes
             group.append(key)
-        # A note of a particular kind, such as a logged error, says more than a frequent remark.
-        notes.sort(key=lambda key: self._examples[key].found.kind == FindingKind.REMARK)
         return [*undecided[:_SHOWN_MAX], *notes[:_SHOWN_MAX], *untested]
 
     @property
@@ -78,12 +77,7 @@ class Remarks:
             )
         if rare := [self._examples[key].found for key in self._counts if key not in shown]:
             more = count_of(len(rare), "rarer message")
-            yield detail(f"the runs had {more}, such as: {rare[0].text}")
-
-
-def detail(text: str) -> Found:
-    """Return a note of a search that only a verbose summary shows."""
-    return Found(level="note", kind=FindingKind.COVERAGE.value, text=text)
+            yield hint(f"the runs had {more}, such as: {rare[0].text}")
 
 
 def _key(found: Found) -> _Key:

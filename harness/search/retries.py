@@ -9,7 +9,7 @@ from typing import Final
 from gong.harness.formatting.plurals import count_of, times
 from gong.harness.run.job import Job
 from gong.harness.run.result import FindingKind, Found, RunResult
-from gong.harness.search.replaced_calls import ReplacedCalls
+from gong.harness.search.replacements import Replacements
 from gong.harness.search.scenario import Attempt, Scenario, reached_by
 
 REACHED_MIN: Final = 4
@@ -35,7 +35,7 @@ class Retry:
     scenario: Scenario
     first: Job | None = None
     """A replay that goes first, because it is exact if nothing has changed."""
-    replaced: ReplacedCalls = field(default_factory=ReplacedCalls)
+    replaced: Replacements = field(default_factory=Replacements)
     is_required: bool = True
     """Whether it belongs to this test. Otherwise gong only guesses that the test was renamed."""
     changed_variables: Sequence[str] = ()

@@ -25,10 +25,9 @@ from gong.harness.run.job import Job
 from gong.harness.run.result import DistinctFailure, FindingKind, Found, RunResult
 from gong.harness.run.stored.directory import RunDirectory
 from gong.harness.run.user_tests.references import UNNAMED
-from gong.harness.search.gaps import gap, with_gaps
+from gong.harness.search.gaps import gap, hint, with_gaps
 from gong.harness.search.planning import Trial
 from gong.harness.search.record.recorder import Recorder, recording
-from gong.harness.search.remarks import detail
 from gong.harness.search.retries import Retry
 from gong.harness.search.rounds.obligation import Measure
 from gong.harness.search.scenario import scenario_of
@@ -357,7 +356,7 @@ class Search:
                 gaps.append(gap(FindingKind.UNTRIED_FAILURE, text, retry.source.name))
         omitted = {k: v for k, v in self.trial.faults_skipped.items() if k not in self.tally.faults}
         result = replace(result, search=searched, faults_skipped=result.faults_skipped | omitted)
-        result = result.with_findings([*found, *map(detail, details), *map(Found.note, notes)])
+        result = result.with_findings([*found, *map(Found.note, details), *map(hint, notes)])
         if not self.tally.problem:  # that explains every gap
             result = with_gaps(result, gaps, self.trial.known_failures)
         return result if result.outcome == "failed" else self._with_answer(result)
@@ -375,7 +374,7 @@ class Search:
         checked = self.checked
         if checked is None and result.outcome == "passed":
             if few := self.tally.why_too_few_runs():
-                result = result.with_findings([Found.note(few), *result.findings])
+                result = result.with_findings([hint(few), *result.findings])
             if tested := sum(bool(retry.times_reached) for retry in self.trial.retries):
                 failures = count_of(tested, "stored failure")
                 return replace(result, answer=f"gong tried {failures} again, and no run failed.")
@@ -388,7 +387,7 @@ class Search:
             is_passed = result.outcome == "passed"
             return replace(result, answer="\n".join(lines)) if is_passed else result
         answer = "This shows no fix. Search for longer, or search again without --replay."
-        missed = gap(FindingKind.NOT_REACHED, checked.why_untested())
+        missed = gap(FindingKind.NOT_CHECKED, checked.why_untested())
         if result.findings_of("suspect"):  # a sign of a defect matters more than a missed step
             return replace(result, answer=answer).with_findings([*result.findings, missed])
         return replace(

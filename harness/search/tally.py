@@ -46,9 +46,9 @@ from gong.harness.run.stored.directory import RunDirectory
 from gong.harness.run.supervised.child import read_progress
 from gong.harness.run.untested import skipped_in_search
 from gong.harness.search.cpu_meter import CpuMeter
-from gong.harness.search.gaps import gap
+from gong.harness.search.gaps import gap, hint
 from gong.harness.search.known import KnownInRuns
-from gong.harness.search.remarks import Remarks, detail
+from gong.harness.search.remarks import Remarks
 from gong.harness.search.retries import Retry
 from gong.harness.search.rounds.schedule import Rounds
 from gong.harness.search.successes import Successes
@@ -62,9 +62,6 @@ _EMPTY_RUNS_MAX: Final = 4
 """A search gives up after this many runs if all of them were empty. A run is empty if
 one kind of operation never succeeded in it, or a service never worked."""
 _SIGNS_OF_EMPTY: Final = (FindingKind.NO_SUCCESS, FindingKind.NEVER_WORKED)
-_REMARKS: Final = ("warning", "note")
-_OF_ONE_RUN: Final = (FindingKind.COVERAGE,)
-"""A search counts by itself what these notes count for one run."""
 _RUNS_MIN: Final = 10
 """A pass with fewer runs gets a note. A search has about so many kinds of run."""
 _SKIPS_MIN: Final = 4
@@ -325,7 +322,7 @@ class Tally:
         self._skips.update(subjects(FindingKind.SKIPPED_CHECK))
         self._checks = result.checks | self._checks
         self._checks |= {name: state for name, state in result.checks.items() if state != "skipped"}
-        notes = [each for each in result.findings if each.kind not in _OF_ONE_RUN or each.untested]
+        notes = [each for each in result.findings if each.is_prominent or each.untested]
         self._remarks.add(result, (n for n in notes if n.kind != FindingKind.UNTRIED_CALLS))
         self._remarks.forget(self._is_disproved)
 
@@ -371,11 +368,11 @@ class Tally:
     def _notes(self, places: Mapping[str | None, str]) -> Iterator[Found]:
         """Yield the notes of a search that no single run has decided."""
         if self.runs and not self.faults:
-            yield Found.note("no run injected a fault")
+            yield hint("no run injected a fault")
         if self._known.count == self.runs > 0:
-            yield Found.note("every run had a known failure, which may have hidden others")
+            yield hint("every run had a known failure, which may have hidden others")
         if calls := untried_calls(self._calls):
-            yield replace(calls.stored(LastWords()), level="note")
+            yield calls.stored(LastWords())
         yield from self._remarks.summed_up(places)
 
     def deciding_run(self) -> RunResult | None:
@@ -440,7 +437,7 @@ class Tally:
             if not choices.get(name := f"{RECIPE}: {recipe}", True):
                 del choices[name]
         problem = self.problem
-        found = [*self._notes(places), *map(detail, filter(None, [untried_note(choices)]))]
+        found = [*self._notes(places), *map(Found.note, filter(None, [untried_note(choices)]))]
         sizes = count_of(passed.cluster_size, "node")
         if len(self._sizes) > 1:
             sizes = f"{min(self._sizes)} to {max(self._sizes)} nodes"
@@ -506,7 +503,7 @@ def _of_limit(used_s: float, limit_s: float) -> str:
 
 def _why_undecided(result: RunResult) -> Found:
     """Return the reason of an undecided run, with the kind of the finding behind it."""
-    deciding = next((each for each in result.findings if each.level not in _REMARKS), None)
+    deciding = next((each for each in result.findings if each.level != "note"), None)
     found = deciding or Found(level="inconclusive", kind=FindingKind.CUT_SHORT.value)
     return replace(found, text=str(result.reason), left_undecided=True, untested=UNSET)
 
@@ -516,7 +513,7 @@ def _lacked_only_a_target(result: RunResult) -> bool:
 
     That says nothing about the test: a program without threads has no races between them.
     """
-    reasons = [each for each in result.findings if each.level not in _REMARKS]
+    reasons = [each for each in result.findings if each.level != "note"]
     return bool(reasons) and all(
         (each.kind, each.subject) == (FindingKind.TOO_QUIET, SPECIAL_FAULTS) for each in reasons
     )
@@ -527,7 +524,7 @@ def _gaps_of_idle_faults(result: RunResult) -> list[Found]:
 
     That is no mistake of the test: a server that never syncs, for example, has no sync to delay.
     """
-    reasons = [each for each in result.findings if each.level not in _REMARKS]
+    reasons = [each for each in result.findings if each.level != "note"]
     gaps = [each for each in result.findings if each.kind == FindingKind.FAULT_GAP]
     is_too_quiet = {each.kind for each in reasons} == {FindingKind.TOO_QUIET}
     # A finding without `untested` suggests a mistake in the test.
@@ -543,7 +540,7 @@ def _was_cut_short_as_known(result: RunResult) -> bool:
 
 def _suspicion(result: RunResult) -> int:
     """Rank an undecided run by how likely it hides a bug. It is 0 if the run has only tested little."""
-    found = {each.kind: each for each in result.findings if each.level not in _REMARKS}
+    found = {each.kind: each for each in result.findings if each.level != "note"}
     if FindingKind.UNCONFIRMED in found:
         return 4
     if found and result.findings[0].level == "suspect":
@@ -562,7 +559,7 @@ def _as_retried(result: RunResult, retry: Retry) -> RunResult:
         answer=retry.comparison(result) if result.outcome == "failed" else None,
         faults_skipped={},
         choices={},  # they are those of the run that failed
-    ).with_findings(f for f in result.findings if f.level not in _REMARKS or f.kind not in kinds)
+    ).with_findings(f for f in result.findings if f.level != "note" or f.kind not in kinds)
 
 
 def _first_run(folder: Path | None) -> list[str]:

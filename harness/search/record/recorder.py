@@ -20,9 +20,10 @@ from gong.harness.formatting.secret_values import Secrets
 from gong.harness.formatting.text import visible_lines
 from gong.harness.planning.memory import recipe_of
 from gong.harness.report.assembly import is_foreign_page
-from gong.harness.run.result import FindingKind, Found, RunResult
+from gong.harness.run.result import RunResult
 from gong.harness.run.stored.directory import new_directory
 from gong.harness.run.untested import skipped_in_search
+from gong.harness.search.gaps import hint
 from gong.harness.search.planning import Trial
 from gong.harness.search.record.contents import (
     PAGE_FILE,
@@ -168,7 +169,7 @@ class Recorder:
             self._text(os.path.relpath(Path(run).resolve(), self._folder.resolve()))
             for run in dict.fromkeys(filter(None, kept))
         ]
-        shown = (each for each in result.findings if each.kind != FindingKind.COVERAGE)
+        shown = (f for f in result.findings if f.level != "note" or f.is_prominent or f.untested)
         texts = (each.message for each in shown if each.text != result.reason)
         self.record.warnings = [*map(self._text, texts)] if result.outcome != "failed" else []
         if problem := self.save():
@@ -223,7 +224,7 @@ def recording(folder: Path | None, out: Path, trial: Trial, tally: Tally) -> Ite
 
 
 def _with_notes(result: RunResult, texts: list[str]) -> RunResult:
-    return result.with_findings([*result.findings, *map(Found.note, texts)])
+    return result.with_findings([*result.findings, *map(hint, texts)])
 
 
 def _now() -> datetime:

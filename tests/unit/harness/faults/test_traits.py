@@ -77,7 +77,7 @@ HOMONYMS = {
     "search/record/contents.py": {"calls"},
     "search/record/page.py": {"calls"},
     "search/record/reached.py": {"calls"},
-    "search/replaced_calls.py": {"calls"},
+    "search/replacements.py": {"calls"},
 }
 """Here these words are the actions that any fault can store at a call, and a field of the result."""
 OLD_KINDS = (

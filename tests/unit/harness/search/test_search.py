@@ -388,11 +388,13 @@ def test_a_search_advises_a_higher_time_limit_only_if_it_has_one(runs, gong, giv
 
 
 def test_a_search_does_not_rewrite_what_a_log_says(runs, gong):
-    runs.fields = lambda seed: {"notes": ["n1 says: raise --time-limit"]}
+    runs.fields = lambda seed: {
+        "findings": [{"level": "note", "kind": "hint", "text": "n1 says: raise --time-limit"}]
+    }
     result = json.loads(gong(*SEARCH, "--search=0.05", "--json").out)
     found = result["findings"][1]
     assert (found["text"], found["runs"]) == ("n1 says: raise --time-limit", 5)
-    assert result["notes"][1] == f"in 5 runs: {found['text']}"
+    assert result["notes"][1] == f"in 5 runs, such as {found['example']}: {found['text']}"
 
 
 def test_a_search_removes_only_the_abandoned_directories_of_others(runs, gong):

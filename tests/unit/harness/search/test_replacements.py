@@ -8,7 +8,7 @@ import pytest
 from gong.harness.faults.plan import Moment, PlannedFault, Step
 from gong.harness.run.job import Job
 from gong.harness.run.result import Found, RunResult
-from gong.harness.search.replaced_calls import ReplacedCalls, calls_in
+from gong.harness.search.replacements import Replacements, calls_in
 from gong.harness.search.retries import Retry
 from gong.harness.search.scenario import Scenario
 
@@ -35,7 +35,7 @@ def result(calls, point=""):
 
 def checked(*calls_of_runs):
     """Return the check when it has ended, and the words of the calls at which it aimed."""
-    before = ReplacedCalls(calls_in(result({"INSERT a": 50, "DELETE a": 50})))
+    before = Replacements(calls_in(result({"INSERT a": 50, "DELETE a": 50})))
     retry = Retry(Path(), Scenario(anomaly="lost", options={}, steps=(ENTRY,)), replaced=before)
     aims = []
     while not retry.had_its_chance:

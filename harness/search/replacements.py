@@ -32,7 +32,7 @@ def calls_in(result: RunResult) -> Calls:
 
 
 @dataclass(slots=True)
-class ReplacedCalls:
+class Replacements:
     """Compares the calls of the run that failed with those of the runs that check its fix."""
 
     before: Calls = field(default_factory=dict)
