@@ -14,10 +14,10 @@ from gong.harness.planning.options import partial_options
 from gong.harness.run.checks.evidence import FINAL_READS, operation_check
 from gong.harness.run.job import Job
 from gong.harness.run.result import RunResult, same_failure
-from gong.harness.run.stored.changes import Branch, Changes
+from gong.harness.run.stored.changes import Branch, Changes, first_response, read_changes
 from gong.harness.run.stored.directory import RunDirectory
 from gong.harness.run.stored.replay import restated
-from gong.history import Outcome, load
+from gong.history import load
 from gong.history.analysis import NS_PER_S
 
 _SLACK: Final = 1.5
@@ -180,5 +180,5 @@ def _seen_s(directory: RunDirectory, result: RunResult) -> float | None:
         return None
     operations, named = load(directory.history).operations, {*result.counterexample.operations}
     ends = [o.return_time or o.call_time for o in operations if o.index in named]
-    served = [o.return_time or o.call_time for o in operations if o.outcome is Outcome.OK]
-    return round(max(0, max(ends) - min(served)) / NS_PER_S, 3) if ends and served else None
+    began = first_response(operations, read_changes(directory.path))
+    return round(max(0, max(ends) - began) / NS_PER_S, 3) if ends and began else None

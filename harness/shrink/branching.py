@@ -38,11 +38,10 @@ from gong.harness.report.explained import (
 )
 from gong.harness.run.preparation import prepare_replay
 from gong.harness.run.result import RunResult
-from gong.harness.run.stored.changes import Branch, read_changes
+from gong.harness.run.stored.changes import Branch, first_response, read_changes
 from gong.harness.run.stored.directory import RunDirectory
 from gong.harness.run.stored.replay import replay_notices
 from gong.harness.shrink.attempts import read_failure, read_history
-from gong.harness.shrink.exact import first_response
 from gong.harness.shrink.replays import all_at_once, has_same_prefix, replay, require_virtual_time
 from gong.harness.shrink.search import Attempt
 from gong.harness.virtual.supervisor import START

@@ -21,7 +21,13 @@ from gong.harness.faults.plan import FaultTimes, Plan
 from gong.harness.formatting.plurals import times
 from gong.harness.report import write_run_report
 from gong.harness.run.result import FindingKind, RunResult
-from gong.harness.run.stored.changes import CHANGES, Changes, read_changes, read_requests
+from gong.harness.run.stored.changes import (
+    CHANGES,
+    Changes,
+    first_response,
+    read_changes,
+    read_requests,
+)
 from gong.harness.run.stored.directory import RunDirectory
 from gong.harness.run.topology import REPLICAS, Topology
 from gong.harness.shrink.candidates import size_of
@@ -31,7 +37,7 @@ from gong.harness.shrink.replays import Replay, all_at_once, replay
 from gong.harness.shrink.search import Attempt
 from gong.harness.timeline.faults import Fault, faults_of
 from gong.harness.workloads import Request
-from gong.history import Operation, Outcome, load
+from gong.history import Operation, load
 from gong.history.analysis import NS_PER_S
 
 _LATE_S: Final = 0.05
@@ -245,13 +251,6 @@ def _planned(faults: Sequence[Fault], plan: Plan, began: int) -> Plan:
         earlier = [each for each in plan if each.start_s <= start_s + _LATE_S]
         found += ([each for each in earlier if each.kind == fault.name] or earlier)[-1:]
     return tuple(dict.fromkeys(found))
-
-
-def first_response(operations: Collection[Operation], changes: Changes) -> int:
-    """Return the time from which the faults and the end of the load count."""
-    ends = [each.return_time for each in operations if each.outcome is Outcome.OK]
-    ends += [each.response_time for each in changes.removed if each.outcome in {"read", "wrote"}]
-    return int(min(filter(None, ends), default=0))
 
 
 def _keys(operation: Operation) -> list[Any]:

@@ -7,7 +7,7 @@ identical up to the first change, however sensitive the failure is to the schedu
 
 import time
 from collections import Counter
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import contextmanager
 from functools import partial
 from math import inf
@@ -27,7 +27,7 @@ from gong.harness.streams import reseed_streams, stream
 from gong.harness.timeline.access import Accesses
 from gong.harness.workloads import Played, Request, Worker
 from gong.harness.workloads.steering import ServedBefore
-from gong.history import MISMATCH, Fail, Ok, Response
+from gong.history import MISMATCH, Fail, Ok, Operation, Outcome, Response
 from gong.history.analysis import NS_PER_S
 
 CHANGES: Final = Path("virtual-time/changes.json")
@@ -96,6 +96,17 @@ def read_requests(run: Path) -> list[Sent]:
     """Return the requests that a run in virtual time has sent. Raises InputError."""
     path = run / REQUESTS
     return read_json(path, list[Sent], expected=EXPECTED) if path.exists() else []
+
+
+def first_response(operations: Iterable[Operation], changes: Changes) -> int:
+    """Return the time from which the faults and the end of the load count.
+
+    A request that shrinking has removed counts as it did in the original, so all runs that were made
+    from one have the same origin.
+    """
+    ends = [e.return_time for e in operations if e.outcome is Outcome.OK or e.is_mismatch]
+    ends += [each.response_time for each in changes.removed if each.outcome in {"read", "wrote"}]
+    return int(min(filter(None, ends), default=0))
 
 
 async def follow_branches(changes: Changes, redraw_faults: Callable[[Random], None]) -> None:

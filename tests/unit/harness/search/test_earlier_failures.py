@@ -5,17 +5,20 @@ import re
 from dataclasses import replace
 from pathlib import Path
 
+import msgspec
 import pytest
 import trio
 from trio.testing import MockClock
 
 import gong as package
 from gong.harness.faults.plan import Moment, PlannedFault, Step
+from gong.harness.planning.options import RunOptions
 from gong.harness.run.preparation import prepare_job
 from gong.harness.run.result import RunResult
+from gong.harness.run.stored.changes import CHANGES, Changes, Sent
 from gong.harness.run.stored.directory import RunDirectory
 from gong.harness.search.retries import Retry
-from gong.harness.search.scenario import Scenario, _hurried, _overtime_s
+from gong.harness.search.scenario import Scenario, _hurried, _overtime_s, scenario_of
 from tests.support.command_line import caller
 from tests.support.pages import blocks, read
 from tests.support.programs import small_store
@@ -260,3 +263,20 @@ def test_a_check_does_not_take_the_write_once_keys_for_a_change_of_the_test(sear
     search([failed()], "run", "keyed.py", "--no-virtual-time", "--no-vary")
     assert RunDirectory(Path("runs/latest")).read_options().keys < 100
     assert "stored --keys" not in search([PASSED] * 5, *CHECK).out
+
+
+def test_the_scenario_of_a_shrunk_run_keeps_the_fault_before_its_first_request(tmp_path):
+    run = RunDirectory.create(RunOptions(out=tmp_path))
+    times = iter(round(seconds * 10**9) for seconds in (4.0, 4.1, 4.5, 4.6))
+    with package.Recorder(run.history, lambda: next(times)) as recorder:
+        recorder.ok(recorder.invoke(0, "put", 1, key="x"))
+        recorder.ok(recorder.invoke(0, "get", key="x"), None)
+    (run.path / CHANGES).parent.mkdir()
+    changes = Changes(kept=(), removed=(Sent(0, 0, 0.1, "wrote", 10**9),))
+    (run.path / CHANGES).write_bytes(msgspec.json.encode(changes))
+    run.write_plan((PlannedFault(kind="kill", start_s=3.2, length_s=0.1),))
+    fields = {"verdict": "not-linearizable", "counterexample": {"operations": [0, 1]}}
+    fields["fault_times"] = [{"kind": "kill", "planned_s": 3.2, "start_s": 3.2, "end_s": 3.4}]
+    run.write_result(RunResult.of({"outcome": "failed", "faults": {"kill": 1}} | fields))
+    scenario = scenario_of(run.path, {})
+    assert (scenario.goals, scenario.seen_s) == (["the fault kill"], 3.6)
