@@ -1,16 +1,13 @@
 """Question the verdict of a user's model before it is reported.
 
 gong's tests cover the built-in models, but a user's model may meet an assumption of the engines that no
-test has tried, or make a false declaration. The independent verifier therefore checks each violation. A
-pass has been replayed already, but proves nothing if the model accepts everything.
+test has tried, or make a false declaration. The independent verifier therefore checks each violation.
 """
 
 import os
-from collections import Counter
-from collections.abc import Callable, Hashable, Iterator, Sequence
+from collections.abc import Callable, Sequence
 from contextlib import suppress
 from dataclasses import replace
-from itertools import islice
 from time import perf_counter
 from typing import Final, TypeVar
 
@@ -21,12 +18,11 @@ from gong.checker.errors import ModelError
 from gong.checker.explain.hard_keys import Suspicion, hard_key
 from gong.checker.limits import LimitReached, limited, watched
 from gong.checker.linearizability.shrink.cut_down import cut_down_within
-from gong.checker.model import ILLEGAL, UNKNOWN, Action, Model, State, defines
+from gong.checker.model import Model, defines
 from gong.checker.models.classes.model import class_model
 from gong.checker.support.shrink_steps import Rule
 from gong.checker.support.user_code import place_of_definition
-from gong.checker.values import Value, token
-from gong.checker.verdict import Counterexample, Linearizable, NotLinearizable, Undecided
+from gong.checker.verdict import Counterexample, NotLinearizable, Undecided
 from gong.checker.verifier.brute_force import has_order
 from gong.checker.verifier.certificate import CoreEvidence
 from gong.checker.verifier.conditions import RemainingHistory
@@ -58,11 +54,8 @@ _LIMIT_SHARE: Final = 0.05
 
 _DECLARATIONS: Final = ("is_observer", "only_in", "not_in", "overwrites", "grows", "may_become")
 
-_TRIED_MAX: Final = 50
-"""The number of operations of each kind on which the model gets to show that it can reject one."""
-
 _PER_OPERATION: Final = 50
-"""The further work for each operation of the history, to find an object or to replay an order."""
+"""The further work for each operation of the history, to find an object."""
 
 
 def confirmed(
@@ -205,66 +198,3 @@ def _refutation(flaw: Flaw, model: Model, declared: list[str]) -> str:
         f"{flaw.reason}. Check {suspects} ({place}). If the model is "
         "right, this is a bug in gong"
     )
-
-
-def with_caveat(
-    verdict: Linearizable, operations: Sequence[Operation], model: Model, meter: Meter
-) -> Linearizable:
-    """Add a warning if the history has results, but the model rejects nothing that gong tries."""
-    most = _CORE_WORK + _PER_OPERATION * len(operations)
-    if not _within(most, meter, lambda: _accepts_all(verdict.witness.order, operations, model)):
-        return verdict
-    caveat = (
-        f"the model {model.name} appears unable to reject anything, so this pass may prove "
-        "nothing: `step` also accepted wrong results, and operations in the wrong state. It must "
-        f"return gong.ILLEGAL for a result that is impossible ({place_of_definition(model.step)})"
-    )
-    return replace(verdict, caveat=caveat)
-
-
-def _accepts_all(order: Sequence[int], operations: Sequence[Operation], model: Model) -> bool:
-    """Replay the order, and try some operations of each kind with other results and in other states."""
-    model, by_index = model.reading(operations), {o.index: o for o in watched(operations)}
-    states: dict[Hashable, State] = {}
-    if not any(_has_result(model.action(by_index[index])) for index in watched(order)):
-        return False
-    tried = Counter[tuple[str, bool]]()
-    for operation in map(by_index.__getitem__, watched(order)):
-        action, part = model.action(operation), model.partition(operation)
-        state = states.get(part, model.initial)
-        states[part] = after = model.after(state, action)
-        has_result = _has_result(action)
-        tried[kind := (action.f, has_result)] += 1
-        if tried[kind] > _TRIED_MAX:
-            continue
-        trials = [(model.initial, action), (after, action)]
-        if has_result:
-            trials += [(state, structs.replace(action, output=o)) for o in _others(action.output)]
-        for trial in trials:
-            with suppress(ModelError):  # the model need not expect these
-                if after is ILLEGAL or model.after(*trial) is ILLEGAL:
-                    return False
-    return True
-
-
-def _has_result(action: Action) -> bool:
-    """Whether the action says something. Many recorders repeat the argument of a write as its result."""
-    output = action.output
-    return output is not None and output is not UNKNOWN and token(output) != token(action.value)
-
-
-def _others(output: Value) -> Iterator[Value]:
-    """Yield results of the same form that differ from this one."""
-    if isinstance(output, bool):
-        yield not output
-    elif isinstance(output, int | float):
-        yield from (output + 1, -1 - abs(output) * 2)
-    elif isinstance(output, str):
-        yield f"{output}?"
-    elif isinstance(output, list | tuple):
-        yield [*output[:-1]] if output else [0]
-        yield from ([other, *output[1:]] for first in output[:1] for other in _others(first))
-    elif isinstance(output, dict):
-        for name, item in islice(output.items(), 1):
-            yield from ({**output, name: other} for other in _others(item))
-    yield None

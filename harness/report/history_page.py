@@ -5,6 +5,7 @@ from typing import Any
 
 from gong.checker import Model, check, find_model, model_of
 from gong.checker.input.interpretation import interpreted
+from gong.checker.verdict import formal_verdict
 from gong.harness.formatting.verdict_json import as_json
 from gong.harness.report import write_history_report
 from gong.harness.report.excerpt import Excerpt
@@ -44,7 +45,9 @@ def write_report(
         history = interpreted(history, model)
         explained = with_faults(checked, history, model, consistency=consistency, is_in_order=True)
         verdict = as_json(explained)
-        orders = source_of(history, model, {**verdict, "consistency": consistency}, checked)
+        orders = source_of(
+            history, model, {**verdict, "consistency": consistency}, formal_verdict(checked)
+        )
     write_history_report(
         path,
         history,

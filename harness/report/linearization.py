@@ -12,8 +12,9 @@ from typing import Any, Final, TypeAlias
 
 import msgspec
 
-from gong.checker import Budget, CheckerError, Linearizable, Model, Verdict, check, find_model
+from gong.checker import Budget, CheckerError, Linearizable, Model, Verdict, find_model
 from gong.checker.follow_up.key_orders.orders import KeyOrder, key_orders
+from gong.checker.formal import check
 from gong.checker.guarantee import GuaranteeModel
 from gong.checker.input.suspect_answers import placeholders_as_values
 from gong.checker.models.by_name import BUILT_IN_NAMES

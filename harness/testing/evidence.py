@@ -26,9 +26,9 @@ from gong.checker import (
     Undecided,
     Valid,
     Verdict,
-    check,
 )
 from gong.checker.assertion import ConsistencyError, assert_consistent, failure_text
+from gong.checker.formal import check
 from gong.harness.report.remarks import remarks_of
 from gong.harness.testing.errors import NotJudged, RunFailed
 from gong.harness.testing.failures import Failures, report_of, shown
@@ -181,6 +181,8 @@ class Evidence:
                 recording.model,
                 budget=self.recording.budget,
                 consistency=recording.consistency,
+                # A run applies the declarations itself.
+                known_failure=None if self._run_of(recording) else recording.known_failures,
             )
         except ConsistencyError as error:
             self._verdicts[id(recording)] = error.verdict

@@ -109,7 +109,7 @@ class RunningSystem(ManualFaults):
         """Return a client of the adapter whose calls are checked. It is closed with the system.
 
         `model` defaults to that of the test, or else to "kv". Operations of other built-in models
-        are checked separately, and any other call causes a warning. `loop` is for `BlockingSystem`.
+        are checked separately, and a note names any other call. `loop` is for `BlockingSystem`.
         """
         session = Session(self.cluster.system, self.node(node))
         self._sessions.append(session)
@@ -123,7 +123,9 @@ class RunningSystem(ManualFaults):
         """Return a proxy that records the operations of a client of the adapter."""
         if model is None and self.recording.model is None:
             model = "kv"
-        return CheckedClient(made, model, partial(self._record, node=node))
+        return CheckedClient(
+            made, model, partial(self._record, node=node), self.recording.note_unchecked
+        )
 
     def _record(
         self, made: object, model: str | None, *, node: Callable[[], str | None] | None

@@ -130,6 +130,8 @@ class ManualRun:
         observed = self._observed(has_failed=has_failed)
         # Each fault was asked for by name. Without a load, none can interrupt a request.
         options = replace(self.context.options, nemesis=tuple(observed.faults.faults))
+        known = [*options.known_failures, *self.recording.known_failures]
+        options = replace(options, known_failure=tuple(known))
         options = options if self.workload else replace(options, clients=0)
         # An invariant may rely on the final reads, which a failed test may not have reached.
         test = replace(self.prepared.test, workload=None if has_failed else self.workload)

@@ -5,12 +5,13 @@ from random import Random
 
 import pytest
 
-from gong.checker import check, find_model
+from gong.checker import find_model
 from gong.checker.budget import Budget, Meter
 from gong.checker.explain.diagnosis.case import end
 from gong.checker.follow_up import damage
 from gong.checker.follow_up.before_faults import remark_on_beginning
 from gong.checker.follow_up.lost_writes import Recovery
+from gong.checker.formal import check
 from gong.history import History, Operation, Outcome
 
 pytestmark = pytest.mark.medium

@@ -12,7 +12,8 @@ searches as usual if it is invalid.
 from collections.abc import Sequence
 from typing import Final, NamedTuple
 
-from gong.checker import Budget, NotLinearizable, Undecided, check, find_model
+from gong.checker import Budget, NotLinearizable, Undecided, find_model
+from gong.checker.formal import check
 from gong.harness.store.simulation.judging.orders import Orders
 from gong.harness.store.simulation.judging.outcome import Failure, FailureKind
 from gong.history import Operation, Outcome

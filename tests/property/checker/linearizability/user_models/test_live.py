@@ -10,6 +10,7 @@ from benchmarks.custom_models import crash_histories, plain_histories
 from benchmarks.everyday import steps
 from benchmarks.everyday.histories import CASES, history_of
 from gong.checker.budget import Budget, Meter
+from gong.checker.formal import check
 from gong.checker.limits import LimitReached, limited
 from gong.checker.linearizability.search.prepare import prepare
 from gong.checker.linearizability.user_models import searches
@@ -80,15 +81,15 @@ def test_other_searches_order_the_concurrent_appends_on_which_it_gives_up(name):
     workload = plain_histories.WORKLOADS[name]
     history = crash_histories.with_crashes(workload, Random(1), operations=1000, clients=5)
     assert work_of_order(history.operations, workload.model) is None
-    assert gong.check(history.operations, workload.model)
+    assert check(history.operations, workload.model)
 
 
 @each_case
 def test_it_changes_no_verdict_on_lost_writes(case):
     history = history_of(case._replace(operations=300, clients=3, keys=1), "lost", 0)
     for model in models_of(case):
-        assert gong.check(history, model, shrink=False).kind == "not-linearizable"
-        assert gong.check(history, model, shrink=False, engine="native").kind == "not-linearizable"
+        assert check(history, model, shrink=False).kind == "not-linearizable"
+        assert check(history, model, shrink=False, engine="native").kind == "not-linearizable"
 
 
 def test_the_other_searches_guess_from_the_same_states_after_it_has_given_up(monkeypatch):
@@ -101,5 +102,5 @@ def test_the_other_searches_guess_from_the_same_states_after_it_has_given_up(mon
     monkeypatch.setattr(searches, "Guesser", guesser)
     history = crash_histories.with_crashes(workload, Random("members, seed 0"), operations=1000)
     for engine in ("native", "auto"):
-        gong.check(history.operations, workload.model, engine=engine)
+        check(history.operations, workload.model, engine=engine)
     assert samples[0] == samples[1]

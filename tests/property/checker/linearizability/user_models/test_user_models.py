@@ -8,8 +8,9 @@ from msgspec import structs
 
 from benchmarks.custom_models import plain_models
 from benchmarks.custom_models.plain_histories import WORKLOADS, Workload, history_of, stalls
-from gong.checker import ILLEGAL, Budget, Linearizable, Model, NotLinearizable, check
+from gong.checker import ILLEGAL, Budget, Linearizable, Model, NotLinearizable
 from gong.checker.budget import Meter
+from gong.checker.formal import check
 from gong.checker.linearizability.search.lowering import NativeRun, lower, native_search, run
 from gong.checker.linearizability.search.prepare import prepare
 from gong.checker.linearizability.shrink import shrinker

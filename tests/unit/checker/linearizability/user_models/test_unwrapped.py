@@ -7,8 +7,9 @@ import pytest
 from benchmarks.custom_models.crash_histories import with_crashes
 from benchmarks.custom_models.plain_histories import WORKLOADS
 from benchmarks.custom_models.twins import TWINS
-from gong.checker import Linearizable, check, model_of
+from gong.checker import Linearizable, model_of
 from gong.checker.budget import Budget, Meter
+from gong.checker.formal import check
 from gong.checker.linearizability.search.lowering import native_search
 
 pytestmark = pytest.mark.skipif(native_search() is None, reason="no native engine in this build")

@@ -11,8 +11,9 @@ from benchmarks.custom_models import everyday_models, plain_models
 from benchmarks.custom_models.crash_histories import WORKLOADS, with_crashes
 from benchmarks.custom_models.plain_histories import stalls
 from gong import ILLEGAL, UNKNOWN, Model
-from gong.checker import Action, Budget, Linearizable, Undecided, check
+from gong.checker import Action, Budget, Linearizable, Undecided
 from gong.checker.errors import StepError
+from gong.checker.formal import check
 from gong.checker.linearizability.search.lowering import NativeRun, lower, native_search
 from gong.checker.linearizability.search.prepare import prepare
 from gong.checker.linearizability.user_models.finders.greedy.search import GreedySearch
