@@ -1,23 +1,11 @@
 """What a reader reports about a file: an error if it cannot be read, and otherwise doubts and notes."""
 
-import sys
-import warnings
-from collections.abc import Container, Iterable
 from typing import ClassVar, Final
 
 from gong.history.positions import NO_LINE, Position
 
 _MESSAGE_MAX: Final = 800
 """The longest message, in characters. A message may quote a value of many megabytes."""
-
-
-def advise(message: str, category: type[Warning] = UserWarning, *, stacklevel: int) -> None:
-    """Warn of something that a correct program can cause. `-W error` shows it, and does not raise it."""
-    try:
-        warnings.warn(message, category, stacklevel=stacklevel + 1)
-    except category as warning:
-        caller = sys._getframe(stacklevel)  # noqa: SLF001 - documented
-        warnings.showwarning(warning, category, caller.f_code.co_filename, caller.f_lineno)
 
 
 class ReadingDoubt(str):
@@ -67,22 +55,6 @@ def log_note(message: str) -> None:
     import logging  # noqa: PLC0415 - rarely needed
 
     logging.getLogger("gong").warning("%s", message)
-
-
-class MinorWarning(str):
-    """A warning that does not put a pass in doubt. Commands print it only with `--verbose`."""
-
-    __slots__ = ()
-
-
-def minor_warnings(found: Iterable[str]) -> list[str]:
-    """Return the warnings that do not put a result in doubt, as plain strings."""
-    return [str(warning) for warning in found if isinstance(warning, MinorWarning)]
-
-
-def serious_warnings(warnings: Iterable[str], minor: Container[str]) -> list[str]:
-    """Return those of a result's `warnings` that are not also among its `minor_warnings`."""
-    return [warning for warning in warnings if warning not in minor]
 
 
 class HistoryError(Exception):

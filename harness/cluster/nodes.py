@@ -157,7 +157,7 @@ class SystemCluster(Supervisor):
         self.defects: list[str] = []
         """Adapter bugs that `is_healthy`, `leads` or `after_start` raised."""
         self._after_start = AfterStart(system, nursery, self.defects)
-        self.start_warnings: list[str] = []
+        self.start_hints: list[str] = []
         """They name the health checks that gong has ignored, and the restarts that needed more time."""
         self._last_errors: dict[int, str] = {}
         """The error that the adapter raised when it was last asked about each node, if any."""
@@ -296,7 +296,7 @@ class SystemCluster(Supervisor):
             container = self._container(node)
             if not (container and container.health_problem) or container.container.must_be_healthy:
                 raise
-            self.start_warnings.append(
+            self.start_hints.append(
                 f"{self._members[node].name} was not healthy within "
                 f"{self.system.start_timeout_s:.0f} s ({container.health_problem}). No service "
                 "waits for its health, so gong went on without that check, as Compose does."
@@ -637,7 +637,7 @@ class SystemCluster(Supervisor):
             network.probe_half_open()  # by default, Linux would wait for two hours
             await super()._wait_ready(node, grace_s)
             # gong cannot know whether the peer was the cause.
-            self.start_warnings.append(
+            self.start_hints.append(
                 f"{self._members[node].name} took {trio.current_time() - began:.0f} s to restart, "
                 "which exceeds `start_timeout_s`. gong waited, because a peer had not yet noticed "
                 "that its connection to that node was dead"

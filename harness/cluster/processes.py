@@ -92,7 +92,7 @@ class Supervisor(ABC):
         self.unexpected_ends: list[str] = []
         """Descriptions of servers that exited without being told to."""
         self.forced_stops: dict[str, str] = {}
-        """A warning for each node that `terminate` had to kill."""
+        """A hint for each node that `terminate` had to kill."""
         self.reported = LastWords()
         self.launches: list[tuple[str, int]] = []
         """The name of the node and the time on the history's clock for each call of `launch`."""
@@ -268,14 +268,14 @@ class Supervisor(ABC):
         ]
 
     def unread_assertions(self) -> list[str]:
-        """Return a warning if the assertions of some nodes cannot fail the run."""
+        """Return a hint if the assertions of some nodes cannot fail the run."""
         names = ", ".join(
             member.name
             for member in dict.fromkeys(self._members.values())
             if isinstance(member.server, LocalServer) and member.server.has_own_sdk_output
         )
-        warning = f"gong reads no assertions of {names}, because the test sets {VARIABLE} itself"
-        return [warning] if names else []
+        hint = f"gong reads no assertions of {names}, because the test sets {VARIABLE} itself"
+        return [hint] if names else []
 
     def with_unwatched_processes(self) -> list[str]:
         """Return the nodes that have further processes, whose crashes only their parents would see."""

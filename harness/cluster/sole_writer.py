@@ -51,15 +51,15 @@ class SoleWriter:
             self._writer = None
             self._writer_since = inf
 
-    def warnings(self) -> list[str]:
+    def hints(self) -> list[str]:
         """Say why the writes never showed a leader, if they did not."""
         if self._is_sole:
             return []
         seen = "it never saw one node acknowledge writes while all others refused them"
         if len(self._writers) > 1:
             seen = f"several nodes acknowledged writes ({', '.join(sorted(self._writers))})"
-        warning = (
+        hint = (
             f"gong cannot tell which node leads, because {seen}; the adapter must implement "
             "`leads`, which can read the log with `node.last_logged`"
         )
-        return [warning]
+        return [hint]

@@ -17,4 +17,4 @@ def check_images(images: Mapping[str, Image], *, is_replay: bool) -> Iterator[Fi
             )
             yield from hints([text])
         else:
-            yield from hints([image.warning])
+            yield from hints([image.staleness])

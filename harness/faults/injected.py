@@ -39,7 +39,7 @@ class Points:
             calls=stats.calls.as_json(),
             tried=[name for points in stats.points for name in points.tried_names()],
             notes=[*stats.crash_points.notes(), *stats.events.notes(), *stats.calls.notes()],
-            warnings=stats.calls.warnings(),
+            warnings=stats.calls.hints(),
             disk_errors=stats.crash_points.injected_errors(),
             has_service_calls=any(call.caller != CLIENTS_ROLE for call in stats.calls.calls),
         )

@@ -152,7 +152,7 @@ class Traits:
     has_parts: bool = False
     """Whether its actions overlap like separate faults, so that explanations list them one by one."""
     tests_failover: bool = True
-    """Whether a run warns if the fault never caused a failover."""
+    """Whether a run notes it if the fault never caused a failover."""
     excuses_crashes: bool = False
     """Whether a panic in a target's log is a correct response to the fault."""
     stops_gradually: bool = False

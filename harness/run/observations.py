@@ -195,6 +195,7 @@ class Remarks:
     signal: int | None = None
     """The signal that interrupted the run."""
     warnings: list[str] = field(default_factory=list)
+    """Hints, which leave the outcome alone. The name is that in `observations.json`."""
     disk_warnings: list[str] = field(default_factory=list)
     """What the disk faults could not show. Beside a failure, that would be a wrong lead."""
     unreached_files: list[str] = field(default_factory=list)

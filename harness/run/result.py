@@ -108,11 +108,6 @@ class Found(Struct, frozen=True, kw_only=True):
     """Whether the finding is the reason why those runs were undecided."""
 
     @classmethod
-    def warning(cls, text: str) -> Self:
-        """Return a warning of no particular kind."""
-        return cls(level="warning", kind=FindingKind.REMARK.value, text=text)
-
-    @classmethod
     def note(cls, text: str) -> Self:
         """Return a note of no particular kind."""
         return cls(level="note", kind=FindingKind.REMARK.value, text=text)
@@ -528,12 +523,10 @@ class RunResult(Struct, frozen=True, kw_only=True):
             field: [each.message for each in found if each.level in levels]
             for field, levels in _PRINTED.items()
         }
-        printed["warnings"] = [text for text in printed["warnings"] if text != self.reason]
+        # What a failed run has left untested is beside the point, and is usually an effect of the failure.
+        gaps = [f.message for f in found if f.level == "inconclusive" and self.outcome == "failed"]
+        printed["warnings"] = [t for t in printed["warnings"] if t not in {self.reason, *gaps}]
         return replace(self, findings=found, **printed)
-
-    def warning_first(self, *texts: str) -> Self:
-        """Add warnings before the others."""
-        return self.with_findings([*map(Found.warning, texts), *self.findings])
 
     def findings_of(self, level: str) -> list[Found]:
         """Return the findings of one level, such as "note"."""
@@ -571,8 +564,9 @@ def _remarks_without_findings(result: RunResult) -> list[Found]:
     known = {each.message for each in result.findings}
     # A search of 0.6.0 stored the gaps of its runs as findings, and again with a prefix as warnings.
     gaps = tuple(each.text for each in result.findings if each.untested)
+    warnings = (t for t in result.warnings if t not in known and not t.endswith(gaps))
     return [
-        *(Found.warning(t) for t in result.warnings if t not in known and not t.endswith(gaps)),
+        *(Found(level="warning", kind=FindingKind.REMARK.value, text=text) for text in warnings),
         *(Found.note(text) for text in result.notes if text not in known),
     ]
 

@@ -30,6 +30,7 @@ from gong.checker import (
 from gong.checker.assertion import ConsistencyError, assert_consistent, failure_text
 from gong.checker.formal import check
 from gong.harness.report.remarks import remarks_of
+from gong.harness.run.result import RunResult
 from gong.harness.testing.errors import NotJudged, RunFailed
 from gong.harness.testing.failures import Failures, report_of, shown
 from gong.harness.testing.recording import SharedRecording
@@ -161,6 +162,10 @@ class Evidence:
             finished = run.finished or self._conclude(run, has_failed=True)
             result = finished.result
             lines += (str(r) for r in remarks_of(result) if has_failed or r.label != "note")
+            if not has_failed:
+                found = RunResult.of(result).findings
+                lines += (f"note: {each.text}" for each in found if each.is_prominent)
+                lines += (f"not tested: {each.untested}" for each in found if each.untested)
             lines += (f"known failure: {each['text']}" for each in result["known_failures"])
             if has_failed:
                 lines += [f"run directory: {finished.path}", f"rerun: {result['replay']}"]

@@ -49,7 +49,7 @@ def main():
                     f"| {line}"[:300] for line in visible_lines(trial.screen).split("\n")[:25]
                 )
             elif trial.outcome == "passed" and case.victim:
-                lines += re.findall("warning: .*", visible_lines(trial.screen))
+                lines += re.findall("(?:note|doubt): .*", visible_lines(trial.screen))
             sys.stdout.write("\n    ".join(lines) + "\n")
             sys.stdout.flush()
     sys.stdout.write(f"{dict(counts)} in {cpu_s():.0f} CPU seconds\n")

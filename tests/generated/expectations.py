@@ -13,14 +13,16 @@ _NEVER_SERVED = ("no success", "never worked", "cut short")
 def expected_of(case):
     """Return the outcomes that a sabotaged case may have, each with the kinds of which it needs one.
 
-    For a pass, those are kinds of warning. The check of a fix can be undecided without a finding.
+    For a pass, those are kinds of note. The check of a fix can be undecided without a finding.
     """
     if case.mode == "fix" and case.bug:  # the bug is still there, but its check is disabled
         return {"undecided": (), "failed": (*_WRONG_DATA, "hung requests")}
     if case.behaviour in BUSY:
         return {"undecided": ("hung run",), "failed": ("hung run",)}
     if case.step == "finally" and "kill:client" in case.faults:  # it never follows a killed driver
-        return {"passed": ("skipped check",), **expected_of(replace(case, faults=()))}
+        return dict.fromkeys(("passed", "undecided"), ("skipped check",)) | expected_of(
+            replace(case, faults=())
+        )
     if "assert" in case.behaviour:
         return {"failed": ("broken assertion",)}
     by_victim = {"fault": _of_idle_fault, "test": _of_test, "command": _of_command}
@@ -45,7 +47,7 @@ def _of_server(case):
     if case.behaviour == "nothing":
         return {"failed": _WRONG_DATA}
     if case.behaviour == "complain" or case.step == "background":
-        is_dead = case.behaviour == "fail" and case.mode != "run"
+        is_dead = case.behaviour == "fail"
         return {"failed": ("dead thread",)} if is_dead else {"passed": ("logged error",)}
     return _of_unserved(case)
 

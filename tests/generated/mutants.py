@@ -96,8 +96,8 @@ _BY_CASE = {
         "no-logs": _without("check_logs"),
     },
     f"{_ALONE} mode=search victim=back step=background behaviour=fail": {
-        "dead-thread-warns": _wrong(
-            "run.checks.logs", "found.is_dead_thread and run.options.vary", "False"
+        "dead-thread-passes": _wrong(
+            "run.checks.logs", "found.is_dead_thread or found.is_crash", "False"
         ),
     },
     f"{_ALONE} faults=kill-all victim=back step=key behaviour=fail onset=restart": {

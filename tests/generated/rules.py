@@ -16,13 +16,13 @@ from tests.generated.projects import ESCAPE_CODES, Project, with_only_the_bug
 
 OUTCOMES = {0: "passed", 1: "failed", 2: "undecided"}
 _LEVELS = {
-    "passed": ("warning",),
+    "passed": ("note",),
     "failed": ("violation", "failure"),
-    "undecided": ("meaningless", "incomplete", "inconclusive"),
+    "undecided": ("meaningless", "incomplete", "suspect", "inconclusive"),
 }
 BEGAN = "the sabotage began"
 _OF_LONG_OUTAGES = re.compile(r"only \d+ of \d+ requests of")
-"""The store has no replicas, so this warning may be true without any sabotage."""
+"""The store has no replicas, so this note may be true without any sabotage."""
 _OF_SHORT_TESTS = re.compile(r"\bonly \d+ runs?\b|no fault was injected|no run injected a fault")
 
 
@@ -34,7 +34,7 @@ class Trial:
     outcome: str = ""
     screen: str = ""
     kinds: tuple[str, ...] = ()
-    """Those of the findings that have decided the outcome, or of the warnings of a pass."""
+    """Those of the findings that have decided the outcome, or of the notes of a pass."""
     is_empty: bool = False
 
 
@@ -92,14 +92,14 @@ def _step(project, case, trial, failed=None):
 
 
 def _verdict(case, answer, trial):
-    """A correct system passes without a warning, a bug fails, and each sabotage has its outcome."""
+    """A correct system passes without a prominent note, a bug fails, and each sabotage has its outcome."""
     said = ": ".join(filter(None, (trial.outcome, ", ".join(trial.kinds))))
     if not case.victim:
         expected = "failed" if case.bug else "passed"
         if trial.outcome != expected and (case.mode, trial.outcome) != ("real-time", "undecided"):
             yield f"the outcome is {said}, but expected {expected}"
         elif expected == "passed" and case.mode != "real-time" and "--verbose" not in answer.words:
-            alarms = (each for each in _warnings(answer) if not _OF_LONG_OUTAGES.search(each))
+            alarms = (each for each in _remarks(answer) if not _OF_LONG_OUTAGES.search(each))
             yield from (f"a false alarm: {each}" for each in alarms)
         return
     expected = expected_of(case)
@@ -123,9 +123,9 @@ def _kinds(answer):
     return tuple(dict.fromkeys(each["kind"] for each in findings if each["level"] in levels))
 
 
-def _warnings(answer):
-    """Return the warnings on the first screen, apart from those about how little the case asks for."""
-    lines = re.findall(r"(?m)^ *warning: (.*)", answer.screen)
+def _remarks(answer):
+    """Return the notes and doubts on the first screen, apart from those about how little the case asks for."""
+    lines = re.findall(r"(?m)^ *(?:note|doubt): (.*)", answer.screen)
     return [each for each in lines if not _OF_SHORT_TESTS.search(each)]
 
 
@@ -196,9 +196,11 @@ def _under_pytest(project, answer):
 
 def _advice(case, answer):
     """What gong says must be true, complete and of use."""
-    for warning in _warnings(answer):
-        if warning.endswith(":") and not re.search(f"{re.escape(warning)}\n    ", answer.screen):
-            yield f"a warning has lost its text: {warning}"
+    if answer.result.get("outcome") == "passed" and answer.result["warnings"]:
+        yield f"a pass has a warning: {answer.result['warnings'][0]}"
+    for remark in _remarks(answer):
+        if remark.endswith(":") and not re.search(f"{re.escape(remark)}\n    ", answer.screen):
+            yield f"a remark has lost its text: {remark}"
     busy = re.search(r"a thread of (.*) was busy", answer.screen)
     if busy and ("the test's clients" in busy[1]) != (case.victim == "test"):
         yield f"{case.victim} was busy, but gong blames {busy[1]}"

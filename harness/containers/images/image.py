@@ -47,8 +47,8 @@ class Image:
     origin: ImageSource = True
 
     @property
-    def warning(self) -> str:
-        """A warning if the image is older than its source, or "". This reads directories."""
+    def staleness(self) -> str:
+        """A hint if the image is older than its source, or "". This reads directories."""
         changed = self.created and changed_since(self.created, self.sources)
         if not changed:
             return ""

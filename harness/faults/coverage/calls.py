@@ -153,7 +153,7 @@ class CallCoverage(PointCoverage):
         )
         return [note]
 
-    def warnings(self) -> list[str]:
+    def hints(self) -> list[str]:
         """Say which calls gong could not tell apart."""
         found = [
             f"the calls from {call.caller} to {call.callee} are encrypted, so gong cannot tell "

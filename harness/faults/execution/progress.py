@@ -216,6 +216,6 @@ async def _wait_failover(target: Target, fault: ActiveFault, leadership: Leaders
 async def _shards_used(target: Target, answers: Collection[Answered]) -> set[str]:
     system, keys = target.cluster.system, [key for each in answers for key in each.request.keys]
     if keys and system.implements("shard_of"):
-        with suppress(ShardsUnknown):  # the run asks again at its end, and then warns
+        with suppress(ShardsUnknown):  # the run asks again at its end, and then says so
             return {*(await shards_of_keys(system, target.cluster.places[0], keys)).values()}
     return set()

@@ -71,7 +71,7 @@ def check_final_reads(run: EndedRun) -> Iterator[Finding]:
         if extent is Extent.NOTHING:
             yield Finding(Level.NOTE, text, kind=kind, subject=subject)
         elif run.options.expect_losses:
-            yield Finding(Level.NOTE, f"As the test expects, {text}.", subject=subject)
+            yield Finding(Level.NOTE, f"As the test expects, {text}.", kind=kind, subject=subject)
         elif extent is Extent.DOUBTFUL:
             yield Finding(Level.SUSPECT, text, kind=kind, subject=subject)
         elif subject == UNREADABLE and (doubt := _doubt(run, reads)):

@@ -33,7 +33,6 @@ class Checked:
     """Why the invariants are undecided. A violation of the model takes its place in the verdict."""
     invariants: dict[str, bool] = field(default_factory=dict)
     """The invariants that have been checked, each with whether it held."""
-    warnings: list[str] = field(default_factory=list)
     doubts: list[Doubt] = field(default_factory=list)
     hints: list[str] = field(default_factory=list)
     notes: list[str] = field(default_factory=list)
@@ -92,7 +91,6 @@ class Level(IntEnum):
     """Undecided: the run shows a sign of a defect, which no other run's pass can refute."""
     INCONCLUSIVE = auto()
     """Undecided: the checker could not decide, or too little happened. Other runs may make up for it."""
-    WARNING = auto()
     NOTE = auto()
     """Information. If the system could be broken for the reason that a message gives, and in the
     way that the test is meant to find, that message is no note."""
@@ -102,7 +100,7 @@ class Level(IntEnum):
         """The outcome of a run that has no more serious finding."""
         if self in {Level.VIOLATION, Level.FAILURE}:
             return "failed"
-        return "passed" if self >= Level.WARNING else "undecided"
+        return "passed" if self is Level.NOTE else "undecided"
 
 
 @dataclass(frozen=True, slots=True)
@@ -130,7 +128,7 @@ class Finding:
 
     def __post_init__(self) -> None:
         is_remark = self.kind is FindingKind.REMARK
-        assert self.level >= Level.WARNING or not is_remark, "what decides a run needs a kind"
+        assert self.level is Level.NOTE or not is_remark, "what decides a run needs a kind"
 
     def stored(self, last_words: LastWords) -> Found:
         """Return the form that a result has."""

@@ -185,9 +185,7 @@ def pass_on_remarks(run: EndedRun) -> Iterator[Finding]:
     """Pass on what the load, the disks and the streaming checker have remarked."""
     observed, remarks = run.observed, run.observed.remarks
     yield from findings(Level.SUSPECT, remarks.earlier_crashes, kind=FindingKind.CRASH)
-    yield from hints(
-        [*remarks.warnings, *run.checked.warnings, *run.checked.hints, *observed.streaming.notes]
-    )
+    yield from hints([*remarks.warnings, *run.checked.hints, *observed.streaming.notes])
     yield from hints(remarks.disk_warnings, UNLESS_FAILED)
     if links := observed.ends.half_open:
         text = (

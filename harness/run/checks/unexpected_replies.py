@@ -4,6 +4,7 @@ Such a reply may be a refusal, a corrupt value, or the reply for an absent key. 
 tell them apart, so these findings never fail a run.
 """
 
+from bisect import bisect_left
 from collections import Counter
 from collections.abc import Iterator, Sequence
 from math import inf
@@ -14,6 +15,7 @@ from gong.harness.run.checks.findings import UNLESS_FAILED, EndedRun, Finding, L
 from gong.harness.run.result import FindingKind
 from gong.harness.timeline.client_errors import error_groups, pattern
 from gong.history import Operation, Outcome
+from gong.history.analysis import NS_PER_S
 
 _PREFIX: Final = f"{UnexpectedReply.__name__}: "
 _REPLIES_MAX: Final = 5
@@ -52,7 +54,7 @@ def check_unexpected_replies(run: EndedRun) -> Iterator[Finding]:
             "a refusal, raise OSError for it in `get`."
         )
         yield Finding(Level.SUSPECT, text, UNLESS_FAILED, kind=kind)
-    elif not knows_absent:
+    elif not knows_absent and _is_any_amid_successes(unchecked, operations):
         text = (
             "no read reported an absent key, so a node that lacks or has lost a key may have gone "
             "unnoticed\n    Give that case a reply that no error has, and let ABSENT match it."
@@ -67,6 +69,20 @@ def _after_a_write(reads: Sequence[Operation], run: EndedRun) -> list[Operation]
         if each.outcome is Outcome.OK and not run.timeline.accesses.is_read(each.f):
             written.setdefault(repr(each.key), each.return_time or inf)
     return [each for each in reads if written.get(repr(each.key), inf) < each.call_time]
+
+
+def _is_any_amid_successes(reads: Sequence[Operation], operations: Sequence[Operation]) -> bool:
+    """Return whether a node gave such a reply while it served other requests, and so was no follower."""
+    served: dict[str | None, list[int]] = {}
+    for each in operations:
+        if each.outcome is Outcome.OK:
+            served.setdefault(each.node, []).append(each.call_time)
+    for read in reads:
+        calls = served.get(read.node, [])
+        place = bisect_left(calls, read.call_time)
+        if 0 < place < len(calls) and calls[place] - calls[place - 1] < NS_PER_S:
+            return True
+    return False
 
 
 def _is_unexpected(operation: Operation) -> bool:

@@ -29,9 +29,9 @@ class AdapterRun(AdapterStart, AdapterReads):
         )
         remarks.notes += cluster.restart_notes()
         remarks.warnings += cluster.forced_stops.values()
-        remarks.warnings += (*cluster.start_warnings, *cluster.unread_assertions())
+        remarks.warnings += (*cluster.start_hints, *cluster.unread_assertions())
         if cluster.sole_writer is not None and self._regulars:
-            remarks.warnings += cluster.sole_writer.warnings()
+            remarks.warnings += cluster.sole_writer.hints()
         remarks.add_problems(cluster.hook_errors)  # --keep gives its verdict now
 
     def halt(self) -> None:

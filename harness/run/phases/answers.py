@@ -9,7 +9,7 @@
 (1) The write may be waiting for another one. With invariants, or for a read, it is an error.
 (2) A model need not describe the requests that had no effect. For a read, it is an error.
 
-Errors fail the run, unless the user's model has them too. Refusals are a warning, and the rest is undecided.
+Errors fail the run, unless the user's model has them too. The rest leaves it undecided.
 """
 
 from http import HTTPStatus

@@ -74,7 +74,7 @@ async def keys_by_node(
     """Return the keys that each node can be asked for. A router serves all."""
     declared, shards = context.fault_stats.replica_sets, {}
     if declared.shards and cluster.system.implements("shard_of"):
-        with suppress(ShardsUnknown):  # `record_shards` warns
+        with suppress(ShardsUnknown):  # `record_shards` reports it
             shards = await shards_of_keys(cluster.system, cluster.places[0], keys)
     found = {node: list[object]() for node in cluster.nodes}
     for key in keys:
@@ -87,7 +87,7 @@ async def keys_by_node(
 async def record_shards(cluster: SystemCluster, context: RunContext) -> None:
     """Record the shard of each key, if the adapter implements `shard_of`.
 
-    No verdict needs the shards, so a failure is only a warning.
+    No verdict needs the shards, so a failure is only a hint.
     """
     system = cluster.system
     if not system.implements("shard_of"):

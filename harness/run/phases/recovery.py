@@ -171,7 +171,7 @@ class Recovery:
                 )
                 yield replace(found, state="broken" if is_proven else "unclear")
             elif kind not in recovered:
-                recovered.add(kind)  # one warning is enough
+                recovered.add(kind)  # one finding is enough
                 yield found
 
 

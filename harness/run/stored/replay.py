@@ -98,7 +98,7 @@ def has_failed(run: Path) -> bool:
 
 
 def why_no_fix(original: str, result: RunResult) -> str | None:
-    """Warn against taking a replay that has passed for a fix of the run that has failed."""
+    """Say why a replay that has passed shows no fix of the run that has failed."""
     is_identical = result.virtual_time and result.virtual_time.replay == "identical"
     if result.outcome != "passed" or is_identical:
         return None

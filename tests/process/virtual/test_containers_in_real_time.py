@@ -56,6 +56,6 @@ def test_a_search_of_containers_changes_to_real_time(tmp_path):
     command = [sys.executable, "-m", "gong", "run", "shop.py", "--search=1", "--jobs=1", "--json"]
     done = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, check=False)
     result = json.loads(done.stdout)
-    assert any("changed to real time" in each and "mq_" in each for each in result["warnings"])
+    assert any("changed to real time" in each and "mq_" in each for each in result["notes"])
     assert result["ok"] > 0
     assert result["outcome"] != "failed", result["reason"]

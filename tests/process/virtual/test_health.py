@@ -144,7 +144,7 @@ def test_a_store_that_stays_read_only_fails(run, how):
     ("how", "options", "level", "signal"),
     [
         ("crash-at-start", [VIRTUAL], "failure", "SIGSEGV"),
-        ("abort-at-start", [VIRTUAL], "warning", "SIGABRT"),
+        ("abort-at-start", [VIRTUAL], "failure", "SIGABRT"),
         ("crash-at-stop", [VIRTUAL], "failure", "SIGSEGV"),
         ("crash-at-stop", [], "failure", "SIGSEGV"),
     ],
@@ -152,7 +152,7 @@ def test_a_store_that_stays_read_only_fails(run, how):
 def test_a_crash_of_any_process_in_any_phase_is_reported(run, how, options, level, signal):
     result = run(how, *options, "--faults=none")
     assert found(result, level).count(("crash", signal)) == 1
-    assert result["outcome"] == ("failed" if level == "failure" else "passed")
+    assert result["outcome"] == "failed"
 
 
 @pytest.mark.parametrize(

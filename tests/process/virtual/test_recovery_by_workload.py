@@ -86,9 +86,9 @@ def test_the_workload_decides_what_a_lasting_error_means(tmp_path, monkeypatch, 
     server = gong.Service([*SERVER, "{host}", "{port}", "{data}", status])
     stack = gong.Stack(db=server, client=StackClient, settle_s=1)
     options = {"seed": 1, "time_limit_s": 4, "rate": 10, "clients": 2, "virtual_time": True}
-    level = "failure" if model == "built-in" or status == "500" else "warning"
+    outcome = "failed" if model == "built-in" or status == "500" else "undecided"
     for system, fault in (Adapter(status), "kill"), (stack, "kill:db"):
         finished = gong.run(gong.Test(system, WORKLOADS[model], [fault], **options), out=tmp_path)
         found = [each for each in finished.result["findings"] if each["kind"] == "no recovery"]
-        assert [each["level"] for each in found[:1]] == [level], finished.result["findings"]
-        assert finished.outcome == ("failed" if level == "failure" else "passed")
+        assert found, finished.result["findings"]
+        assert finished.outcome == outcome

@@ -95,7 +95,9 @@ def test_a_crash_in_the_separate_run_of_the_set_up_is_reported(run, tmp_path):
     (tmp_path / "shop.py").write_text(TEST.replace("PLACE", "/data").replace("return token", crash))
     result = run()
     assert result["reused"] == "set-up"
-    assert "set-up: crash: the process sh of store died of SIGABRT" in result["warnings"][0]
+    assert "set-up: crash: the process sh of store died of SIGABRT" in str(
+        [result["reason"], *result["warnings"]]
+    )
 
 
 def test_a_set_up_that_a_restart_would_lose_is_repeated(run, tmp_path):

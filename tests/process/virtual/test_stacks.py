@@ -142,7 +142,7 @@ def test_a_job_that_is_redelivered_after_an_hour_is_late_and_not_lost(run):
     stack = shop(worker=gong.Service([*SHOP, "worker"]), env={"LEASE_S": 3600})
     finished = run(stack, ["kill:worker@log:working on 9$"])
     finished.assert_passed()
-    assert "only after gong had advanced all clocks by 1 h" in str(finished.result["warnings"])
+    assert "only after gong had advanced all clocks by 1 h" in str(finished.result["notes"])
 
 
 def test_an_api_that_never_reconnects_fails(run):

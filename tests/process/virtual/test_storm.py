@@ -30,7 +30,7 @@ def test_a_correct_server_passes_and_the_run_repeats(tmp_path, name):
     finished = run(tmp_path, name)
     finished.assert_passed()
     # Progress is expected only after the healing, so a storm leaves the promise of `paxos` untested.
-    assert len(finished.result["warnings"]) == (name == "paxos")
+    assert ("progress was not tested" in str(finished.result["notes"])) == (name == "paxos")
     assert finished.result["injections"] > 5
     assert finished.result["virtual_time"]["has_threads"] is False
     assert launch(prepare_replay(finished.path, {})).result["replay"] == "identical"

@@ -85,7 +85,7 @@ class Ledger:
         return None
 
     def _compare(self, first: dict[str, Any], fields: dict[str, Any]) -> None:
-        """Some providers refuse a key with other fields and others do not, so this only warns."""
+        """Some providers refuse a key with other fields and others do not, so this is only a hint."""
         earlier = first["fields"]
         names = [name for name in earlier | fields if earlier.get(name) != fields.get(name)]
         if names:

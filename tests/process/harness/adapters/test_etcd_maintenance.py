@@ -49,7 +49,7 @@ def test_only_the_target_changes_its_identity_or_its_version(tmp_path, kind, ada
     result = launch(prepare({"out": tmp_path}, plan=plan, test=test)).result
     assert result["outcome"] == "passed", result
     assert [len(values) for values in seen.values()] == [1, 2, 1]
-    assert ("only 1 of 3 nodes" in str(result["warnings"])) == (kind == "upgrade")
+    assert ("only 1 of 3 nodes" in str(result["notes"])) == (kind == "upgrade")
     assert result["bites"].get("upgrade", 0) == int(kind == "upgrade")
 
 

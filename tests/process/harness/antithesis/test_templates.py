@@ -67,17 +67,17 @@ def test_a_command_that_a_fault_kills_is_no_failure_and_the_run_repeats(run):
         eventually_a="true",
         finally_a="false",
     )
-    assert result["outcome"] == "passed", result["reason"]
+    assert result["outcome"] == "undecided", result["reason"]
     assert result["unsatisfied"] == ["rare"]
     assert result["checks"]["the command main/finally_a"] == "skipped"
-    assert any(each.startswith("the command main/finally_a did not") for each in result["warnings"])
+    assert result["reason"].startswith("the command main/finally_a did not")
     first, *drivers, last = history.operations
     assert (first.f, last.f) == ("main/first_a", "main/eventually_a")
     assert "killed with its container" in {each.error for each in drivers}
     assert run("--replay", result["run"])[0]["replay"] == "identical"
 
 
-@pytest.mark.parametrize(("ending", "level"), [({}, "failure"), ({"finally_a": "true"}, "warning")])
+@pytest.mark.parametrize(("ending", "level"), [({}, "failure"), ({"finally_a": "true"}, "note")])
 def test_a_driver_must_work_again_after_healing(run, ending, level):
     # Only the commands after the last one of the history have their assertions go to /dev/shm.
     driver = "case $ANTITHESIS_SDK_LOCAL_OUTPUT in /dev/shm/*) exit 3;; esac"

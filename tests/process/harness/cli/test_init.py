@@ -60,12 +60,6 @@ def run(*options, status=0):
     return json.loads(done.stdout)
 
 
-def warnings_of(result):
-    """Return the warnings that a pass shows without --verbose."""
-    warnings = [each for each in result["findings"] if each["level"] == "warning"]
-    return "\n".join(each["text"] for each in warnings if not each.get("untested"))
-
-
 @pytest.mark.parametrize(
     ("style", "options"),
     [
@@ -86,9 +80,7 @@ def test_a_correct_server_passes(init, style, options):
     assert "\x1b" not in printed
     assert sorted(path.name for path in Path().iterdir()) == ["one_writer.py", "t.py"]
     # Without a pattern for an absent key, the final reads need most keys to have been written.
-    result = run("--rate", "100", "--time-limit", "2", "--keys", "3")
-    assert ("no read reported an absent key" in warnings_of(result)) == (style == "vague")
-    assert "hide stale reads" not in warnings_of(result)
+    assert run("--rate", "100", "--time-limit", "2", "--keys", "3")["warnings"] == []
 
 
 def test_a_load_that_writes_its_key_before_any_read_gets_no_advice_about_absent_keys(init):
@@ -99,7 +91,7 @@ def test_a_load_that_writes_its_key_before_any_read_gets_no_advice_about_absent_
     operations = gong.load(Path("elsewhere", result["run"], "history.jsonl")).operations
     assert operations[0].f == "put"
     assert any("garbage" in str(each.error) for each in operations)
-    assert "no read reported an absent key" not in warnings_of(result)
+    assert result["warnings"] == []
 
 
 def test_a_follower_that_lacks_a_key_fails(init):
@@ -110,8 +102,8 @@ def test_a_follower_that_lacks_a_key_fails(init):
 
 def test_a_follower_with_its_own_words_for_an_absent_key_gets_no_silent_pass(init):
     assert "replied `404 not in this copy` for a key that exists" in init("stale-copy", *HTTP)
-    result = run("--rate", "100", "--time-limit", "2")
-    assert "replied '404 not in this copy'" in warnings_of(result)
+    result = run("--rate", "100", "--time-limit", "2", status=2)
+    assert "replied '404 not in this copy'" in result["reason"]
 
 
 def test_a_stale_follower_does_not_pass_a_test_that_knows_no_reply_for_an_absent_key(init):

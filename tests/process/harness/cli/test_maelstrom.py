@@ -194,14 +194,14 @@ def test_a_crash_at_the_first_request_fails_the_test_and_shows_its_cause(run, wo
     result = run(f"-w {workload} {ALONE}", *scripted())
     assert result["outcome"] == "failed"
     assert f"KeyError: '{kind}'" in result["reason"]
-    assert f'n0 exited after it was sent {{"type":"{kind}"' in " ".join(result["warnings"])
+    assert f'n0 exited after it was sent {{"type":"{kind}"' in " ".join(result["notes"])
 
 
 def test_an_exception_that_a_node_survives_is_shown_if_the_test_does_not_pass(run):
     flag, script, responses = scripted(echo={"type": "error", "code": 13})
     thread = "import threading; t = threading.Thread(target=lambda: 1 / 0); t.start(); t.join()"
     result = run(f"-w echo {ALONE}", flag, thread + script, responses)
-    assert "ZeroDivisionError" in " ".join([result["reason"], *result["warnings"]])
+    assert "ZeroDivisionError" in " ".join([result["reason"], *result["notes"]])
 
 
 DURABLE = """

@@ -66,7 +66,7 @@ def virtual_time():
 def test_a_search_counts_a_dead_thread_unless_gong_is_stopping_its_node(run, bug, failures):
     result = run(bug, "--virtual-time --vary --time-limit 4 --nemesis pause --nemesis-interval 1")
     assert [each.partition(":")[0] for each in result["failures"]] == failures, result
-    (at_shutdown,) = (each for each in result["warnings"] if "KeyError: 'bug'" in each)
+    (at_shutdown,) = (each for each in result["notes"] if "KeyError: 'bug'" in each)
     assert "an uncaught exception" in at_shutdown
 
 

@@ -30,9 +30,11 @@ def mounted(tmp_path):
     need_disks()
 
     @asynccontextmanager
-    async def mounted(notes=None, warnings=None):
+    async def mounted(notes=None, found=None):
         places, path = {1: tmp_path / "n1"}, tmp_path / "n1" / "file"
-        async with open_disks(places, tmp_path / "log", "ext4", notes, warnings) as disks:
+        async with open_disks(
+            places, tmp_path / "log", "ext4", notes, hints=found, unreached=found
+        ) as disks:
             path.write_bytes(b"-" * 3 * PAGE)
             await disks[1].sync()
             await disks[1].note_installed()
@@ -202,7 +204,7 @@ def replace(path, *, is_synced):
         (lambda _: None, "n1 wrote no data under node.data"),
     ],
 )
-async def test_a_warning_names_what_a_power_cut_could_not_show(mounted, serve, warning):
+async def test_a_remark_names_what_a_power_cut_could_not_show(mounted, serve, warning):
     warnings = []
     async with mounted([], warnings) as (disk, path):
         serve(path)
@@ -216,7 +218,9 @@ async def test_a_warning_names_what_a_power_cut_could_not_show(mounted, serve, w
 async def test_only_the_unused_disks_are_named(tmp_path):
     need_disks()
     places, warnings = {node: tmp_path / f"n{node}" for node in (1, 2, 3)}, []
-    async with open_disks(places, tmp_path / "log", "ext4", [], warnings) as disks:
+    async with open_disks(
+        places, tmp_path / "log", "ext4", [], hints=[], unreached=warnings
+    ) as disks:
         (places[2] / "file").write_text("data")
         await disks[2].aim([])
     assert [warning.partition(" wrote no data")[0] for warning in warnings] == ["n1, n3"]

@@ -96,7 +96,7 @@ def test_a_replay_has_the_old_image_and_the_check_of_a_fix_has_the_new_one(tmp_p
     old, gong = build("images", "bad"), ("-m", "gong", "run", "--json")
     failed = python(*gong, "shop.py")
     assert (failed["outcome"], failed["images"]) == ("failed", {"api": old})
-    assert any("is older than its source" in each for each in failed["warnings"])
+    assert any("is older than its source" in each for each in failed["notes"])
 
     new, _ = build("images", "good"), build("kept", "bad")
     cold = str(tmp_path / "kept" / "another cache")
@@ -106,7 +106,7 @@ def test_a_replay_has_the_old_image_and_the_check_of_a_fix_has_the_new_one(tmp_p
     call = f"gong.run(shop.test, replay={failed['run']!r}).result"
     replay = python("-c", f"import gong, json, shop; print(json.dumps({call}))")
     assert (replay["outcome"], replay["images"]) == ("failed", {"api": old})
-    assert any("api is now another image" in each for each in replay["warnings"])
+    assert any("api is now another image" in each for each in replay["notes"])
 
     fixed = python(*gong, "--replay", failed["run"], "--search=1")
     assert (fixed["outcome"], fixed["images"]) == ("passed", {"api": new})

@@ -52,7 +52,7 @@ def run(test, faults, out):
 def test_a_worker_that_only_reads_never_learns_that_its_connection_is_dead(fault, tmp_path):
     finished = run("plain", fault, tmp_path)
     assert finished.result["outcome"] == "failed"
-    assert "still open at the end of the run: worker → queue" in str(finished.result["warnings"])
+    assert "still open at the end of the run: worker → queue" in str(finished.result["notes"])
 
 
 def test_a_worker_passes_with_the_default_keepalives_of_linux(tmp_path):

@@ -81,6 +81,4 @@ def test_a_restart_fails_only_if_the_peer_would_wait_forever(patience, outcome, 
     finished = gong.run(test, out=tmp_path, virtual_time=True)
     assert finished.outcome == outcome, finished.result["reason"]
     assert ("healthy within" in str(finished.result["reason"])) == (outcome == "failed")
-    assert ("exceeds `start_timeout_s`" in str(finished.result["warnings"])) == (
-        outcome == "passed"
-    )
+    assert ("exceeds `start_timeout_s`" in str(finished.result["notes"])) == (outcome == "passed")

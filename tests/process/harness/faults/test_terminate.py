@@ -55,8 +55,8 @@ def test_a_service_gets_its_grace_period_and_a_kill_is_reported(tmp_path, grace_
     plan = (PlannedFault(kind="terminate", start_s=0.6, length_s=0.1, target=2),)
     run = launch(prepare({"out": tmp_path / "runs"}, plan=plan, test=test))
     assert run.result["faults"] == {"terminate": 1}
-    warning = "worker was still running 0.1 s after SIGTERM, so gong killed it."
-    assert any(warning in each for each in run.result["warnings"]) == is_killed
+    note = "worker was still running 0.1 s after SIGTERM, so gong killed it."
+    assert any(note in each for each in run.result["notes"]) == is_killed
     if not is_killed:
         assert "drained" in (tmp_path / "runs/latest/logs/worker.log").read_text()
 

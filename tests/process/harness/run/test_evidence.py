@@ -86,15 +86,16 @@ def test_the_retries_of_one_key_do_not_make_a_node_stuck(
     assert kind in [each["kind"] for each in result["findings"]]
 
 
-def test_a_run_in_real_time_warns_if_it_ends_with_one_request_that_hangs(run, tmp_path):
+def test_a_run_in_real_time_is_undecided_if_it_ends_with_one_request_that_hangs(run, tmp_path):
     write = "gong.Request('txn', value=[['append', context.serial, 1]])"
     load = f"gong.Workload(lambda context: {write}, model='txn-list-append')"
     source = STORE.replace('"txn-list-append"', load).replace("keys=20, ", "")
     source = source.replace("    store = Store", "    store = Store\n    operation_timeout_s = 1.5")
     source = source.replace("value += 1", "time.sleep(1)").replace("> 5", "> 0")
     (tmp_path / "store_test.py").write_text(source.replace("time=True", "time=False"))
-    warnings = run("--setting=flaw=spins", "--clients=1", "--time-limit=1")["warnings"]
-    assert any("ended before the system served another request" in each for each in warnings)
+    result = run("--setting=flaw=spins", "--clients=1", "--time-limit=1")
+    assert result["outcome"] == "undecided"
+    assert "ended before the system served another request" in result["reason"]
 
 
 def test_a_replica_gets_the_time_to_catch_up(run):

@@ -318,7 +318,7 @@ def test_no_success_is_expected_while_the_only_node_is_down(suite, nodes):
     )
     done = suite.runpytest_subprocess(*PLUGIN, timeout=TIMEOUT_S)
     done.assert_outcomes(passed=1)
-    assert ("succeeded while it lasted" in done.stdout.str()) == (nodes > 1)
+    assert ("not tested: requests during kill" in done.stdout.str()) == (nodes > 1)
 
 
 def test_a_known_failure_passes_and_a_crash_at_the_stop_does_not(suite):

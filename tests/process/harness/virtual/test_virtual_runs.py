@@ -99,9 +99,9 @@ def test_a_replay_says_whether_it_is_identical_or_else_where_and_why(maelstrom, 
     other = command("run", f"--replay={tmp_path}/runs/latest")
     assert (other["replay"], other["outcome"]) == ("diverged", first["outcome"])
     assert other["replay_command"] == f"gong replay {other['run']}"
-    (warning,) = (each for each in other["warnings"] if "diverged" in each)
-    assert "the schedule first differs after 0." in warning
-    assert f"Known differences: {tmp_path}/node.py changed" in warning
+    (note,) = (each for each in other["notes"] if "diverged" in each)
+    assert "the schedule first differs after 0." in note
+    assert f"Known differences: {tmp_path}/node.py changed" in note
 
 
 def test_a_run_starts_tomorrow_and_its_replays_on_the_same_day(maelstrom, command, monkeypatch):

@@ -293,15 +293,15 @@ async def traffic_that_no_fault_reaches_is_reported(network, nodes):
     _listener = nodes.run(3, socket.socket(socket.AF_UNIX), "s.bind('/dev/shm/a'); s.listen()")
     nodes.run(2, socket.socket(socket.AF_UNIX), "os.chdir('/proc'); s.connect('../dev/shm/a')")
     await trio.sleep(1)
-    assert network.bypasses.warnings("ABC") == []
+    assert network.bypasses.describe("ABC") == []
     network.cut(3, 2)
-    assert "B used the Unix socket /dev/shm/a to reach C" in network.bypasses.warnings("ABC")[0]
+    assert "B used the Unix socket /dev/shm/a to reach C" in network.bypasses.describe("ABC")[0]
     sender, receiver = nodes.bind(1), nodes.bind(2, "")
     sender.setsockopt(socket.SOL_SOCKET, socket.SO_BROADCAST, 1)
     network.cut(1, 2)
     nodes.run(1, sender, f"s.sendto(b'a', ('127.255.255.255', {receiver.getsockname()[1]}))")
     await trio.sleep(1)
-    assert "A used UDP to the group 127.255.255.255" in network.bypasses.warnings("ABC")[0]
+    assert "A used UDP to the group 127.255.255.255" in network.bypasses.describe("ABC")[0]
 
 
 class Followed:

@@ -292,7 +292,7 @@ def test_an_image_that_is_older_than_its_source_has_a_warning(tmp_path, changed,
     os.utime(old, (MTIME, MTIME))
     contents = {"shop_test.py": "import gong", "lost-write.json": '{\n  "version": 1,\n  "test": "'}
     file.write_text(contents.get(file.name, '{"version": 1}'))
-    warning = find("a:1", tmp_path, sources=[tmp_path / "app"]).warning
+    warning = find("a:1", tmp_path, sources=[tmp_path / "app"]).staleness
     assert (f"is older than its source: {file} has changed" in warning) if is_stale else not warning
 
 

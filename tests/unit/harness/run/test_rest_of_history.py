@@ -112,7 +112,7 @@ def result_of(out, seed, bug, **options):
 
 
 def kinds_of(result):
-    return Counter(each.kind for each in result.findings if each.level != "note")
+    return Counter(each.kind for each in result.findings)
 
 
 @pytest.mark.slow

@@ -108,7 +108,7 @@ def test_nothing_is_read_into_a_connection_that_has_switched_to_tls_and_a_run_sa
         calls.count(1, 2, namer.name(request))
     assert [*map(str, calls.seen)] == ['api → db: "STARTTLS now"', "api → db: encrypted data"]
     coverage.learn(calls.seen, {})
-    assert "from api to db are encrypted" in coverage.warnings()[0]
+    assert "from api to db are encrypted" in coverage.hints()[0]
 
 
 def test_random_words_make_few_calls_and_leave_room_for_others():
