@@ -36,7 +36,7 @@ from gong.checker.transactions.reference import ReferenceAnalysis
 from gong.checker.values import token
 from gong.history import History, Operation, Outcome
 from gong.history.columns import OUTCOMES, Columns
-from gong.history.files.columnar import columns_of
+from gong.history.files.columnar import columns_of, in_call_order
 
 if TYPE_CHECKING:
     from gong.checker._native import TransactionAnalysis, _EdgeLists
@@ -76,9 +76,11 @@ def native_analysis(history: History, model: str) -> "NativeAnalysis | SerialAna
     if analyse is None:
         return None
     operations = history.operations
-    if columns is None or not all(starmap(le, pairwise(columns.points[0]))):
+    if columns is None:
         operations = sorted(watched(operations), key=lambda operation: operation.call)
         columns = columns_of([replace(o, index=at) for at, o in enumerate(operations)], is_over)
+    elif not all(starmap(le, pairwise(columns.points[0]))):
+        operations, columns = in_call_order(operations, columns, watched, is_over)
     if columns is None or columns.native.key is not None or columns.native.seq is not None:
         return None
     with Watch() as watch:

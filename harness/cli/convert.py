@@ -163,7 +163,10 @@ def _write(file: BinaryIO, name: str, history: History, marks: Marks) -> None:
         case _:
             # Jepsen pairs events by process alone. Once the sessions are removed, the writer gives
             # overlapping operations separate process numbers.
-            operations = [replace(o, session=None, seq=None) for o in _in_json(history)]
+            operations = [
+                o if o.session is None and o.seq is None else replace(o, session=None, seq=None)
+                for o in _in_json(history)
+            ]
             jepsen_edn.write(file, operations, marks, facts_in(history.header))
 
 
@@ -201,7 +204,8 @@ def _decisive_losses(history: History, name: str) -> Iterator[str]:
     if history.format == cbor.NAME and (strange := _non_json_value(history.operations)) is not None:
         yield f"{name} cannot hold every value: {strange}"
     if name != jepsen_edn.NAME:
-        if (number := number_twice(history.operations)) is not None:
+        # Columns do not hold the numbers that could differ in this way.
+        if history.columns is None and (number := number_twice(history.operations)) is not None:
             yield (
                 f"{name} treats {number} and {int(number)} as the same number, but Clojure "
                 "distinguishes them"

@@ -8,15 +8,19 @@ takes it.
 If gong was built without a compiler, the Python readers read everything.
 """
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterator, Sequence
+from functools import cached_property
 from importlib.util import find_spec
-from typing import TYPE_CHECKING, BinaryIO, Final, TypeVar
+from typing import TYPE_CHECKING, BinaryIO, Final, TypeVar, overload
 
 import msgspec
+from msgspec.structs import replace
 
-from gong.history.columns import Columns
+from gong.history.columns import TEXT, Columns
 from gong.history.errors import HistoryError
+from gong.history.event import Value
 from gong.history.files.lines import LINE_BYTES_MAX, decoded_lines
+from gong.history.history import Watch
 from gong.history.operation import Operation
 
 IS_NATIVE: Final = find_spec("gong.history._native") is not None
@@ -29,6 +33,9 @@ if TYPE_CHECKING:
     from gong.history._native import Reader
 
 T = TypeVar("T")
+
+_LIST: Final = 1
+"""`TextKind::list` in `native/values.hpp`."""
 
 _CHUNK_BYTES: Final = 1 << 20
 """The read size: large enough to amortise calls, and small enough to stay in the L2 cache."""
@@ -47,6 +54,64 @@ def columns_of(
         return None
     native = _columns_of(operations, msgspec.json.encode, is_over)
     return None if native is None else Columns(native)
+
+
+class _Undecoded(Columns):
+    """Columns whose lists stay JSON. A list with only the number of the text stands for each."""
+
+    def value(self, word: int) -> Value:
+        if word & 3 == TEXT and self._kinds[word >> 2] == _LIST:
+            return [str(word >> 2)]
+        return super().value(word)
+
+    def encode(self, value: Value) -> bytes:
+        """Return the JSON of what `value` has returned."""
+        if not isinstance(value, list):
+            return msgspec.json.encode(value)
+        number = int(value[0])
+        return self.text_bytes[
+            self._text_ends[number - 1] if number else 0 : self._text_ends[number]
+        ]
+
+    @cached_property
+    def _kinds(self) -> bytes:
+        return bytes(self.native.text_kinds)
+
+
+class _Reordered(Sequence[Operation]):
+    def __init__(self, operations: Sequence[Operation], order: Sequence[int]) -> None:
+        self._operations = operations
+        self._order = order
+
+    def __len__(self) -> int:
+        return len(self._order)
+
+    @overload
+    def __getitem__(self, index: int) -> Operation: ...
+    @overload
+    def __getitem__(self, index: slice) -> list[Operation]: ...
+    def __getitem__(self, index: int | slice) -> Operation | list[Operation]:
+        if isinstance(index, slice):
+            return [self._operations[at] for at in self._order[index]]
+        return self._operations[self._order[index]]
+
+    def __iter__(self) -> Iterator[Operation]:
+        return map(list(self._operations).__getitem__, self._order)
+
+
+def in_call_order(
+    operations: Sequence[Operation], columns: Columns, watch: Watch, is_over: Callable[[], bool]
+) -> tuple[Sequence[Operation], Columns | None]:
+    """Sort operations and their columns by their calls, without decoding the lists in them.
+
+    The operations keep their indices. The new columns are `None` as they are for `columns_of`.
+    """
+    order = sorted(range(len(columns)), key=columns.points[0].__getitem__)
+    undecoded = _Undecoded(columns.native)
+    light = list(watch(undecoded.operations(0, len(columns))))
+    renumbered = [replace(light[old], index=new) for new, old in enumerate(order)]
+    native = _columns_of(renumbered, undecoded.encode, is_over)
+    return _Reordered(operations, order), None if native is None else Columns(native)
 
 
 def start_of(file: BinaryIO) -> int | None:

@@ -109,6 +109,7 @@ def items(
         allow_duplicate_keys=False,
     )
     number = 0
+    names: set[str] = set()  # the keys that are known to be strings
     while (begin := file.tell()) < end:
         number += 1
         try:
@@ -119,6 +120,9 @@ def items(
             return
         except (cbor2.CBORDecodeError, ValueError, TypeError, RecursionError) as why:
             raise HistoryError(_reason(why), number, source) from why
+        if type(item) is dict and names.issuperset(item):
+            yield number, item
+            continue
         if isinstance(item, Mapping):  # a tagged map is decoded as an immutable mapping
             item = dict(item)
         elif item == 0 and _is_zero_from(file, begin):
@@ -126,6 +130,7 @@ def items(
             return
         if not isinstance(item, dict) or not all(isinstance(name, str) for name in item):
             raise HistoryError(_no_record(_rest(file, begin), number), number, source)
+        names.update(item)
         yield number, item
 
 

@@ -112,9 +112,9 @@ def write_one(value: Any) -> str:  # noqa: ANN401
         case bool():
             return "true" if value else "false"
         case str():
-            return value if _KEYWORD.fullmatch(value) else _quoted(value)
+            return value if value[:1] == ":" and _KEYWORD.fullmatch(value) else _quoted(value)
         case list() | tuple():
-            return f"[{' '.join(write_one(item) for item in value)}]"
+            return f"[{' '.join(map(write_one, value))}]"
         case dict():
             pairs = (f"{write_one(key)} {write_one(item)}" for key, item in value.items())
             return f"{{{', '.join(pairs)}}}"

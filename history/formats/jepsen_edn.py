@@ -10,7 +10,7 @@ result. Transactions without a `:process`, as in Elle's examples, all belong to 
 """
 
 import json
-from collections.abc import Callable, Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
 from functools import lru_cache
@@ -26,8 +26,8 @@ from gong.history.files.columnar import IS_NATIVE, feed_all, start_of
 from gong.history.formats import edn, jepsen
 from gong.history.formats.text import decoded, read_rest
 from gong.history.history import History, history_of
-from gong.history.marks import FLAGS, Marks
-from gong.history.operation import MISMATCH, Operation, is_transaction
+from gong.history.marks import FLAGS, MarkedInvocation, Marks
+from gong.history.operation import MISMATCH, Operation, Outcome, is_transaction
 from gong.history.schema.fields import (
     ANSWER,
     ARGUMENT,
@@ -206,44 +206,62 @@ def write(
 
     If an operation has a key, its values are written as `[key value]` pairs, to be read with
     `keyed`. A cas mismatch is a `:fail` with the error `:mismatch`. Jepsen cannot express that a
-    read found nothing, so such a read has an unknown result when it is read back. The result of a
-    write is omitted if it would be mistaken for the value that was written. The first map
+    read found nothing, so such a read has an unknown result when it is read back. A write repeats its
+    argument if it has no result, or if that would be mistaken for the value that was written. The first map
     also has the `facts` of a header, as `gong.history.schema.header.facts_in` returns them.
     """
     operations = list(operations)
     # A reader could not tell the pairs of these operations from their ordinary values.
     as_pairs = not any(o.f in ("send", "echo") for o in operations)
+    repeats_puts = _puts_return_nothing(operations)
     told = (
         structs.replace(o, output=o.value)
-        if jepsen.reports_written_value(o.f, o.value, o.output) and o.f.lower() != "cas"
+        if (repeats_puts and o.f.lower() == "put")
+        or (jepsen.reports_written_value(o.f, o.value, o.output) and o.f.lower() != "cas")
         else o
         for o in operations
     )
-    maps = [_as_map(event, as_pairs=as_pairs) for event in events_of(told, marks=marks)]
-    for first in maps[:1]:
-        first.update({_FACTS[name]: value for name, value in (facts or {}).items()})
-    file.write("".join(f"{edn.write_one(each)}\n" for each in maps).encode())
+    more = {_FACTS[name]: value for name, value in (facts or {}).items()}
+    events = events_of(told, marks=marks)
+    file.writelines(_as_line(event, more, as_pairs=as_pairs) for event in islice(events, 1))
+    file.writelines(_as_line(event, {}, as_pairs=as_pairs) for event in events)
 
 
-def _as_map(event: Event, *, as_pairs: bool) -> dict[str, Any]:
-    value = None if event.value is UNSET else event.value
-    fields = {
-        ":process": event.process,
-        ":type": f":{event.__struct_config__.tag}",
-        ":f": f":{event.f}",
-        ":value": value if event.key is UNSET else [event.key, value],
-        ":time": event.time,
-    }
+def _puts_return_nothing(operations: Sequence[Operation]) -> bool:
+    """Return whether puts have no result. Null may also be the old value of a key that is put once."""
+    puts = [o for o in operations if o.f.lower() == "put" and o.outcome is Outcome.OK]
+    if any(o.output is not None or o.pycall is not None for o in puts):
+        return False
+    return len({repr(o.key) for o in puts}) < len(puts)
+
+
+def _as_line(event: Event, more: Mapping[str, Any], *, as_pairs: bool) -> bytes:
+    """Return the event's map, which also has the fields in `more`."""
+    fields: dict[str, Any] = {}
+    value = "nil" if event.value is UNSET else edn.write_one(event.value)
+    kind = event.__struct_config__.tag
     if event.key is not UNSET and not as_pairs:
-        fields |= {":key": event.key, ":value": value}
+        fields[":key"] = event.key
+    elif event.key is not UNSET and not (kind == "ok" and event.f == "put" and value == "nil"):
+        value = (
+            f"[{edn.write_one(event.key)} {value}]"  # a put of [key nil] would look like a write
+        )
     if event.error is not None:
         fields[":error"] = ":mismatch" if event.error == MISMATCH else event.error
     if event.stamp is not None:
         fields[":stamp"] = list(event.stamp)
-    for flag in FLAGS.values():
-        if getattr(event, flag, None):
-            fields[f":{flag.replace('_', '-')}?"] = True
-    return fields
+    if isinstance(event, MarkedInvocation):
+        fields |= {f":{f.replace('_', '-')}?": True for f in FLAGS.values() if getattr(event, f)}
+    rest = f", {edn.write_one({**fields, **more})[1:-1]}" if fields or more else ""
+    return (
+        f"{{:process {event.process}, :type :{kind}, :f {_keyword(event.f)}, :value {value}, "
+        f":time {event.time}{rest}}}\n"
+    ).encode()
+
+
+@lru_cache(maxsize=1024)
+def _keyword(name: str) -> str:
+    return edn.write_one(f":{name}")
 
 
 def _events(

@@ -20,7 +20,7 @@ NEVER_CLOSED: Final = "the object that begins here is never closed"
 
 _NAME: Final = re.compile(rb'[\s,]*+"((?:[^"\\]++|\\.)*+)"\s*+:\s*+', re.DOTALL)
 _EMPTY: Final = re.compile(rb"[\[{]\s*+[\]}]")
-_END: Final = re.compile(rb"\s*+}")
+_END: Final = re.compile(rb"[\s,]*+}")
 
 _HISTORY_NAMES: Final = frozenset({"history", "events", "operations", "ops"})
 """The names that identify the history if an object has several arrays."""

@@ -4,7 +4,7 @@ A field that no rule mentions keeps its usual meaning. If it has none, `unknown_
 """
 
 from collections import Counter
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from functools import lru_cache
 from typing import Final
 
@@ -19,11 +19,23 @@ from gong.history.schema.durations import with_returns
 from gong.history.schema.fields import Record
 from gong.history.schema.header import Records
 from gong.history.schema.kinds import is_finished, meaning_of
-from gong.history.schema.rules import ALIASES, RECORDS, SKIP, TIMES, WORDS, Rule, value_at, word_of
+from gong.history.schema.rules import (
+    ALIASES,
+    RECORDS,
+    SKIP,
+    TIMES,
+    WORDS,
+    Rule,
+    getter,
+    value_at,
+    word_of,
+)
 from gong.history.schema.times import SECOND_NS
 
 _NEVER_IGNORED: Final = frozenset({*fields.KEY, *fields.AROUND_KEYS, *fields.STATUS, *fields.ERROR})
 """These count inside a nested object too, because a false violation could follow without them."""
+
+_SCALARS: Final = frozenset({str, int, float, bool})
 
 _plain: Final = lru_cache(maxsize=1024)(fields.plain)
 
@@ -44,7 +56,10 @@ class FieldMap:
         self._general = _Rewriter(self.rules, "")
         # A read has its own rewriter, as its `value` may be its result.
         names = {rule.operation for rule in self.rules} | WITHOUT_ARGUMENT
-        self._special = {f: _Rewriter(self.rules, f) for f in names if f}
+        special = {f: _Rewriter(self.rules, f) for f in names if f}
+        self._special = {
+            f: each for f, each in special.items() if each.effect != self._general.effect
+        }
 
     def name_of(self, column: str) -> str:
         """Return the name that decides the type of a table's column, or "" for plain text."""
@@ -73,17 +88,22 @@ class FieldMap:
             if "history" in record and "type" not in record:
                 yield line, record
                 continue
-            self._unseen = [path for path in self._unseen if value_at(record, path) is UNSET]
+            if self._unseen:
+                self._unseen = [path for path in self._unseen if value_at(record, path) is UNSET]
             ours = self._general.rewrite(record, number, hidden)
-            process = word_of(_first(ours, fields.PROCESS))
-            # A response need not repeat the name of its operation.
-            f = invoked[process] = _operation_of(ours) or invoked.get(process, "")
-            if f in self._special:
-                ours = self._special[f].rewrite(record, number, hidden)
-            if any(ours.get(part) == SKIP for part in WORDS):
+            process = None
+            if self._special:
+                process = word_of(_first(ours, fields.PROCESS))
+                # A response need not repeat the name of its operation.
+                f = invoked[process] = _operation_of(ours) or invoked.get(process, "")
+                if f in self._special:
+                    ours = self._special[f].rewrite(record, number, hidden)
+            if SKIP in map(ours.get, WORDS):
                 skipped += 1
                 continue
-            rename_after_timeout(ours, process, timeouts, is_unknown=_is_unknown(ours))
+            if (is_unknown := _is_unknown(ours)) or timeouts:
+                process = word_of(_first(ours, fields.PROCESS)) if process is None else process
+                rename_after_timeout(ours, process, timeouts, is_unknown=is_unknown)
             yield line, ours
         self.omitted = Omitted(tuple(name for name in hidden if name not in self.paths), skipped)
         self._files_left -= 1
@@ -113,6 +133,9 @@ class _Rewriter:
         if "output" in chosen and f not in WITHOUT_ARGUMENT:  # `value` is also the argument
             self._consumed -= {p for p in chosen["output"].paths if _plain(p) in fields.VALUE}
         self._opened = {p.partition(".")[0] for rule in rules for p in rule.paths if "." in p}
+        self.effect: Final = chosen, self._consumed
+        """It is equal for two rewriters that treat every record alike."""
+        self._steps = [(rule, _plain_getter(rule)) for rule in chosen.values()]
 
     def replaces(self, name: str) -> bool:
         """Whether a rule supplies the part for which this field would stand."""
@@ -124,7 +147,11 @@ class _Rewriter:
         for name in [name for name in ours if self.replaces(name)]:
             if ours.pop(name) is not None:
                 hidden[name] = None
-        for part, rule in self._rules.items():
+        for rule, get in self._steps:
+            if get is not None and type(value := get(record)) in _SCALARS:
+                ours[rule.name] = rule.translated(value) if rule.words else value
+                continue
+            part = rule.part
             items = [rule.translated(item) for item in rule.recorded(record)]
             match items:
                 case [] if part == "process":
@@ -160,6 +187,12 @@ class _Rewriter:
         return rest
 
 
+def _plain_getter(rule: Rule) -> Callable[[Record], Value] | None:
+    """Compile a rule that only copies a scalar from one path, or translates it. Others get None."""
+    is_copied = rule.part != "node" and (rule.part not in ("key", "f") or not rule.words)
+    return getter(rule.paths[0]) if is_copied and len(rule.paths) == 1 else None
+
+
 def _reconcile_error(ours: Record, word: Value) -> None:
     """The user has said what a word means, so an error such as "no key" does not contradict an ok."""
     if ours["outcome"] == "ok":
@@ -182,8 +215,12 @@ def _operation_of(ours: Record) -> str:
     return word_of(name).lower()
 
 
+@lru_cache(maxsize=1024)
+def _with_outcomes(names: tuple[str, ...]) -> list[str]:
+    return [name for name in names if _plain(name) in (*fields.TYPE, "outcome", "status")]
+
+
 def _is_unknown(ours: Record) -> bool:
     """Whether a record says that the outcome of its operation is unknown."""
-    names = (*fields.TYPE, "outcome", "status")
-    meanings = {meaning_of(value) for name, value in ours.items() if _plain(name) in names}
+    meanings = {meaning_of(ours[name]) for name in _with_outcomes(tuple(ours))}
     return "info" in meanings and "invoke" not in meanings

@@ -1,6 +1,6 @@
 """The syntax of `--field [OPERATION.]NAME=PATH[:WORD=MEANING,…]`, and the value that it selects."""
 
-from collections.abc import Collection, Sequence
+from collections.abc import Callable, Collection, Sequence
 from dataclasses import dataclass
 from fnmatch import fnmatchcase
 from typing import Final, Self
@@ -138,6 +138,23 @@ def value_at(value: Value, path: str) -> Value:
             if found is not UNSET:
                 return found
     return UNSET
+
+
+def getter(path: str) -> Callable[[Record], Value]:
+    """Compile a path to a function that does what `value_at` does, but faster for plain names."""
+    if "*" in path:
+        return lambda record: value_at(record, path)
+    outer, dot, inner = path.partition(".")
+    if not dot:
+        return lambda record: record.get(path, UNSET)
+
+    def nested(record: Record) -> Value:
+        members = record.get(outer)
+        if type(members) is dict and inner in members and path not in record:
+            return members[inner]
+        return value_at(record, path)
+
+    return nested
 
 
 def _decoded(text: Value) -> Value:
