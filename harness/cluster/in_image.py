@@ -60,7 +60,7 @@ class ContainerImage:
 
 
 def image_of(system: System) -> ContainerImage | None:
-    """Return the image of an adapter. Older adapters use the name `image` for strings of their own."""
+    """Return the image of an adapter. One that calls `docker run` may use that name for a string."""
     image = getattr(system, "image", None)
     return image if isinstance(image, ContainerImage) else None
 

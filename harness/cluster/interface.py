@@ -222,8 +222,6 @@ class System(ABC):
     keeps_input_open: ClassVar[bool] = False
     """Whether a server's standard input stays open and silent, as a server with a console needs.
     By default, and with `--hosts`, the input is empty."""
-    peer_ports: ClassVar[Collection[str]] = ()
-    """It has no effect. Earlier versions connected to all other ports to see whether they were open."""
     runs_remotely: ClassVar[bool] = True
     """Whether `--hosts` may run the servers on other machines. Set it to False if `set_up` or
     `command` relies on the installation on gong's own machine."""

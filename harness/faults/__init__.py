@@ -14,7 +14,7 @@ from gong.harness.cluster.network.interface import Ability
 from gong.harness.cluster.processes import ChangeRefused
 from gong.harness.faults.control import ClusterControl
 from gong.harness.faults.fault import Fault, Need, Placement, Role, Strategy
-from gong.harness.faults.interface import FaultStats, Kill, Nemesis, Target
+from gong.harness.faults.interface import FaultStats, Kill, Target
 from gong.harness.faults.kinds import KINDS
 from gong.harness.faults.moments.watch import Choice
 from gong.harness.faults.plan import Moment, Step
@@ -30,7 +30,6 @@ __all__ = [
     "Kill",
     "Moment",
     "Need",
-    "Nemesis",
     "Placement",
     "Role",
     "Step",

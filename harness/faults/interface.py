@@ -9,7 +9,6 @@ from typing import Final, Protocol
 
 import trio
 
-from gong._compat.old_members import with_old_members
 from gong.harness.cluster.clocks.offsets import Clock
 from gong.harness.cluster.disk.mount import Disk
 from gong.harness.cluster.interface import Node, System
@@ -53,7 +52,6 @@ class Kill:
     """If the system has several shards, `new_leader_s` for each one that the node led."""
 
 
-@with_old_members
 @dataclass(slots=True)
 class FaultStats:
     """Statistics on the faults that were injected, and on their effect."""
@@ -251,7 +249,6 @@ class ActiveFault:
     """What its nodes led, if it has taken out a leader and leaves the other nodes alone."""
 
 
-@with_old_members
 @dataclass(slots=True, kw_only=True)
 class Target:
     """A running system under load, with everything that a nemesis needs to inject faults."""
@@ -327,16 +324,3 @@ class Target:
         if len(broken) > 1 and fault.leadership and fault.leadership.shards:
             return False
         return 2 * len(broken) < len(self.hosts)
-
-
-class Nemesis(Protocol):
-    """Injects one kind of fault."""
-
-    async def strike(self) -> None:
-        """Inject the fault once, and either undo it or leave that to `heal`.
-
-        This returns when the next fault may be injected. It may be cancelled at any moment.
-        """
-
-    async def heal(self) -> None:
-        """Undo the faults that are still active."""

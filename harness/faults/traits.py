@@ -99,8 +99,6 @@ class Placement(Enum):
     """It lasts beyond the time limit, so a search gives it runs of its own."""
     OWN_RUNS = auto()
     """A search of a stack gives it runs without other faults, even if `all` does not include it."""
-    BEFORE_SECOND_CRASH = auto()
-    """It has no effect, and exists for the faults of older programs."""
     AFTER_CATCHING_UP = auto()
     """In a run with staggered outages, it makes the node that has just caught up the leader."""
     DRILL = auto()

@@ -547,7 +547,7 @@ ALIASES: Final = {
     alias: name
     for name in Options.__annotations__
     for word in [flags_of(name)[0].removeprefix("--").replace("-", "_")]
-    for alias in (word, f"{word}_s" if name.endswith("_s") else word)
+    for alias in [f"{word}_s" if name.endswith("_s") else word]
     if alias != name
 }
 """The fields of `Options` by the other names that follow from their flags, such as `nodes`."""

@@ -80,7 +80,7 @@ from gong.harness.workloads.pace import (
     time_limit,
 )
 from gong.harness.workloads.playing import Played, Worker, play
-from gong.harness.workloads.simulating import Imaginary, Simulated, SimulatedService, simulate
+from gong.harness.workloads.simulating import Simulated, SimulatedService, simulate
 from gong.harness.workloads.workload import Workload, WorkloadError
 
 __all__ = [
@@ -88,7 +88,6 @@ __all__ = [
     "Answered",
     "Context",
     "Gate",
-    "Imaginary",
     "Keys",
     "Load",
     "LoadError",

@@ -45,9 +45,6 @@ class SimulatedService:
     """The share of operations that take a hundred times as long."""
 
 
-Imaginary = SimulatedService
-"""The name that version 0.1.0 used."""
-
 PERFECT = SimulatedService()
 
 

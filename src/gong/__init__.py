@@ -7,14 +7,11 @@ subpackages have more: `gong.checker`, `gong.history`, `gong.clients`, `gong.har
 `gong.node`.
 """
 
-import sys
 from typing import TYPE_CHECKING
 
 from gong.on_demand import names_of
 
 if TYPE_CHECKING:
-    from importlib.machinery import ModuleSpec
-
     from gong.checker import (
         ILLEGAL as ILLEGAL,
         UNKNOWN as UNKNOWN,
@@ -151,18 +148,3 @@ else:
             "set_stamp",
         },
     )
-
-
-class _MovedModules:
-    """Finds a moved module under its old path. It comes last, so other imports never reach it."""
-
-    @staticmethod
-    def find_spec(name: str, *_: object) -> "ModuleSpec | None":
-        if not name.startswith("gong."):
-            return None
-        from gong._compat.old_names import find_moved  # noqa: PLC0415 - few programs need it
-
-        return find_moved(name)
-
-
-sys.meta_path.append(_MovedModules())

@@ -1,7 +1,7 @@
 """List the public names, parameters, commands and flags: `python -m tests.compatibility.public_names`.
 
 That adds to `public_names.txt`, and refuses to record a change that would break a user's program.
-To withdraw something that no release has had, first delete its line by hand.
+To withdraw a name, delete its line by hand, and put the upgrade step into the changelog.
 """
 
 import inspect
@@ -22,20 +22,6 @@ from tests.support.paths import ROOT
 LIST = Path(__file__).with_suffix(".txt")
 REGENERATE = "python -m tests.compatibility.public_names"
 MODULES = runpy.run_path(str(ROOT / "docs/tools/site_pages.py"))["public_modules"]()
-OTHER_NAMES = (
-    "gong.checker.answers.Answer",
-    "gong.checker.limits.watched",
-    "gong.harness.containers.differences.DIFFERENCES",
-    "gong.harness.launch.launch",
-    "gong.harness.network.interface.CLIENTS",
-    "gong.harness.network.opening.open_network",
-    "gong.harness.preparation.prepare_replay",
-    "gong.harness.run.launch.launch",
-    "gong.harness.run.preparation.prepare_replay",
-    "gong.harness.simulation.programs.draws.Stream",
-    "gong.node.types.Address",
-)
-"""The documentation of some release has named these, although their modules are internal."""
 
 
 def stored():
@@ -47,7 +33,7 @@ def present():
     """Return the same for the present code. The members of a class appear under its first name."""
     names = [f"{module}.{name}" for module in MODULES for name in import_module(module).__all__]
     found, classes = {}, set()
-    for name in (*names, *OTHER_NAMES):
+    for name in names:
         value = resolve_name(name)
         found[name] = _parameters(value)
         if inspect.isclass(value) and value not in classes:
@@ -60,8 +46,7 @@ def present():
 def breaking_changes(old, new):
     """Describe each entry of `old` that a program can no longer use as it did."""
     for name, before in old.items():
-        now = new[name] if name in new else _parameters_of_alias(name)
-        if now is None:
+        if (now := new.get(name)) is None:
             yield f"{name} is gone"
         elif before not in ("", now) and not (now and _accepts_old_calls(before, now)):
             yield f"{name}{before} has become {name}{now}"
@@ -91,14 +76,6 @@ def _parameters(value):
         for p in inspect.signature(value).parameters.values()
     ]
     return str(inspect.Signature(bare)).replace("=Ellipsis", "=...")
-
-
-def _parameters_of_alias(name):
-    """A name that is no longer exported may still work through `gong._compat`."""
-    try:
-        return None if " " in name else _parameters(resolve_name(name))
-    except (ImportError, AttributeError):
-        return None
 
 
 def _accepts_old_calls(before, now):

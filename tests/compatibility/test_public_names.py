@@ -6,7 +6,7 @@ from tests.compatibility.public_names import REGENERATE, breaking_changes, prese
 
 
 def test_everything_in_the_list_still_works():
-    assert list(breaking_changes(stored(), present())) == [], "keep the old names in gong._compat"
+    assert list(breaking_changes(stored(), present())) == []
 
 
 def test_the_list_has_everything_that_is_public():

@@ -18,7 +18,7 @@ HISTORY = """
 HEAVY = {
     "cbor2", "concurrent.futures", "fractions", "jinja2", "json", "logging", "rich", "tempfile",
     "trio",
-    "gong._compat.old_names", "gong.checker.models.catalogue",
+    "gong.checker.models.catalogue",
     "gong.checker.linearizability.specialized", "gong.checker.linearizability.shrink.work",
     "gong.checker.linearizability.per_key", "gong.checker.sequential",
     "gong.checker.linearizability.search.general", "gong.checker.linearizability.search.prepare",

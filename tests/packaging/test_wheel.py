@@ -26,7 +26,6 @@ pytestmark = pytest.mark.slow
 
 ROOT = Path(__file__).parents[2]
 PARTS = ("node", "checker", "history", "clients", "harness")
-OLD_NAMES = "gong-old-names.pth"
 NOT_SOURCES = shutil.ignore_patterns(
     ".venv", ".git", ".*_cache", ".hypothesis", "__pycache__", "runs", "build", "dist"
 )
@@ -82,7 +81,7 @@ def names(wheel: Path) -> list[PurePosixPath]:
 
 def test_the_wheel_holds_exactly_one_package(wheel: Path) -> None:
     top = {name.parts[0] for name in names(wheel)}
-    assert {name for name in top if not name.endswith(".dist-info")} == {"gong", OLD_NAMES}
+    assert {name for name in top if not name.endswith(".dist-info")} == {"gong"}
     assert len(top) == 3
 
 
@@ -195,7 +194,7 @@ def project(wheel: Path, tmp_path_factory: pytest.TempPathFactory) -> Path:
     return place
 
 
-def test_a_project_with_packages_of_our_old_names_keeps_them(project: Path) -> None:
+def test_a_project_with_packages_named_as_our_parts_keeps_them(project: Path) -> None:
     """And the dependencies that the wheel names are all that it needs."""
     (project / "h.jsonl").write_text(HISTORY.replace("VALUE", '"1"'))
     programs = project / "venv" / "bin"
@@ -212,74 +211,8 @@ def test_a_project_with_packages_of_our_old_names_keeps_them(project: Path) -> N
         for name, text in THEIRS.items():
             assert (folder / name).read_text() == textwrap.dedent(text)
     assert not (site / "gong").exists()
-    assert not (site / OLD_NAMES).exists()
 
 
-OLD_PROGRAM = """
-import gong
-from checker import StreamingChecker, check, find_model
-from checker.models.register import Register
-from history import load
-from harness.simulation.programs import simulate
-import clients, node.core.interface
-
-assert check is gong.check and load is gong.load and simulate is gong.simulate
-assert type(find_model("register")) is Register is gong.checker.models.register.Register
-assert gong.checker.__spec__.name == "gong.checker"
-assert clients is gong.clients and node.core is gong.node.core
-
-# Modules that moved, and one that has the name of a function.
-from checker.check import check as the_same
-from checker.streaming_lane import Alarm
-from harness.simulation.draws import Stream
-from harness.simulation.core_floor.run import run
-
-assert the_same is gong.check and callable(gong.checker.check) and callable(gong.checker.lint)
-assert Alarm is gong.checker.Alarm
-"""
-
-
-def test_using_an_old_name_reports_the_new_name(gong: Path, tmp_path: Path) -> None:
-    (tmp_path / "old.py").write_text(OLD_PROGRAM)
-    command = [str(gong.parent / "python"), "-W", "always", "old.py"]
-    done = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, check=False)
-    assert done.returncode == 0, done.stderr
-    for part in PARTS:
-        assert f"`import {part}` is now `import gong.{part}`" in done.stderr
-    assert done.stderr.count("old.py:") == len(PARTS)
-
-
-def test_an_old_conftest_that_names_the_pytest_plugin_still_works(
-    gong: Path, tmp_path: Path
-) -> None:
-    (tmp_path / "conftest.py").write_text('pytest_plugins = ["harness.simulation.pytest_plugin"]\n')
-    (tmp_path / "test_it.py").write_text(
-        "def test_it(simulate_seeds):\n    assert simulate_seeds\n"
-    )
-    run(gong.parent / "python", "-m", "pytest", "-q", "-p", "no:cacheprovider", cwd=tmp_path)
-
-
-@pytest.mark.parametrize("module", ["harness", "gong.harness", "gong"])
-def test_the_command_is_a_module_too_under_its_old_name_as_well(
-    gong: Path, tmp_path: Path, module: str
-) -> None:
+@pytest.mark.parametrize("module", ["gong.harness", "gong"])
+def test_the_command_is_a_module_too(gong: Path, tmp_path: Path, module: str) -> None:
     assert "version" in run(gong.parent / "python", "-m", module, "--version", cwd=tmp_path)
-
-
-def test_renamed_names_resolve_and_removed_names_are_reported(gong: Path, tmp_path: Path) -> None:
-    program = tmp_path / "program.py"
-    program.write_text(
-        "import checker.culprit as culprit\n"
-        "from checker.whole import Whole\n"
-        "from clients.lane import Lane\n"
-        "from harness.simulation.pytest_plugin import SimulateSeeds\n"
-        "print(culprit.__name__, Whole.__name__, Lane.__name__, SimulateSeeds.__name__)\n"
-        "from history.analysis import latency_buckets\n"
-    )
-    done = subprocess.run(
-        [gong.parent / "python", program], cwd=tmp_path, capture_output=True, text=True, check=False
-    )
-    assert done.stdout == (
-        "gong.checker.linearizability.search.culprit CoupledKeys ShardConnection SimulateSeeds\n"
-    )
-    assert "latency_buckets has been removed: group operations by" in done.stderr

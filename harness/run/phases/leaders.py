@@ -47,9 +47,9 @@ async def recording_leaders(cluster: SystemCluster, context: RunContext) -> Asyn
 
 
 async def note_replicas(cluster: SystemCluster, context: RunContext) -> None:
-    """Ask the adapter for its replicas and routers. An older one may use the method's name otherwise."""
+    """Ask the adapter for its replicas and routers."""
     system = cluster.system
-    if not (system.implements("replicated_shards") and callable(system.replicated_shards)):
+    if not system.implements("replicated_shards"):
         return
     try:
         declared = await replica_sets_of(system, cluster.places)

@@ -30,7 +30,6 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Final
 
-from gong._compat.old_members import with_old_members
 from gong.harness.cluster.disk.sectors import pieces
 from gong.harness.simulation.programs.draws import MILLION, Stream
 from gong.node.errors import StorageError
@@ -87,7 +86,6 @@ class _Entry:
             names[self.path] = self.contents
 
 
-@with_old_members
 class SimulatedDisk:
     """Implements `gong.node.runtime.persistence.disk.Disk` for one replica."""
 

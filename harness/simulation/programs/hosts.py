@@ -17,7 +17,6 @@ from typing import Final, Protocol
 
 import trio
 
-from gong._compat.old_members import with_old_members
 from gong.harness.simulation.programs.agenda import Agenda
 from gong.harness.simulation.programs.clocks import HostClock
 from gong.harness.simulation.programs.disks import LifeDisk
@@ -203,7 +202,6 @@ class SimulatedWorld(Protocol):
         """Cancel all tasks of an incarnation that has ended."""
 
 
-@with_old_members
 class Host:
     """A simulated machine. Create one with `Simulation.host`."""
 

@@ -21,7 +21,6 @@ from weakref import WeakKeyDictionary
 import trio
 from trio.testing import MockClock
 
-from gong._compat.old_members import with_old_members
 from gong.checker.support.garbage import without_gc
 from gong.harness.simulation.programs.agenda import Agenda
 from gong.harness.simulation.programs.boundary import SharedStateWarning, watched
@@ -61,7 +60,6 @@ class TooLongError(Exception):
     """`main` did not return within the limit on virtual time."""
 
 
-@with_old_members
 class Simulation(trio.abc.Instrument):
     """The hosts, network and virtual time of one run. `simulate` passes it to `main`."""
 
@@ -284,7 +282,6 @@ class Simulation(trio.abc.Instrument):
         self._nursery.cancel_scope.cancel()
 
 
-@with_old_members
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Simulated(Generic[T]):
     """The outcome of a finished simulation."""

@@ -1,7 +1,7 @@
-"""The nemesis: whom it kills and when, what it waits for, and what it writes down."""
+"""Kills and pauses: which node they hit and when, what they wait for, and what they record."""
 
 import time
-from collections.abc import Callable
+from functools import partial
 from pathlib import Path
 from random import Random
 from typing import cast
@@ -11,10 +11,12 @@ import pytest
 import trio
 from trio.testing import MockClock
 
-from gong._compat.old_nemeses import NEMESES, KillAll, KillLeader, KillOne
 from gong.harness.cluster.network.direct import Direct
 from gong.harness.faults import FaultStats, Target
 from gong.harness.faults.actions.process import DOWN_MIN_S, ELECTION_TIMEOUT_S
+from gong.harness.faults.execution.injection import Injection
+from gong.harness.faults.fault import Need
+from gong.harness.faults.kinds import KINDS
 from gong.harness.store.cluster import LocalCluster
 from gong.harness.store.fault_targets import Replicas
 from gong.harness.store.leader_observer import Observer
@@ -130,6 +132,14 @@ class Stage:
     def _now() -> int:
         return int(trio.current_time() * 1e9)
 
+    def injection(self, name: str) -> Injection:
+        return Injection(KINDS[name], self.target)
+
+    async def inject(self, name: str, injection: Injection | None = None) -> None:
+        """Inject a fault, hold it, and heal it."""
+        held_s = DOWN_MIN_S if Need.KILL in KINDS[name].needs else self.target.interval_s / 2
+        await (injection or self.injection(name)).run(partial(trio.sleep, held_s))
+
     def annotations(self) -> list[tuple[str | None, object]]:
         return [
             (e.f, {name: value for name, value in e.value.items() if name != "declares"})
@@ -143,8 +153,7 @@ async def test_the_leader_is_killed_under_load_and_restarted_after_its_successor
 ) -> None:
     async with trio.open_nursery() as nursery:
         stage = Stage(nursery)
-        nemesis = KillLeader(stage.target)
-        await nemesis.strike()
+        await stage.inject("kill-leader")
         nursery.cancel_scope.cancel()
     (kill,) = stage.target.fault_stats.kills
     assert (kill.replica, kill.ballot) == (1, "1.1")
@@ -172,7 +181,7 @@ async def test_the_leader_is_killed_even_if_few_requests_are_in_flight(
         stage = Stage(nursery)
         stage.target.barrier, stage.target.is_varied = Gate(), is_varied  # no client arrives there
         stage.target.recorder = Recorder(None, time.monotonic_ns, keep_events=True)
-        await KillLeader(stage.target).strike()
+        await stage.inject("kill-leader")
         nursery.cancel_scope.cancel()
     (killed_at, killed), _ = stage.cluster.diary
     assert killed == "kill 1"
@@ -182,9 +191,8 @@ async def test_the_leader_is_killed_even_if_few_requests_are_in_flight(
 async def test_each_injection_hits_the_current_leader(autojump_clock: MockClock) -> None:
     async with trio.open_nursery() as nursery:
         stage = Stage(nursery)
-        nemesis = KillLeader(stage.target)
         for _ in range(3):
-            await nemesis.strike()
+            await stage.inject("kill-leader")
             await trio.sleep(1)
         nursery.cancel_scope.cancel()
     kills = stage.target.fault_stats.kills
@@ -200,7 +208,7 @@ async def test_the_wait_for_a_new_leader_has_a_limit(
     async with trio.open_nursery() as nursery:
         stage = Stage(nursery)
         stage.cluster.elects = False
-        await KillLeader(stage.target).strike()
+        await stage.inject("kill-leader")
         nursery.cancel_scope.cancel()
     assert stage.target.fault_stats.kills[0].new_leader_s is None
     assert stage.cluster.up == {ONE, TWO, THREE}, "restarted all the same"
@@ -212,7 +220,7 @@ async def test_no_node_is_killed_while_there_is_no_leader(autojump_clock: MockCl
         stage = Stage(nursery)
         stage.observer.forget(ONE)
         with trio.move_on_after(5):
-            await KillLeader(stage.target).strike()
+            await stage.inject("kill-leader")
         nursery.cancel_scope.cancel()
     assert stage.cluster.diary == []
 
@@ -222,7 +230,7 @@ async def test_all_are_killed_at_once(autojump_clock: MockClock) -> None:
     async with trio.open_nursery() as nursery:
         stage = Stage(nursery)
         stage.cluster.elects = False
-        await KillAll(stage.target).strike()
+        await stage.inject("kill-all")
         nursery.cancel_scope.cancel()
     assert [what for _, what in stage.cluster.diary] == [
         "kill 1",
@@ -234,14 +242,14 @@ async def test_all_are_killed_at_once(autojump_clock: MockClock) -> None:
     assert stage.target.fault_stats.faults == {"kill-all": 1}
 
 
-@pytest.mark.parametrize("nemesis", [KillAll, KillLeader, KillOne])
-async def test_healing_starts_every_node_that_is_down(
-    nemesis: Callable[[Target], KillLeader], autojump_clock: MockClock
-) -> None:
+@pytest.mark.parametrize("name", ["kill-all", "kill-leader", "kill"])
+async def test_healing_starts_every_node_that_is_down(name: str, autojump_clock: MockClock) -> None:
     async with trio.open_nursery() as nursery:
         stage = Stage(nursery)
         stage.cluster.kill(TWO)
-        await nemesis(stage.target).heal()
+        injection = stage.injection(name)
+        injection.state.keeps_down = True
+        await injection.heal()
         assert stage.cluster.up == {ONE, TWO, THREE}
         nursery.cancel_scope.cancel()
     assert stage.annotations() == [("restart", {"replica": 2})]
@@ -252,11 +260,11 @@ async def test_healing_undoes_a_cancelled_fault_injection(
 ) -> None:
     async with trio.open_nursery() as nursery:
         stage = Stage(nursery)
-        nemesis = KillLeader(stage.target)
+        injection = stage.injection("kill-leader")
         with trio.move_on_after(ELECTION_S / 2):
-            await nemesis.strike()
+            await stage.inject("kill-leader", injection)
         assert stage.cluster.up == {TWO, THREE}
-        await nemesis.heal()
+        await injection.heal()
         assert stage.cluster.up == {ONE, TWO, THREE}
         nursery.cancel_scope.cancel()
 
@@ -288,7 +296,7 @@ async def test_clients_are_cut_from_the_leader_for_half_an_interval(
             cast("LocalCluster", stage.cluster), stage.observer, network
         )
         began = trio.current_time()
-        await NEMESES["partition-clients"](stage.target).strike()
+        await stage.inject("partition-clients")
         assert trio.current_time() - began == stage.target.interval_s / 2
         nursery.cancel_scope.cancel()
     assert sorted(network.cuts) == [(0, 2), (2, 0)]
@@ -301,11 +309,11 @@ async def test_clients_are_cut_from_the_leader_for_half_an_interval(
 async def test_heal_resumes_a_node_after_a_cancelled_pause(autojump_clock: MockClock) -> None:
     async with trio.open_nursery() as nursery:
         stage = Stage(nursery)
-        nemesis = NEMESES["pause-leader"](stage.target)
+        injection = stage.injection("pause-leader")
         with trio.move_on_after(1):
-            await nemesis.strike()
+            await stage.inject("pause-leader", injection)
         assert [what for _, what in stage.cluster.diary] == ["pause 1"]
-        await nemesis.heal()
+        await injection.heal()
         nursery.cancel_scope.cancel()
     assert [what for _, what in stage.cluster.diary] == ["pause 1", "resume 1"]
     assert stage.annotations() == [

@@ -195,7 +195,6 @@ ONLY_IN_RECIPES = {
     Placement.CONTINUOUS,
     Placement.LAST,
     Placement.DRILL,
-    Placement.BEFORE_SECOND_CRASH,
     Placement.AFTER_CATCHING_UP,
 }
 

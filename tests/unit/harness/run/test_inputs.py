@@ -11,7 +11,7 @@ from tests.support.harness.fault_schedule import fault
 
 
 def test_a_test_accepts_the_names_of_the_flags():
-    test = gong.Test(nodes=3, fault_interval_s=2, time_limit=9)
+    test = gong.Test(nodes=3, fault_interval_s=2, time_limit_s=9)
     assert test == gong.Test(replicas=3, nemesis_interval_s=2, time_limit_s=9)
     assert replace(test, nodes=5).replicas == replace(test, replicas=5).nodes == 5
     assert test.place.startswith("test_inputs.py")

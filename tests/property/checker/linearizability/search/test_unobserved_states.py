@@ -23,7 +23,7 @@ from gong.checker.linearizability.search.lowering import (
 )
 from gong.checker.linearizability.search.prepare import prepare
 from gong.checker.linearizability.search.unobserved_states import merge_unobserved_states
-from gong.harness.workloads import Imaginary, find_workload, simulate
+from gong.harness.workloads import SimulatedService, find_workload, simulate
 from gong.history import Operation, Outcome
 from tests.support.checker.brute_force import exhaustive
 from tests.support.strategies import Letter, operation
@@ -84,7 +84,9 @@ def test_the_search_agrees_with_brute_force() -> None:
 def broken_history() -> list[Operation]:
     """Long, with many lost writes, and a late read of a value that was replaced long before."""
     workload = find_workload("cas-register", keys=1)
-    simulated = simulate(workload, clients=20, operations=2000, served=Imaginary(unknown=0.2))
+    simulated = simulate(
+        workload, clients=20, operations=2000, served=SimulatedService(unknown=0.2)
+    )
     operations = list(simulated.history.operations)
     reads = [o for o in operations if o.f == "read" and o.outcome is Outcome.OK and o.output]
     late, early = reads[len(reads) * 9 // 10], reads[len(reads) * 9 // 10 - 60]
