@@ -18,6 +18,7 @@ _NODE_FOOTER: Final = "Node.js v"
 _NODE_MESSAGE: Final = re.compile(r"(?!Emitted 'error' event)[A-Za-z]")
 _STACK: Final = re.compile(r"\s|$|Caused by: |stack backtrace:|goroutine \d|\[signal |\S+\(.*\)$")
 _FRAME: Final = re.compile(r"\s(?! *\| \S)")
+_OWN_FRAME: Final = re.compile(r'[ |]+File "(?!<|[^"]*/(lib\d*/py|site-packages/))[^"]*", line \d')
 _BROKEN_CONNECTION: Final = re.compile(
     r"Connect(ion)?(Reset|Refused|Aborted|Closed|Error|Exception)|BrokenPipe|RemoteDisconnected"
     r"|SocketException|ClosedChannel|NotConnected|IncompleteRead|EOF(Error|Exception)|UnexpectedEof"
@@ -115,9 +116,21 @@ def report_at(lines: Sequence[str], sign: int) -> list[int]:
     """Return the indices of the most telling lines of the report that has a sign at this index."""
     whole = whole_report(lines, sign)
     if _traceback_at(lines, sign) is not None:  # the message is at the end
-        return [sign, *whole[1:][1 - _LINES_QUOTED :]]
+        own = last_own_frame(lines[whole.start : whole.stop])
+        frame = () if own is None else whole[own : own + 2]  # with its line of code
+        return sorted({sign, *frame, *whole[1:][1 - _LINES_QUOTED :]})
     numbers = range(len(lines))[whole.start : whole.start + 2 * _LINES_QUOTED]
     return [n for n in numbers if lines[n]][:_LINES_QUOTED]
+
+
+def last_own_frame(lines: Sequence[str]) -> int | None:
+    """Return the index of the last Python frame that is not in a library."""
+    return next((n for n in reversed(range(len(lines))) if _OWN_FRAME.match(lines[n])), None)
+
+
+def is_about_connection(line: str) -> bool:
+    """Return whether a line reports a broken connection or a timeout, as faults cause them."""
+    return _BROKEN_CONNECTION.search(line) is not None
 
 
 def whole_report(lines: Sequence[str], sign: int) -> range:
@@ -157,7 +170,7 @@ def shows_crash(sign: Sign, report: Sequence[str]) -> bool:
 
 
 def _is_of_connection(report: Sequence[str]) -> bool:
-    return any(_BROKEN_CONNECTION.search(line) for line in report if not _FRAME.match(line))
+    return any(is_about_connection(line) for line in report if not _FRAME.match(line))
 
 
 def _traceback_at(lines: Sequence[str], sign: int) -> int | None:

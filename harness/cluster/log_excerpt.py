@@ -9,7 +9,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Final, NamedTuple
 
-from gong.harness.cluster.crash_signs import SIGNS, report_at
+from gong.harness.cluster.crash_signs import SIGNS, last_own_frame, report_at
 
 _ERROR: Final = re.compile(r"error|fatal|panic|exception|\bcrit", re.IGNORECASE)
 _TROUBLE: Final = re.compile(
@@ -17,6 +17,7 @@ _TROUBLE: Final = re.compile(
     re.IGNORECASE,
 )
 """Weaker signs, which count only if no line has the level of an error."""
+_USAGE: Final = re.compile(r"^\s*usage\b", re.IGNORECASE)
 _PYTHON_FRAME: Final = re.compile(r'^\s+File ".*", line \d+')
 _CONTROL: Final = re.compile(r"\x1b\[[\d;]*m|[\x00-\x08\x0b-\x1f\x7f-\x9f]")
 _TAIL_BYTES: Final = 1 << 20
@@ -70,12 +71,18 @@ def excerpt(log: Path, since: int = 0) -> str:
     lines = _lines(log, since)
     if len(lines) <= 1:
         return lines[0] if lines else "the log is empty"
-    troubles = _matching(_ERROR, lines) or _matching(_TROUBLE, lines)
+    # A server that rejects its arguments prints the reason before or after a page of usage, whose
+    # descriptions of options may have any word.
+    usage = next(iter(_matching(_USAGE, lines)), len(lines))
+    said = ["" if n > usage and line[0].isspace() else line for n, line in enumerate(lines)]
+    troubles = _matching(_ERROR, said) or _matching(_TROUBLE, said)
     troubles = sorted({lines[n]: n for n in reversed(troubles)}.values())  # retries repeat an error
     crash = next((n for n, line in enumerate(lines) if any(s.is_in(line) for s in SIGNS)), None)
+    frame = last_own_frame(lines)
     chosen = {
         *(() if crash is None else report_at(lines, crash)),
-        *_matching(_PYTHON_FRAME, lines)[-1:],
+        *(_matching(_PYTHON_FRAME, lines)[-1:] if frame is None else [frame]),
+        *(range(usage)[-_LAST_LINES:] if usage < len(lines) else ()),
         *troubles[:_FIRST_TROUBLES],
         *troubles[-_LAST_TROUBLES:],
         *range(len(lines))[-_LAST_LINES:],

@@ -8,7 +8,7 @@ from pathlib import Path
 from typing import Final
 
 from gong.harness.cluster.project_files import Project
-from gong.harness.cluster.servers import Launch
+from gong.harness.cluster.servers import Launch, inherited_environment
 
 _BUILD_TOOLS: Final = ("go", "cargo", "npm", "npx", "yarn", "mvn", "gradle", "gradlew", "make")
 _PORT_IN_USE: Final = re.compile(r"address (already )?in use|addrinuse", re.IGNORECASE)
@@ -16,10 +16,18 @@ _PORT_IN_USE: Final = re.compile(r"address (already )?in use|addrinuse", re.IGNO
 
 def describe_launch(launch: Launch, project: Project, *, logged: str, status: int | None) -> str:
     """Return the lines to append to the error. `status` is None if the server is still running."""
-    lines = [f"command: {shlex.join(launch.command)}", f"working directory: {launch.directory}"]
+    lines = [f"to run it by hand: {_by_hand(launch)}"]
     if cure := _cure(launch, project, logged, status):
         lines.append(cure)
     return "".join(f"\n  {line}" for line in lines)
+
+
+def _by_hand(launch: Launch) -> str:
+    """Return the command for a shell, with its directory and the variables that it has added."""
+    usual = inherited_environment()
+    added = [f"{n}={value}" for n, value in launch.environment.items() if usual.get(n) != value]
+    words = ["env", *added, *launch.command] if added else launch.command
+    return f"(cd {shlex.quote(str(launch.directory))} && {shlex.join(words)})"
 
 
 def _cure(launch: Launch, project: Project, logged: str, status: int | None) -> str:

@@ -1,5 +1,6 @@
 """Collect what is shown next to a verdict, so that the terminal, reports and suites agree."""
 
+import re
 import shlex
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any, Final, Literal, NamedTuple, TypeAlias
@@ -18,6 +19,7 @@ WITHOUT_VERDICT: Final = frozenset(
 )
 """The kinds of finding that cannot be accepted, because the pass would then rest on nothing."""
 _LISTED_MAX: Final = 5
+_OF_TRACEBACK: Final = re.compile(r'(?m)^ +(File ".*", line \d+|[\w.]+(?:Error|Exception)\b)')
 
 
 class Remark(NamedTuple):
@@ -46,7 +48,19 @@ def remarks_of(result: Mapping[str, Any], *, is_brief: bool = False) -> list[Rem
         *(Remark("not tested", f"{listed(kinds)}: {why}") for why, kinds in skipped.items()),
         *(Remark("note", each) for each in result.get("notes", ())),
     ]
-    return list(dict.fromkeys(Remark(label, visible_lines(str(text))) for label, text in found))
+    texts = _tracebacks_once([str(text) for _, text in found], result.get("reason") or "")
+    shown = (Remark(r.label, visible_lines(text)) for r, text in zip(found, texts, strict=True))
+    return list(dict.fromkeys(shown))
+
+
+def _tracebacks_once(texts: Sequence[str], reason: str) -> Iterator[str]:
+    """Leave out each quoted traceback that another node's log has already shown."""
+    seen = {tuple(_OF_TRACEBACK.findall(reason))}
+    for text in texts:
+        gist = tuple(_OF_TRACEBACK.findall(text))
+        is_repeated = gist in seen and any(each.startswith("File") for each in gist)
+        yield f"{text.splitlines()[0]} the same traceback" if is_repeated else text
+        seen.add(gist)
 
 
 def _how_to_accept(result: Mapping[str, Any]) -> Iterator[str]:

@@ -186,10 +186,11 @@ def _summary(result: RunResult, detail: _Detail) -> str:
     paragraphs = [
         _wrapped([indent(visible_lines(result.answer), "  ")] if result.answer else []),
         _wrapped(_explanation(result, detail)),
+        _logged(result.logged if detail.is_verbose else result.logged[: max(detail.notes, 1)]),
         _wrapped(_remarks(result, detail)),
         _coverage(result.coverage if detail.is_verbose else ()),
         _errors(result.errors, result.tracebacks, errors),
-        _labelled(_ending(result, detail)),
+        _labelled([*_fingerprint(result), *_ending(result, detail), *_next(result)]),
     ]
     body = "\n\n".join("\n".join(each) for each in paragraphs if each)
     return without_escape_codes("\n".join((*_wrapped([headline(result)]), body)))
@@ -233,6 +234,11 @@ def _explanation(result: RunResult, detail: _Detail) -> list[str]:
     texts += (line for index, line in enumerate(result.summary) if index not in omitted)
     rows = zip_longest(story, result.layout.story_columns, fillvalue=())
     return [indent(each, "  ") for each in (*texts, *starmap(_fitted, rows))]
+
+
+def _logged(errors: Sequence[str]) -> list[str]:
+    lines = [f"    {visible(each)}" for each in errors]
+    return ["  The servers logged these errors:", *lines] if lines else []
 
 
 def _shortened(faults: list[str], detail: _Detail) -> list[str]:
@@ -279,6 +285,16 @@ def _remarks(result: RunResult, detail: _Detail) -> list[str]:
     if hidden:
         lines.append(f"  The report has {count_of(len(hidden), 'more note')}.")
     return lines
+
+
+def _fingerprint(result: RunResult) -> Iterator[tuple[str, str]]:
+    """Describe the failure, if that adds something to its explanation."""
+    if (found := result.fingerprint) and (found.cause or found.signature.needs is not None):
+        yield "failure", visible(str(found))
+
+
+def _next(result: RunResult) -> list[tuple[str, str]]:
+    return [("next", result.next)] if result.next else []
 
 
 def _ending(result: RunResult, detail: _Detail) -> Iterator[tuple[str, str]]:

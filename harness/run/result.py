@@ -2,12 +2,13 @@
 
 from collections.abc import Iterable, Mapping
 from enum import StrEnum
-from typing import Any, Final, Literal, Protocol, Self, TypeAlias
+from typing import Any, Final, Literal, Self, TypeAlias
 
 import msgspec
 from msgspec import UNSET, Struct, UnsetType
 from msgspec.structs import replace
 
+from gong.harness.diagnosis.fingerprint import Fingerprint, Signature
 from gong.harness.exit_codes import ExitCode
 from gong.harness.faults.coverage.handover import Handover
 from gong.harness.faults.interface import Kill
@@ -106,6 +107,8 @@ class Found(Struct, frozen=True, kw_only=True):
     """The directory of one of those runs, if the search has kept one."""
     left_undecided: bool | UnsetType = UNSET
     """Whether the finding is the reason why those runs were undecided."""
+    is_owed: bool | UnsetType = UNSET
+    """In a run of a search, whether the note leaves the search undecided unless another run makes up for it."""
 
     @classmethod
     def note(cls, text: str) -> Self:
@@ -139,38 +142,6 @@ _PRINTED: Final = {
 """The fields of a result that have the messages of findings, each with the levels of those."""
 MISSED_WRITE: Final = frozenset({"stale read", "lost write", "lost update"})
 """The anomalies in which an operation misses a write. The nearby operations decide which it is."""
-
-
-class _Failure(Protocol):
-    @property
-    def anomaly(self) -> str | None: ...
-
-    @property
-    def subject(self) -> str: ...
-
-
-def same_failure(first: _Failure, second: _Failure) -> bool:
-    """Return whether two failures may be the same bug. An empty subject is unknown."""
-    anomalies, subjects = {first.anomaly, second.anomaly}, {first.subject, second.subject} - {""}
-    return (len(anomalies) == 1 or anomalies <= MISSED_WRITE) and len(subjects) <= 1
-
-
-class Signature(Struct, frozen=True, kw_only=True):
-    """What distinguishes the causes of failures with the same anomaly and the same subject."""
-
-    shape: str = ""
-    """How the failure differs from the usual form of its anomaly."""
-    suspects: tuple[str, ...] = ()
-    """What has hit the request, with the likeliest cause first. If there is none, that is unknown."""
-
-    def may_equal(self, other: Self) -> bool:
-        """Return whether one bug may explain both failures."""
-        is_known = self.suspects and other.suspects
-        shares_suspect = not {*self.suspects}.isdisjoint(other.suspects)
-        return self.shape == other.shape and (shares_suspect or not is_known)
-
-    def __str__(self) -> str:
-        return self.shape or (f"after {self.suspects[0]}" if self.suspects else "")
 
 
 class Latency(Struct, frozen=True):
@@ -316,6 +287,8 @@ class Searched(Struct, frozen=True, kw_only=True):
     kind of failure."""
     reached: int | None = None
     """In the check of a fix, how many runs passed and reached the step that was reached least."""
+    fix: Literal["fixed", "not fixed", "a different failure"] | None = None
+    """The answer of such a check: "fixed", "not fixed" or "a different failure", or null if it has none."""
     kept: list[str] = []
     """The directories of the runs to which the warnings refer."""
     record: str | None = None
@@ -477,13 +450,18 @@ class RunResult(Struct, frozen=True, kw_only=True):
     """Why the run failed or is undecided."""
     cause: str | None = None
     """The fault that probably caused a failure, or those around it if it has no counterexample."""
+    logged: list[str] = []
+    """If the run did not pass, the most frequent errors in the servers' logs, with their counts."""
+    next: str | None = None
+    """After a failure or its fix, the command that comes next."""
     answer: str | None = None
     """What a replay or a search shows about the fix of an earlier failure."""
     counterexample: Violation | None = None
     """The violation, as `gong check --json` prints it. For a surplus effect, `surplus` has the first 50
     IDs that match no request."""
     signature: Signature = Signature()
-    """The `shape` and the `suspects` by which a search tells the causes of violations apart."""
+    """What tells failures with one anomaly apart: the `shape`, the `suspects`, whether a missed write
+    `reappears`, the `place` of a stale read, and for a shrunk run the faults that it `needs`."""
     summary: list[str] = []
     """What the model or the invariants found in addition to the verdict."""
     layout: Layout = Layout()
@@ -552,6 +530,12 @@ class RunResult(Struct, frozen=True, kw_only=True):
         if self.counterexample is not None:
             return self.counterexample.anomaly or "not linearizable"
         return self.findings[0].kind if self.findings else "failed"
+
+    @property
+    def fingerprint(self) -> Fingerprint | None:
+        """What says whether another run has the same failure; None if this one did not fail."""
+        anomaly = self.anomaly
+        return None if anomaly is None else Fingerprint(anomaly, self.subject, self.signature)
 
     @property
     def subject(self) -> str:

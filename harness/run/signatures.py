@@ -9,9 +9,9 @@ from collections.abc import Iterator, Mapping, Sequence
 from typing import Final
 
 from gong.harness.cluster.calls.journal import CLIENT
+from gong.harness.diagnosis.fingerprint import Signature
 from gong.harness.diagnosis.sequence import RequestStory, Row
 from gong.harness.faults.plan import LOSING
-from gong.harness.run.result import Signature
 from gong.harness.timeline.faults import Fault
 from gong.harness.workloads.effects import DUPLICATE, LOST, OF_REFUSED, SURPLUS, Effects
 from gong.harness.workloads.workload import Invariant

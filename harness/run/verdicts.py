@@ -22,7 +22,10 @@ from gong.harness.cluster.assertions import output_file, read_assertions
 from gong.harness.cluster.client_assertions import reporting_assertions
 from gong.harness.cluster.network.namespaces import why_not as why_no_namespaces
 from gong.harness.diagnosis.cause import cause_of
+from gong.harness.diagnosis.logged_errors import frequent_errors
+from gong.harness.diagnosis.next_step import to_check, to_shrink
 from gong.harness.diagnosis.sequence import request_story
+from gong.harness.diagnosis.stale_reads import signature_of_read
 from gong.harness.faults.injected import obstacles
 from gong.harness.faults.obstacle import advised
 from gong.harness.formatting.verdict_json import explanation_json, findings_json
@@ -44,9 +47,10 @@ from gong.harness.run.preparation import PreparedRun
 from gong.harness.run.result import FailFast, FindingKind, Latency, Layout, RunResult, Violation
 from gong.harness.run.signatures import signature_of
 from gong.harness.run.stored import observations
+from gong.harness.run.stored.changes import as_shrunk, is_shrunk
 from gong.harness.run.stored.directory import RunDirectory
 from gong.harness.run.stored.replay import has_failed, why_no_fix
-from gong.harness.run.user_tests.references import UNNAMED
+from gong.harness.run.user_tests.references import PYTEST, UNNAMED
 from gong.harness.timeline.client_errors import TRACEBACKS_FILE, error_groups, write_tracebacks
 from gong.harness.timeline.fault_context import with_faults
 from gong.harness.timeline.faults import annotations_of
@@ -164,6 +168,8 @@ def _judge(
         result = _with_violation(result, verdict)
     if result.outcome == "failed":
         result = _with_cause(result, ended)
+    if result.outcome != "passed":
+        result = _with_leads(result, ended)
     return ended, run.system.complete(ended, result)
 
 
@@ -177,7 +183,8 @@ def _ended_run(
     scratch: Path,
 ) -> EndedRun:
     """Check the history, and collect everything that the other checks read."""
-    options, setting, workload = run.options, observed.setting, run.test.own_workload
+    options = as_shrunk(run.options, directory)
+    setting, workload = observed.setting, run.test.own_workload
     with reporting_assertions(output_file(scratch / "logs" / "invariants.log", 0)):
         limit_s = options.check_time_limit_s or setting.check_s
         limited = dataclasses.replace(options, check_time_limit_s=limit_s)
@@ -220,7 +227,11 @@ def _with_cause(result: RunResult, run: EndedRun) -> RunResult:
     path, judged = run.directory.path, result.as_json()
     story = request_story(path, run.history, judged)
     result = replace(result, cause=cause_of(path, run.history, judged, story))
-    if result.counterexample and (workload := run.test.own_workload):
+    if result.anomaly == "stale read" and isinstance(run.verdict, NotLinearizable):
+        model = model_used(run.test.own_workload, run.history)
+        signature = signature_of_read(run.verdict.counterexample, run.timeline, model)
+        result = replace(result, signature=signature)
+    elif result.counterexample and (workload := run.test.own_workload):
         nodes = run.topology.layout(run.options.replicas)
         roles = {name: nodes.role_of(node) for node, name in enumerate(nodes.names, start=1)}
         signature = signature_of(result.anomaly, run.history, workload.invariants, story, roles)
@@ -238,6 +249,16 @@ def _with_cause(result: RunResult, run: EndedRun) -> RunResult:
     return _with_violation(result, verdict)
 
 
+def _with_leads(result: RunResult, run: EndedRun) -> RunResult:
+    """Add what the servers have logged and no finding quotes, and the command that comes next."""
+    path = run.directory.path
+    shown = [each.text for each in result.findings if each.level != "note" or each.is_prominent]
+    result = replace(result, logged=frequent_errors(path / "logs", shown=shown))
+    if result.outcome != "failed" or run.options.test in {UNNAMED, PYTEST}:
+        return result
+    return replace(result, next=to_check(path) if is_shrunk(path) else to_shrink(path))
+
+
 def _conclusion(verdict: Verdict, found: list[Finding], observed: Observed) -> RunResult:
     """Return the part of the result that the findings determine."""
     found = sorted(found, key=lambda finding: (finding.level, not finding.comes_first))
@@ -251,6 +272,8 @@ def _conclusion(verdict: Verdict, found: list[Finding], observed: Observed) -> R
         for index, line in enumerate(summary)
         if isinstance(line, Routine) and line.is_shown_if_passed is not (outcome == "passed")
     ]
+    # A sign of a second defect, such as an outage, must not wait behind the failure.
+    shown = (f for f in found if outcome in f.outcomes or f.level is Level.SUSPECT)
     result = RunResult(
         outcome=outcome,
         verdict="undecided" if _proves_nothing(worst) else verdict.kind.value,
@@ -259,9 +282,7 @@ def _conclusion(verdict: Verdict, found: list[Finding], observed: Observed) -> R
         layout=Layout(routine=routine),
         violated=details.pop("violated", None),
         details=details,
-    ).with_findings(
-        each.stored(observed.ends.last_words) for each in found if outcome in each.outcomes
-    )
+    ).with_findings(each.stored(observed.ends.last_words) for each in shown)
     return _with_violation(result, verdict) if worst.level is Level.VIOLATION else result
 
 

@@ -66,6 +66,8 @@ class Trial:
     """The options as text. What was done under other options does not count towards a round."""
     retries: list[Retry] = field(default_factory=list)
     known_failures: Sequence[str] = ()
+    known_doubts: Sequence[str] = ()
+    """What the user and what the adapter have declared."""
     gaps: list[Found] = field(default_factory=list)
     """The test's own stored failures that the search cannot try."""
     notes: list[str] = field(default_factory=list)
@@ -128,6 +130,7 @@ def try_out(job: Job, stored: Mapping[Path, StoredFailure], test: Test | None = 
         has_time_limit="time_limit_s" in chosen or not chosen.get("vary"),
         terms=repr(sorted(without(given, _NO_TERMS).items())),
         origin=(origin := _origin(run, chosen)),
+        known_doubts=run.system.known_doubts,
         known_failures=run.options.known_failures,
     )
     if chosen.get("vary"):
@@ -161,6 +164,7 @@ def try_check(job: Job, retry: Retry) -> Trial:
         shares_servers=run.shares_servers,
         why_real_time=None,
         origin=_origin(run, given),
+        known_doubts=run.system.known_doubts,
         known_failures=run.options.known_failures,
         notes=[
             f"the runs keep the stored {flags_of(name)[0]}, which differs from the test's; if that "

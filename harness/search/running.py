@@ -25,7 +25,7 @@ from gong.harness.run.job import Job
 from gong.harness.run.result import DistinctFailure, FindingKind, Found, RunResult
 from gong.harness.run.stored.directory import RunDirectory
 from gong.harness.run.user_tests.references import UNNAMED
-from gong.harness.search.gaps import gap, hint, with_gaps
+from gong.harness.search.gaps import declaration_for, gap, hint, with_gaps
 from gong.harness.search.planning import Trial
 from gong.harness.search.record.recorder import Recorder, recording
 from gong.harness.search.retries import Retry
@@ -344,7 +344,8 @@ class Search:
             ruled_out=self.trial.ruled_out | dict.fromkeys(useless, "the server's single thread"),
             machine_limits=self.trial.machine.described(is_bypassed=bool(self._bypassed_faults)),
         )
-        gaps = [*self.trial.gaps, *gaps]
+        unexpected = (each for each in gaps if not declaration_for(each, self.trial.known_doubts))
+        gaps = [*self.trial.gaps, *unexpected]
         for retry in self.trial.retries if result.outcome != "failed" else ():
             if retry.times_reached:
                 said = (f"{retry.source}:", *retry.replacements(), retry.evidence())
@@ -420,7 +421,7 @@ class Search:
         return DistinctFailure(
             anomaly=str(result.anomaly),
             subject=result.subject,
-            cause=str(failure.signature),
+            cause=failure.fingerprint.cause,
             runs=failure.runs,
             run=str(result.run),
             file=None if file is None else str(file),

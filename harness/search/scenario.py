@@ -8,12 +8,13 @@ from typing import Any, Final
 
 from msgspec import Struct, structs
 
+from gong.harness.diagnosis.fingerprint import Fingerprint, Signature
 from gong.harness.errors import InputError
 from gong.harness.faults.plan import REPLAY_WAIT_S, Plan, PlannedFault, Seconds
 from gong.harness.planning.options import partial_options
 from gong.harness.run.checks.evidence import FINAL_READS, operation_check
 from gong.harness.run.job import Job
-from gong.harness.run.result import RunResult, same_failure
+from gong.harness.run.result import RunResult
 from gong.harness.run.stored.changes import Branch, Changes, first_response, read_changes
 from gong.harness.run.stored.directory import RunDirectory
 from gong.harness.run.stored.replay import restated
@@ -32,6 +33,7 @@ class Scenario(Struct, frozen=True, kw_only=True, omit_defaults=True):
     anomaly: str
     """How the run failed, or "" if it did not."""
     subject: str = ""
+    signature: Signature = Signature()
     options: dict[str, Any]
     seen_s: Seconds | None = None
     """When a client saw the failure, if that is known. Later steps have been left out."""
@@ -40,6 +42,11 @@ class Scenario(Struct, frozen=True, kw_only=True, omit_defaults=True):
     """What the steps name, but the run itself did not reach."""
     checks: tuple[str, ...] = ()
     """The checks that failed. Another run tests the same thing only if they run again."""
+
+    @property
+    def fingerprint(self) -> Fingerprint:
+        """That of the failure."""
+        return Fingerprint(self.anomaly, self.subject, self.signature)
 
     @property
     def goals(self) -> list[str]:
@@ -61,16 +68,16 @@ class Scenario(Struct, frozen=True, kw_only=True, omit_defaults=True):
         checks = [*self.checks]
         if not checks and self.anomaly.startswith(_OF_A_COMMAND):  # 0.5.0 stored no checks
             checks.append(operation_check(self.anomaly.removeprefix(_OF_A_COMMAND)))
-        # A warning of the same kind says that the check was excused, or could not decide.
+        # A note of the same kind says that the check was excused, or could not decide.
         for found in result.findings:
             is_same = found.kind == self.anomaly and found.subject in {self.subject, ""}
-            if is_same and found.level in {"warning", "note"}:
+            if is_same and found.level == "note":
                 return [f'the check for "{self.anomaly}"']
         return [each for each in checks if result.checks.get(each) != "passed"]
 
     def is_shown_by(self, result: RunResult) -> bool:
         """Return whether a run has failed in the same way."""
-        return same_failure(self, result)
+        return result.fingerprint is not None and self.fingerprint.matches(result.fingerprint)
 
 
 @dataclass(frozen=True, slots=True)
@@ -148,6 +155,7 @@ def scenario_of(run: Path, given: Mapping[str, Any]) -> Scenario:
     return Scenario(
         anomaly=result.anomaly or "",
         subject=result.subject,
+        signature=result.signature,
         options=options,
         seen_s=seen_s,
         steps=tuple(step.fixed() for step in steps),

@@ -11,6 +11,7 @@ from msgspec import UNSET
 from msgspec.structs import replace
 
 from gong.harness.cluster.log_excerpt import LastWords
+from gong.harness.diagnosis.fingerprint import Fingerprint
 from gong.harness.formatting.plurals import count_of
 from gong.harness.formatting.terminal import first_that_fits
 from gong.harness.planning.costs import Usage, costs_of
@@ -37,8 +38,6 @@ from gong.harness.run.result import (
     Found,
     RunResult,
     Searched,
-    Signature,
-    same_failure,
 )
 from gong.harness.run.round_lines import percent, rough_cost
 from gong.harness.run.set_up.producing import SET_UP_PREFIX
@@ -64,8 +63,8 @@ one kind of operation never succeeded in it, or a service never worked."""
 _SIGNS_OF_EMPTY: Final = (FindingKind.NO_SUCCESS, FindingKind.NEVER_WORKED)
 _RUNS_MIN: Final = 10
 """A pass with fewer runs gets a note. A search has about so many kinds of run."""
-_SKIPS_MIN: Final = 4
-"""A check that was skipped in so many runs, and has run in none, makes the search undecided."""
+_OWED_MIN: Final = 4
+"""A gap, such as a skipped check, makes the search undecided if so many runs had it and none closed it."""
 _BUSY_MIN_S, _BUSY_FACTOR = 10.0, 3
 """A run hangs if one thread, without progress, uses this multiple of the CPU time of any whole run."""
 _CHECK_S: Final = (15.0, 300.0)
@@ -80,8 +79,8 @@ class Failure:
     result: RunResult
     retry: Retry | None
     """The earlier failure whose steps it had, if any."""
-    signature: Signature
-    """That of the first of its runs in which gong saw what hit the request."""
+    fingerprint: Fingerprint
+    """What its runs have shown together."""
     runs: int = 1
 
 
@@ -130,7 +129,10 @@ class Tally:
     """The highest CPU time of a run that has passed."""
     _sizes: set[int] = field(default_factory=set)
     _checks: dict[str, CheckState] = field(default_factory=dict)
-    _skips: Counter[str] = field(default_factory=Counter)
+    _owed: dict[tuple[str, str], tuple[Found, int]] = field(default_factory=dict)
+    """The gaps that runs have left to the search, each with the number of those runs."""
+    _always: set[tuple[str, str]] | None = None
+    """The kinds and subjects of the findings that every run which passed has had."""
     _latest: dict[str, RunResult] = field(default_factory=dict)
     """The last run that passed, and the last that was undecided."""
     _points: set[str] = field(default_factory=set)
@@ -297,13 +299,15 @@ class Tally:
     def _add_failure(self, result: RunResult, retry: Retry | None) -> list[RunResult]:
         if self.failures and not self.keeps_going:
             return [result]
+        fingerprint = result.fingerprint
+        assert fingerprint is not None
         for known in self.failures:
-            if same_failure(known.result, result) and known.signature.may_equal(result.signature):
+            if known.fingerprint.matches(fingerprint):
                 known.runs += 1
-                if not known.signature.suspects:  # it would otherwise absorb every other cause
-                    known.signature = result.signature
+                # What is unknown would otherwise let it absorb every other cause.
+                known.fingerprint = known.fingerprint.completed_by(fingerprint)
                 return [result]
-        self.failures.append(Failure(result, retry, result.signature))
+        self.failures.append(Failure(result, retry, fingerprint))
         return []
 
     def _add_notes(self, result: RunResult) -> None:
@@ -319,7 +323,10 @@ class Tally:
         self._calls += filter(None, [result.calls])
         roles = {*subjects(FindingKind.UNUSED_ROLE)}
         self._never_used = roles if self._never_used is None else self._never_used & roles
-        self._skips.update(subjects(FindingKind.SKIPPED_CHECK))
+        names = {(each.kind, each.subject) for each in result.findings}
+        self._always = names if self._always is None else self._always & names
+        for name, found in {(f.kind, f.subject): f for f in result.findings if f.is_owed}.items():
+            self._owed[name] = found, self._owed.get(name, (found, 0))[1] + 1
         self._checks = result.checks | self._checks
         self._checks |= {name: state for name, state in result.checks.items() if state != "skipped"}
         notes = [each for each in result.findings if each.is_prominent or each.untested]
@@ -341,12 +348,19 @@ class Tally:
             case _:
                 return False
 
+    def _is_open(self, owed: Found) -> bool:
+        """Return whether no run has made up for a gap. Only some gaps show in what others have done."""
+        if owed.subject and owed.kind != FindingKind.NO_RECOVERY:
+            return not self._is_disproved(owed)
+        return (owed.kind, owed.subject) in (self._always or ())
+
     def gaps(self) -> Iterator[Found]:
         """Yield what the test or the options ask for, and no run has done."""
-        for check, skips in self._skips.most_common():
-            if skips >= _SKIPS_MIN and self._checks.get(check) == "skipped":
-                text = f"{check} never ran to its end, although it was due in {skips:,} runs"
-                yield gap(FindingKind.SKIPPED_CHECK, text, check)
+        for (kind, subject), (found, runs) in self._owed.items():
+            # A gap in a named fault suggests a mistake in the test. Others may be due to chance.
+            if self._is_open(found) and (runs >= _OWED_MIN or kind == FindingKind.FAULT_GAP):
+                text = f"no run made up for this gap of {count_of(runs, 'run')}: {found.text}"
+                yield gap(FindingKind(kind), text, subject)
         if why := self.named.why_untested():
             yield gap(FindingKind.TOO_QUIET, why)
         rounds = self.rounds

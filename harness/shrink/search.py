@@ -12,9 +12,9 @@ from typing import Literal
 import trio
 from msgspec import Struct
 
+from gong.harness.diagnosis.fingerprint import Fingerprint, Signature
 from gong.harness.faults.plan import FaultTimes
 from gong.harness.formatting.text import visible
-from gong.harness.run.result import same_failure
 from gong.harness.shrink.candidates import Candidate, smaller
 
 
@@ -33,6 +33,12 @@ class Attempt(Struct, frozen=True, kw_only=True):
     """The faults that were injected, up to the likeliest cause of the failure."""
     subject: str = ""
     """What tells failures with one anomaly apart, such as the message of an assertion."""
+    signature: Signature = Signature()
+
+    @property
+    def fingerprint(self) -> Fingerprint:
+        """That of its failure."""
+        return Fingerprint(self.anomaly or "", self.subject, self.signature)
 
     @property
     def summary(self) -> str:
@@ -40,9 +46,9 @@ class Attempt(Struct, frozen=True, kw_only=True):
         detail = self.anomaly or self.reason
         return visible(f"{self.outcome} ({detail})" if detail else self.outcome)
 
-    def fails_like(self, other: "Attempt") -> bool:
-        """Return whether this attempt failed in the same way as a failed one."""
-        return same_failure(self, other)
+    def fails_like(self, original: "Attempt") -> bool:
+        """Return whether this attempt shows the failure of the original run."""
+        return original.fingerprint.is_kept_by(self.fingerprint)
 
 
 @dataclass(kw_only=True)

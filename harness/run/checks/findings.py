@@ -64,7 +64,7 @@ class EndedRun:
     @property
     def level_of_gap(self) -> "Level":
         """The level of a gap in what the user asked for. A search decides that for all its runs."""
-        return Level.NOTE if self.is_in_search else Level.INCONCLUSIVE
+        return Level.OWED if self.is_in_search else Level.INCONCLUSIVE
 
     def level_of_gap_in(self, faults: Iterable[str]) -> "Level":
         """The level of a gap in these faults, which is a note if gong has chosen them itself."""
@@ -91,6 +91,8 @@ class Level(IntEnum):
     """Undecided: the run shows a sign of a defect, which no other run's pass can refute."""
     INCONCLUSIVE = auto()
     """Undecided: the checker could not decide, or too little happened. Other runs may make up for it."""
+    OWED = auto()
+    """A note in a run of a search, which is undecided unless another run makes up for the gap."""
     NOTE = auto()
     """Information. If the system could be broken for the reason that a message gives, and in the
     way that the test is meant to find, that message is no note."""
@@ -100,7 +102,7 @@ class Level(IntEnum):
         """The outcome of a run that has no more serious finding."""
         if self in {Level.VIOLATION, Level.FAILURE}:
             return "failed"
-        return "passed" if self is Level.NOTE else "undecided"
+        return "passed" if self >= Level.OWED else "undecided"
 
 
 @dataclass(frozen=True, slots=True)
@@ -128,13 +130,14 @@ class Finding:
 
     def __post_init__(self) -> None:
         is_remark = self.kind is FindingKind.REMARK
-        assert self.level is Level.NOTE or not is_remark, "what decides a run needs a kind"
+        assert self.level >= Level.OWED or not is_remark, "what decides a run needs a kind"
 
     def stored(self, last_words: LastWords) -> Found:
         """Return the form that a result has."""
-        level = self.level.name.lower()
+        is_owed = self.level is Level.OWED
         return Found(
-            level=level,
+            level="note" if is_owed else self.level.name.lower(),
+            is_owed=is_owed or UNSET,
             kind=self.kind.value,
             subject=self.subject,
             text=self.text,

@@ -9,6 +9,7 @@ import time
 from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import contextmanager
+from dataclasses import replace
 from functools import partial
 from math import inf
 from pathlib import Path
@@ -21,8 +22,9 @@ from msgspec import Meta, Struct
 
 from gong.harness.faults.plan import Plan, Seconds
 from gong.harness.files.stored_json import read_json
+from gong.harness.planning.options import RunOptions
 from gong.harness.run.observations import Progress
-from gong.harness.run.stored.directory import EXPECTED
+from gong.harness.run.stored.directory import EXPECTED, RunDirectory
 from gong.harness.streams import reseed_streams, stream
 from gong.harness.timeline.access import Accesses
 from gong.harness.workloads import Played, Request, Worker
@@ -90,6 +92,22 @@ def read_changes(run: Path) -> Changes:
     """Return the changes of a run directory. Most runs have none. Raises InputError."""
     path = run / CHANGES
     return read_json(path, Changes, expected=EXPECTED) if path.exists() else Changes()
+
+
+def is_shrunk(run: Path) -> bool:
+    """Return whether a run is the result of shrinking in virtual time, or a replay of that."""
+    return read_changes(run).shrunk_from is not None
+
+
+def as_shrunk(options: RunOptions, run: RunDirectory) -> RunOptions:
+    """Return the options by which to judge a run. It does not owe the faults that shrinking has removed."""
+    changes = read_changes(run.path)
+    if changes.shrunk_from is None:
+        return options
+    plan = run.read_plan() if changes.faults is None else changes.faults
+    kinds = dict.fromkeys(f.kind for f in plan or () if f.start_s < (changes.load_s or inf))
+    kept = (name for name in options.nemesis if name in kinds or name not in options.named_faults)
+    return replace(options, nemesis=tuple(kept) if kinds else ())
 
 
 def read_requests(run: Path) -> list[Sent]:

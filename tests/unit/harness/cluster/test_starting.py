@@ -82,8 +82,7 @@ async def test_a_failed_start_shows_the_error_that_precedes_the_last_lines(tmp_p
     shown = [line.strip() for line in str(raised.value).splitlines()]
     assert shown[0] == "n1 did not start: n1.log says:"
     assert shown[1:6] == ["[ERROR] no provider", "…", "49", "50", "Aborting"]
-    assert shown[6].startswith("command: sh -c ")
-    assert shown[7] == f"working directory: {tmp_path}/data/n1"
+    assert shown[6].startswith(f"to run it by hand: (cd {tmp_path}/data/n1 && sh -c ")
 
 
 @pytest.mark.slow

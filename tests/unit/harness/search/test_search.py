@@ -349,11 +349,19 @@ def test_a_search_waits_for_a_suspicious_run_and_limits_it(runs, gong, monkeypat
 @pytest.mark.parametrize(("ran_in", "code"), [(1, 0), (5, 0), (None, 2)])
 def test_a_check_must_run_in_some_run(runs, gong, ran_in, code):
     found = {"level": "note", "kind": "skipped check", "subject": "it", "text": "it was skipped"}
+    found["is_owed"] = True
     skipped = {"checks": {"it": "skipped"}, "findings": [found], "notes": [found["text"]]}
     runs.fields = lambda seed: {"checks": {"it": "passed"}} if seed == ran_in else skipped
     done = gong(*SEARCH, "--search=0.05", "--verbose")
     assert (done.code, "it was skipped" in done.out) == (code, bool(code))
     assert gong(*SEARCH, "--search=0.05", "--known-failure=skipped check").code == 0
+
+
+@pytest.mark.parametrize(("subject", "closed_in"), [("kill", 4), ("kill", 0), ("", 2), ("", 0)])
+def test_a_gap_in_a_named_fault_must_be_closed_by_some_run(runs, gong, subject, closed_in):
+    found = {"level": "note", "kind": "gap in a fault", "subject": subject, "is_owed": True}
+    runs.fields = lambda seed: {} if seed == closed_in else {"findings": [found]}
+    assert gong(*SEARCH, "--search=0.05").code == (0 if closed_in else 2)
 
 
 def test_different_exceptions_in_one_log_are_different_notes(runs, gong):

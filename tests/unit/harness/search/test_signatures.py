@@ -52,7 +52,7 @@ def groups(*results):
     tally = Tally(first_seed=0, limit_s=1, keeps_going=True)
     for result in results:
         tally.add(result)
-    return [(str(each.signature), each.runs) for each in tally.failures]
+    return [(each.fingerprint.cause, each.runs) for each in tally.failures]
 
 
 KILL = fault("kill", "worker-1")
