@@ -38,6 +38,8 @@ class DoubtKind(StrEnum):
     """The end of the file is missing."""
     AMBIGUOUS_ZERO = "ambiguous zero"
     """A read of 0 in Plume's format may have seen a write, or the initial value."""
+    SHARED_STATE = "shared state"
+    """In a simulation of your program, state survives a crash or never reaches the host that reads it."""
 
 
 _SUSPECTED: Final = frozenset({DoubtKind.NOT_FOUND, DoubtKind.LOST_DATA, DoubtKind.FOREIGN_RELEASE})

@@ -117,7 +117,7 @@ def limits_of(history: History, model: Model, verdict: Verdict | None) -> list[s
     if not isinstance(model, GuaranteeModel):
         annotators = annotators_in(history, model)
         found += (_annotator(process, first, model) for process, first in annotators.items())
-        found += _answers(history, model)
+        found += _answers(history, model, are_plain=False)
     if isinstance(verdict, Linearizable) and verdict.caveat:
         found.append(verdict.caveat)
     return found
@@ -136,6 +136,7 @@ def hints_about(history: History, model: Model, verdict: Verdict | None) -> list
     found += _numbers_as_text("process", "client", {operation.process for operation in operations})
     if not defines(model, "partition"):
         found += filter(None, [without_key(History(operations=operations))])
+    found += _answers(history, model, are_plain=True)
     found += [*_arguments(operations, model), *_overlaps(operations)]
     if history.has_times:
         found += _times(operations)
@@ -235,15 +236,15 @@ def _arguments(operations: list[Operation], model: Model) -> Iterator[str]:
         )
 
 
-def _answers(history: History, model: Model) -> Iterator[str]:
-    """Name results that the model ignores, and that say more than "ok"."""
+def _answers(history: History, model: Model, *, are_plain: bool) -> Iterator[str]:
+    """Name results that the model ignores: either those that say only "ok", or the others."""
     found = [
         row
         for row in (first_rows(history, _RESULTS_MAX) if model.answers else ())
         if row.outcome is Outcome.OK
         and row.f in model.answers
         and is_unused(model.answers[row.f], row.value, row.output)
-        and meaning_of(row.output) != "ok"
+        and (meaning_of(row.output) == "ok") == are_plain
     ]
     for row in found[:_EXAMPLES_MAX]:
         asked = row.f if row.value is None else f"{row.f} {show(row.value)}"

@@ -29,7 +29,7 @@ UNCHECKED: Final = "unchecked"
 """The header field that lists those of them which a test has evidently meant to be checked."""
 
 LACKS_WORKER: Final = "lacks_worker"
-"""The header field with the line at which a worker process has created a recording of its own."""
+"""The header field that says where a worker process has created a recording of its own."""
 
 WAIT_PARAMETERS: Final = frozenset({"block", "blocking", "timeout"})
 """These usually say only how a method waits. They are not in `value`, and a model need not have them."""

@@ -16,6 +16,7 @@ from gong.checker.limits import LimitReached, limited, watched
 from gong.checker.model import ILLEGAL, UNKNOWN, Action, Model, State
 from gong.checker.models.classes.model import class_model
 from gong.checker.stages.case import Case
+from gong.checker.stages.doubts import guarding
 from gong.checker.support.user_code import place_of_definition
 from gong.checker.values import Value, token
 from gong.checker.verdict import Linearizable
@@ -62,7 +63,7 @@ def rejects_nothing(verdict: Linearizable, history: History, case: Case) -> Doub
         return None
     meter = Meter(Budget(memory_limit_mb=case.meter.budget.memory_limit_mb))
     allowed = meter.allowing(_WORK + _WORK_PER_OPERATION * len(operations))
-    with suppress(LimitReached, ModelError), limited(allowed):
+    with suppress(LimitReached, ModelError), limited(allowed), guarding(case):
         model = model.reading(operations)
         if _accepts_all(verdict.witness.order, operations, model, varies_results=own is None):
             return _explained(history, model)

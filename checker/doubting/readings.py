@@ -16,6 +16,7 @@ from gong.checker.model import Model
 from gong.checker.models.built_in import traits_of
 from gong.checker.stages.case import Case
 from gong.checker.stages.decision import recheck
+from gong.checker.stages.doubts import guarding
 from gong.checker.values import Value, show, token
 from gong.checker.verdict import Linearizable, NotLinearizable, Undecided, Verdict
 from gong.history import History, Operation, Outcome
@@ -40,7 +41,8 @@ def _verdict(case: Case, operations: list[Operation]) -> Verdict:
     """Check another reading. A declared fact such as a stamp need not hold in it."""
     options = structs.replace(case.options, assumptions=NO_ASSUMPTIONS, shrink=False)
     try:
-        return recheck(operations, options, case.model, case.meter.rest())
+        with guarding(case):
+            return recheck(operations, options, case.model, case.meter.rest())
     except CheckerError as why:
         return Undecided(str(why))
 

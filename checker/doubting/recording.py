@@ -96,7 +96,7 @@ def without_key(history: History) -> str | None:
     if len(without) in (0, len(completed)):
         return None
     return (
-        f"{len(without):,} of {len(completed):,} completed operations "
+        f"{len(without):,} of the {len(completed):,} completed operations "
         f"{'has' if len(without) == 1 else 'have'} no key (first {place_of(without[0])}). "
         "Operations without a key are checked as a separate object, so record the key of each"
     )

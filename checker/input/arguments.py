@@ -23,7 +23,7 @@ def validate_arguments(history: object, model: object) -> None:
     if isinstance(model, type) and not issubclass(model, Model):
         raise ModelError(f"expected a model; pass gong.model_of({model.__name__}), not the class")
     if not isinstance(model, Model):
-        raise ModelError(f'expected a model or its name, such as "register", not {_shown(model)}')
+        raise ModelError(f'expected a model, such as find_model("register"), not {_shown(model)}')
     if isinstance(history, str | bytes | PathLike):
         raise OperationError(
             f"expected a history, not {_shown(history)}; use gong.load to read one from a file"

@@ -7,7 +7,7 @@ from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, Final, Self
 
 from gong.checker.doubting.survey import doubts_in
-from gong.checker.doubts import Doubt
+from gong.checker.doubts import Doubt, DoubtKind
 from gong.checker.model import Model
 from gong.checker.stages.case import Case
 from gong.checker.verdict import Invalid, KnownFailure, NotLinearizable, Undecided, Verdict
@@ -17,6 +17,8 @@ if TYPE_CHECKING:
 
 ARGUMENT: Final = "known_failure="
 FLAG: Final = "--known-failure "
+
+_OF_TOO_LITTLE: Final = (DoubtKind.NO_RESULT, DoubtKind.NO_SUCCESS)
 
 
 @dataclass(frozen=True, slots=True)
@@ -32,9 +34,9 @@ class Conclusion:
         cls, given: str | Sequence[str] | None, model: Model | None, option: str = ARGUMENT
     ) -> Self:
         """Read the values of the option. Raises UnsupportedError if one is misspelt."""
-        if given is None or given == ():
+        if given is None or given in ((), []):
             return cls((), option)
-        from gong.checker.known.declarations import declaration_for_check
+        from gong.checker.known.names import declaration_for_check
 
         values = given if isinstance(given, list | tuple) else [given]
         return cls([declaration_for_check(each, model, option) for each in values], option)
@@ -52,16 +54,17 @@ class Conclusion:
             is_failed = not known
         remaining = []
         for doubt in doubts_in(case, verdict, only_invalidating=is_failed):
-            if (accepted := self._accepted(doubt.kind, doubt.text)) is None:
+            if (accepted := self.accepted(doubt.kind, doubt.text)) is None:
                 remaining.append(doubt)
             elif not is_failed:
                 known.append(accepted)
         if not remaining:
             return replace(verdict, known_failures=tuple(known)) if known else verdict
         return Undecided(
-            "\n".join(map(self._with_declaration, remaining)),
+            self.reason(remaining),
             verdict.statistics,
             getattr(verdict, "findings", None),
+            lacks_operations=all(each.kind in _OF_TOO_LITTLE for each in remaining),
             doubts=tuple(remaining),
             formal=verdict,
             known_failures=tuple(known),
@@ -72,10 +75,11 @@ class Conclusion:
             return verdict
         from gong.checker.known.declarations import NOT_CHECKED
 
-        accepted = self._accepted(NOT_CHECKED, verdict.reason)
+        accepted = self.accepted(NOT_CHECKED, verdict.reason)
         return verdict if accepted is None else replace(verdict, known_failures=(accepted,))
 
-    def _accepted(self, name: str, text: str) -> KnownFailure | None:
+    def accepted(self, name: str, text: str) -> KnownFailure | None:
+        """Return the entry for a finding, if a declaration describes it."""
         for each in self.declarations:
             from gong.checker.known.declarations import Sighting
 
@@ -83,5 +87,7 @@ class Conclusion:
                 return KnownFailure(each.given, str(name), text)
         return None
 
-    def _with_declaration(self, doubt: Doubt) -> str:
-        return f'{doubt.text}. To accept this, pass {self.option}"{doubt.kind}".'
+    def reason(self, doubts: Sequence[Doubt]) -> str:
+        """Return a line for each doubt, which ends with the declaration that accepts it."""
+        lines = (f'{d.text}. To accept this, pass {self.option}"{d.kind}".' for d in doubts)
+        return "\n".join(lines)

@@ -7,12 +7,7 @@ from difflib import get_close_matches
 from math import inf
 from typing import Final, Self
 
-from gong.checker.doubts import DoubtKind
-from gong.checker.errors import UnsupportedError
 from gong.checker.explain.explanation import Anomaly
-from gong.checker.guarantee import GuaranteeModel
-from gong.checker.model import Model
-from gong.checker.models.built_in import is_built_in
 
 VIOLATION: Final = "violation"
 """This name stands for all anomalies, except for a lost write."""
@@ -70,46 +65,6 @@ class Declaration:
         is_covered = kind in names and failure.anomaly not in _ONLY_BY_NAME
         is_named = failure.anomaly in names or is_missed or is_covered
         return is_named and re.search(self.pattern, failure.text) is not None
-
-
-def declaration_for_check(value: object, model: Model | None, option: str) -> Declaration:
-    """Parse a value of the `option`. If the model is None, it is one that has no anomalies of its own.
-
-    Raises:
-        UnsupportedError: the value could never accept what it seems to.
-    """
-    found = Declaration.parse(value) if isinstance(value, str) else None
-    if found is None:
-        problem: str | None = "expected NAME[,NAME][: REGEX]"
-    elif found.faults:
-        problem = "only a run compares a failure with its faults; use gong judge, or omit `after`"
-    else:
-        problem = _bad_pattern(found.pattern) or _unknown_name(found.anomalies, model)
-    if found is None or problem:
-        raise UnsupportedError(f"{option}{value!r}: {problem}")
-    return found
-
-
-def _bad_pattern(pattern: str) -> str | None:
-    try:
-        re.compile(pattern)
-    except re.error as why:
-        return f"invalid regular expression: {why}"
-    return None
-
-
-def _unknown_name(given: Sequence[str], model: Model | None) -> str | None:
-    from gong.checker.known.names import NAMES  # noqa: PLC0415 - it imports every model
-
-    names = [*map(str, NAMES)]
-    has_own_anomalies = isinstance(model, GuaranteeModel) and not is_built_in(model)
-    for name in (each for each in given if each not in names and not has_own_anomalies):
-        said = f"a check has no finding {name!r}"
-        if closest := closest_name(name, names):
-            return f"{said}; the closest is {closest!r}"
-        examples = f"'{Anomaly.STALE_READ}' or '{DoubtKind.NO_RESULT}'"
-        return f"{said}; expected the name of an anomaly or a doubt, such as {examples}"
-    return None
 
 
 def closest_name(name: str, names: Collection[str]) -> str | None:

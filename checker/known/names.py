@@ -1,14 +1,20 @@
-"""The names by which `--known-failure` can refer to the findings of a check."""
+"""The names by which `--known-failure` can refer to the findings of a check, and their validation."""
 
+import re
+from collections.abc import Sequence
 from typing import Final
 
 from gong.checker.causal import explain as causal
 from gong.checker.doubts import DoubtKind
+from gong.checker.errors import UnsupportedError
 from gong.checker.explain.explanation import Anomaly
+from gong.checker.guarantee import GuaranteeModel
 from gong.checker.guarantees import bank, counter_bounds, echo, eventual_counter, unique_ids
 from gong.checker.guarantees.kafka import contents, delivery, order
-from gong.checker.known.declarations import NOT_CHECKED, VIOLATION
+from gong.checker.known.declarations import NOT_CHECKED, VIOLATION, Declaration, closest_name
+from gong.checker.model import Model
 from gong.checker.models import isolation
+from gong.checker.models.built_in import is_built_in
 from gong.checker.mvcc import findings as mvcc
 
 NAMES: Final = (
@@ -46,3 +52,41 @@ NAMES: Final = (
     mvcc.WRONG_PROGRESS,
 )
 """A name that is missing here cannot be declared, so a test compares these with the sources of the models."""
+
+
+def declaration_for_check(value: object, model: Model | None, option: str) -> Declaration:
+    """Parse a value of the `option`. If the model is None, it is one that has no anomalies of its own.
+
+    Raises:
+        UnsupportedError: the value could never accept what it seems to.
+    """
+    found = Declaration.parse(value) if isinstance(value, str) else None
+    if found is None:
+        problem: str | None = "expected NAME[,NAME][: REGEX]"
+    elif found.faults:
+        problem = "only a run compares a failure with its faults; use gong judge, or omit `after`"
+    else:
+        problem = _bad_pattern(found.pattern) or _unknown_name(found.anomalies, model)
+    if found is None or problem:
+        raise UnsupportedError(f"{option}{value!r}: {problem}")
+    return found
+
+
+def _bad_pattern(pattern: str) -> str | None:
+    try:
+        re.compile(pattern)
+    except re.error as why:
+        return f"invalid regular expression: {why}"
+    return None
+
+
+def _unknown_name(given: Sequence[str], model: Model | None) -> str | None:
+    names = [*map(str, NAMES)]
+    has_own_anomalies = isinstance(model, GuaranteeModel) and not is_built_in(model)
+    for name in (each for each in given if each not in names and not has_own_anomalies):
+        said = f"a check has no finding {name!r}"
+        if closest := closest_name(name, names):
+            return f"{said}; the closest is {closest!r}"
+        examples = f"'{Anomaly.STALE_READ}' or '{DoubtKind.NO_RESULT}'"
+        return f"{said}; expected the name of an anomaly or a doubt, such as {examples}"
+    return None

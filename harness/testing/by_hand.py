@@ -114,7 +114,7 @@ class CheckedClient:
         client: object,
         model: str | None,
         record: Callable[[object, str | None], tuple[Any, Any]],
-        note_unchecked: Callable[[str], object] = str,
+        note_unchecked: Callable[[str], None],
     ) -> None:
         """`record` returns a recording proxy of the client for a model, and its operations."""
         vars(self).update(unchecked=client, _record=record, _proxies=[record(client, model)])

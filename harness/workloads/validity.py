@@ -9,16 +9,12 @@ from gong.history import Operation, Outcome
 
 
 def too_few_successes(operations: Sequence[Operation], wanted: Iterable[str]) -> str | None:
-    """Require each operation in `wanted` to have succeeded at least once."""
-    succeeded = {operation.f for operation in operations if has_succeeded(operation)}
+    """Require each operation in `wanted` to have a result. A cas mismatch is one, as for the checker."""
+    answered = {operation.f for operation in operations if operation.outcome is Outcome.OK}
     for f in wanted:
-        if f not in succeeded:
-            tried = [operation for operation in operations if operation.f == f]
-            reason = f"too quiet: no {f} succeeded, of {len(tried)} attempted"
-            mismatches = sum(operation.is_mismatch for operation in tried)
-            if mismatches > len(tried) / 2:
-                reason += f"; {mismatches} found another value, so try more keys or fewer clients"
-            return reason
+        if f not in answered:
+            tried = sum(operation.f == f for operation in operations)
+            return f"too quiet: no {f} succeeded, of {tried} attempted"
     return None
 
 

@@ -145,6 +145,11 @@ class CallLog:
         _LOGS.add(self)
         finalize(self, multiprocess.remove, self.directory, os.getpid())
 
+    @property
+    def doubt(self) -> str:
+        """Why the operations that were read last may lack those of a worker, or ""."""
+        return self._reimports.doubt
+
     def operations(self) -> list[Operation]:
         """Return the operations of all processes so far, in call order."""
         if self.is_in_child:

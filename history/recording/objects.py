@@ -27,6 +27,7 @@ from gong.history.pairing import NEMESIS
 from gong.history.python_calls import (
     FORWARDED,
     INSTANCE,
+    LACKS_WORKER,
     OUTSIDE_STATE,
     SOLE_INSTANCE,
 )
@@ -137,6 +138,7 @@ class Recording(Generic[T]):
             OUTSIDE_STATE: self._outside and self._outside.changes(),
             SOLE_INSTANCE: self._sole_class(),
             INSTANCE: self._instance(),
+            LACKS_WORKER: self._log.doubt,
             FORWARDED: sorted(self._forwarded | multiprocess.forwarded(self._log.directory)),
         }
         return {**described(self._log.clock), **{name: v for name, v in found.items() if v}}

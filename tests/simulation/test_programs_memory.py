@@ -2,9 +2,9 @@
 
 import pickle  # noqa: TID251 - what programs may do
 import random
+import re
 import sys
 import threading  # noqa: TID251 - what programs may have
-import warnings
 from array import array
 from collections import Counter, OrderedDict, defaultdict, deque
 from collections.abc import Callable, Iterator
@@ -278,7 +278,7 @@ def test_a_host_that_reads_what_another_one_has_collected_is_warned_of_by_name()
         await trio.sleep(2)
 
     compared: list[tuple[str, int]] = []
-    with pytest.warns(SharedStateWarning, match=r"test_programs_memory\.ANSWERS at module level"):
+    with pytest.raises(SharedStateWarning, match=r"test_programs_memory\.ANSWERS at module level"):
         simulate(main, seed=1)
     assert not compared
     simulate(main, seed=1, shared=[ANSWERS])
@@ -306,14 +306,11 @@ def test_state_that_cannot_be_isolated_between_hosts_is_named() -> None:
         DONE.set()
 
     found: list[int] = []
-    with warnings.catch_warnings(record=True) as told:
-        warnings.simplefilter("always")
-        simulate(main, seed=1)
-    (text,) = [str(one.message) for one in told if "shared by all hosts" in str(one.message)]
+    (text,) = [note for note in simulate(main, seed=1).notes if "shared by all hosts" in note]
     assert all(f"test_programs_memory.{name}" in text for name in ("LOCK", "LOG", "NUMBERS"))
     assert "DONE" not in text, "only the world outside has it"
     assert found == [0, 0]
-    simulate(main, seed=1, shared=[LOCK, LOG, NUMBERS, LOCAL])  # a warning would be an error
+    assert not simulate(main, seed=1, shared=[LOCK, LOG, NUMBERS, LOCAL]).notes
 
 
 def test_a_failure_reports_the_state_that_hosts_did_not_share() -> None:
@@ -360,10 +357,8 @@ def test_state_kept_between_runs_is_named_when_a_seed_diverges() -> None:
     TOTAL = 0
     simulate(count_in_main, seed=1)
     simulate(count_in_main, seed=2)
-    with pytest.warns(
-        SharedStateWarning, match=r"behaved differently.*test_programs_memory\.TOTAL"
-    ):
-        simulate(count_in_main, seed=1)
+    (note,) = simulate(count_in_main, seed=1).notes
+    assert re.search(r"behaved differently.*test_programs_memory\.TOTAL", note)
     with pytest.raises(LookupError) as caught:
         simulate(count_in_main, seed=3)
     assert any("test_programs_memory.TOTAL" in note for note in caught.value.__notes__)
@@ -509,8 +504,8 @@ def test_an_object_that_remembers_over_a_crash_is_named() -> None:
         await trio.sleep(1)
 
     replica = Replica()
-    with pytest.warns(SharedStateWarning, match=r"^Replica\.values: .* a method") as told:
+    with pytest.raises(SharedStateWarning, match=r"^undecided: Replica\.values: .* a method"):
         simulate(main, seed=1)
-    assert len(told) == 1
     assert replica.values == {"key": 2}
+    assert len(simulate(main, seed=1, known_failure="shared state").notes) == 1
     simulate(each_its_own, seed=1)

@@ -194,24 +194,28 @@ def test_a_real_file_that_a_host_writes_is_named(tmp_path: Path) -> None:
     def write() -> None:
         (tmp_path / "log").write_text("kept")
 
-    with pytest.warns(SharedStateWarning, match=r"server writes to the real file .*/log"):
-        simulate(partial(on_a_host, act=write), seed=1)
+    def write_and_read() -> None:
+        write()
+        (tmp_path / "log").read_text()
+
+    (note,) = simulate(partial(on_a_host, act=write), seed=1).notes
+    assert note.startswith(f"server writes to the real file {tmp_path}/log")
     assert (tmp_path / "log").read_text() == "kept"
+    with pytest.raises(SharedStateWarning, match=r'reads that file.*known_failure="shared state"'):
+        simulate(partial(on_a_host, act=write_and_read), seed=1)
 
 
 def test_process_wide_changes_by_a_host_are_named(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     monkeypatch.setenv("GONG_TEST", "before")
-    with pytest.warns(SharedStateWarning, match="server changes the environment"):
-        simulate(partial(on_a_host, act=lambda: os.environ.update(GONG_TEST="after")), seed=1)
+    main = partial(on_a_host, act=lambda: os.environ.update(GONG_TEST="after"))
+    assert "server changes the environment" in simulate(main, seed=1).notes[0]
 
 
 def test_a_real_thread_that_a_host_starts_is_named() -> None:
-    with pytest.warns(SharedStateWarning, match="server starts a real thread"):
-        simulate(
-            partial(on_a_host, act=lambda: threading.Thread(target=len, args=("",)).start()), seed=1
-        )
+    main = partial(on_a_host, act=lambda: threading.Thread(target=len, args=("",)).start())
+    assert "server starts a real thread" in simulate(main, seed=1).notes[0]
 
 
 def test_reading_through_trio_repeats(tmp_path: Path) -> None:

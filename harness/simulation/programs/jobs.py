@@ -178,7 +178,7 @@ class Threads:
     async def _run(self, life: Life, function: Callable[[], T], may_abandon: bool) -> T:
         await trio.lowlevel.checkpoint_if_cancelled()
         life.check()
-        # Use an empty context, so that the host is not warned about starting a real thread.
+        # Use an empty context, so that no note says that the host has started a real thread.
         worker = self._idle.pop() if self._idle else Context().run(_Worker)
         call = _Call(life, worker, function)
         hand_over = self._draws.below(_HAND_OVER_MAX)

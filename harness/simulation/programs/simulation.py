@@ -9,9 +9,8 @@
 `main` itself runs on a host called "outside", which never suffers faults.
 """
 
-import warnings
 from collections import Counter
-from collections.abc import Awaitable, Callable, Iterable
+from collections.abc import Awaitable, Callable, Iterable, Sequence
 from dataclasses import dataclass
 from functools import partial
 from types import FunctionType
@@ -21,9 +20,11 @@ from weakref import WeakKeyDictionary
 import trio
 from trio.testing import MockClock
 
+from gong.checker.doubts import Doubt, DoubtKind
+from gong.checker.known.conclusion import Conclusion
 from gong.checker.support.garbage import without_gc
 from gong.harness.simulation.programs.agenda import Agenda
-from gong.harness.simulation.programs.boundary import SharedStateWarning, watched
+from gong.harness.simulation.programs.boundary import Escapes, SharedStateWarning, watched
 from gong.harness.simulation.programs.connecting import Connecting
 from gong.harness.simulation.programs.draws import Draws, Stream
 from gong.harness.simulation.programs.hosts import (
@@ -295,6 +296,8 @@ class Simulated(Generic[T]):
     messages: int
     effects: dict[str, int]
     """How often each kind of fault took effect."""
+    notes: tuple[str, ...] = ()
+    """What the simulation could not isolate, and the doubts that `known_failure` has accepted."""
 
 
 def simulate(
@@ -307,6 +310,7 @@ def simulate(
     steps_max: int = STEPS_MAX,
     stuck_s: float | None = None,
     shared: Iterable[object] = (),
+    known_failure: str | Sequence[str] | None = None,
 ) -> Simulated[T]:
     """Run `main(world)` in a deterministic simulation that is generated from `seed`.
 
@@ -315,15 +319,17 @@ def simulate(
 
     Each incarnation of a host has its own copy of the program's module-level state. List in
     `shared` the module-level objects that all hosts should have in common, such as a recorder or a
-    list of acknowledged writes. A `SharedStateWarning` points out objects that may need to be
-    listed.
+    list of acknowledged writes.
 
     Raises:
+        SharedStateWarning: state has survived a crash, or has not reached the program that reads it,
+            and `known_failure` does not accept "shared state".
         TooLongError: `main` did not return within `limit_s` virtual seconds.
         Hung: tasks took `steps_max` steps without virtual time advancing, or one step used
             `stuck_s` seconds of CPU time (10 by default; detected only in the main thread).
         SchedulingError: this version of Trio cannot be made deterministic.
     """
+    conclusion, escapes = Conclusion.declaring(known_failure, None), Escapes()
     clock = MockClock(rate=0, autojump_threshold=0)
     world = Simulation(seed, rates, trace or Trace(), clock)
     world.watchdog = Watchdog(
@@ -333,7 +339,7 @@ def simulate(
         without_gc(),
         repeatable_scheduling(world.stream("scheduling")),
         substitutes(world, world.connecting, world.threads, world.memory),
-        watched(),
+        watched(escapes),
     ):
         try:
             try:
@@ -352,20 +358,22 @@ def simulate(
             shown.add_note(f"in the simulation of seed {seed}, at {world.now_s:.6f} s")
             memory = world.memory
             hints = memory.kept_apart, memory.in_common, memory.survived, memory.left_by_main
-            for hint in hints:
+            for hint in (*hints, *escapes.notes):
                 if hint:
                     shown.add_note(hint)
             if shown is not error:
                 raise shown from None
             raise
     way = world.trace.digest()
-    _warn(world.memory, is_unequal=_goes_another_way(main, (seed, rates), way))
+    notes = _notes(world.memory, escapes, is_unequal=_goes_another_way(main, (seed, rates), way))
+    _reject_doubts(world.memory, escapes, conclusion)
     return Simulated(
         result=result,
         trace_hash=way,
         virtual=world.agenda.now,
         messages=world.network.messages,
         effects=dict(sorted(world.effects.items())),
+        notes=notes,
     )
 
 
@@ -382,13 +390,19 @@ def _goes_another_way(main: object, world: tuple[int, Rates], way: str) -> bool:
     return before != way
 
 
-def _warn(memory: Memory, *, is_unequal: bool) -> None:
-    """Warn the caller of `simulate` about state problems that would otherwise go unnoticed."""
-    for hint in filter(None, (memory.kept_apart, memory.in_common, memory.survived)):
-        warnings.warn(hint, SharedStateWarning, stacklevel=3)
+def _notes(memory: Memory, escapes: Escapes, *, is_unequal: bool) -> tuple[str, ...]:
+    notes = [memory.kept_apart, memory.in_common, memory.survived, *escapes.notes]
     if memory.left_by_main and is_unequal:
-        text = f"a second run of this seed behaved differently. {memory.left_by_main}"
-        warnings.warn(text, SharedStateWarning, stacklevel=3)
+        notes.append(f"a second run of this seed behaved differently. {memory.left_by_main}")
+    return tuple(filter(None, notes))
+
+
+def _reject_doubts(memory: Memory, escapes: Escapes, conclusion: Conclusion) -> None:
+    """A run proves little if a crash loses nothing, or if a program checks data that it never gets."""
+    texts = filter(None, (memory.survived, memory.never_seen, *escapes.doubts))
+    doubts = [Doubt(DoubtKind.SHARED_STATE, text) for text in texts]
+    if remaining := [each for each in doubts if not conclusion.accepted(each.kind, each.text)]:
+        raise SharedStateWarning(f"undecided: {conclusion.reason(remaining)}")
 
 
 def _is_of_the_dead(error: BaseException) -> bool:

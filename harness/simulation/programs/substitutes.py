@@ -13,7 +13,7 @@ import random
 import socket
 import subprocess
 import sys
-import threading  # noqa: TID251 - to warn about real threads
+import threading  # noqa: TID251 - to report real threads
 import time
 import uuid
 from collections.abc import Awaitable, Callable, Iterator

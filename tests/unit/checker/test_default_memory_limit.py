@@ -6,8 +6,9 @@ from math import inf
 import pytest
 
 import gong
-from gong.checker import budget, cut_down, pipeline, with_weaker_orders
+from gong.checker import budget, cut_down, with_weaker_orders
 from gong.checker.budget import default_memory_limit_mb, sharing_memory
+from gong.checker.formal import case_of
 from gong.checker.limits import current_meter
 from gong.history.memory import cgroup_limits_mb
 from tests.support.strategies import timeline
@@ -65,13 +66,9 @@ def test_jobs_and_the_workers_of_pytest_share_the_memory(monkeypatch):
 @pytest.mark.parametrize(
     ("pool", "limit"), [(ProcessPoolExecutor, 200_000), (ThreadPoolExecutor, 600_000)]
 )
-def test_the_processes_of_an_executor_share_the_memory(pool, limit, monkeypatch):
-    def return_budget(_history, _model, given, _options):
-        return given, given
-
-    monkeypatch.setattr(pipeline, "plain_and_questioned", return_budget)
+def test_the_processes_of_an_executor_share_the_memory(pool, limit):
     with pool(3) as executor:
-        assert gong.check(STALE, Observing(), executor=executor).memory_limit_mb == limit
+        assert case_of(STALE, Observing(), executor=executor).meter.budget.memory_limit_mb == limit
 
 
 def test_a_process_that_exceeds_its_share_can_still_check():

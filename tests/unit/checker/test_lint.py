@@ -231,7 +231,7 @@ def test_keys_that_are_missing_here_and_there() -> None:
         operation(0, "write", 1, call=0, return_=1, key="x"),
         operation(1, "write", 1, call=2, return_=3, line=7),
     )
-    assert "1 operation of 2 has no key (first line 7)" in found
+    assert "1 of the 2 completed operations has no key (first line 7)" in found
 
 
 def test_one_mistake_is_not_repeated_for_ever() -> None:

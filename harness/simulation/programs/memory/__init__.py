@@ -18,7 +18,7 @@ everywhere, and exceptions, pickles and sentinels pass between hosts as within o
     loops.py            detects loops that a swap would disturb
     leftovers.py        carries state from one run to the next
     shared_objects.py   tracks objects whose methods run as several incarnations
-    hints.py            builds the warnings for the user
+    hints.py            builds the messages for the user
     mentions.py         finds the names that a program reads
 """
 

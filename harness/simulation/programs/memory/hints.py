@@ -1,7 +1,7 @@
-"""Warnings about module-level state that would otherwise cause silent surprises."""
+"""Messages about module-level state that would otherwise cause silent surprises."""
 
 from collections.abc import Iterable
-from functools import cache
+from functools import cache, partial
 from typing import Final
 
 from gong.harness.simulation.programs.hosts import Life
@@ -12,7 +12,7 @@ from gong.harness.simulation.programs.memory.shared_objects import Handed
 
 
 class Hints:
-    """Collects state changes during one run, and builds the warnings afterwards."""
+    """Collects state changes during one run, and builds the messages afterwards."""
 
     def __init__(self) -> None:
         self.handed: Final = Handed()
@@ -51,10 +51,10 @@ class Hints:
         """Return the changes that `main` made to a holder, for the next run."""
         return self._by_main.get(number)
 
-    # Warnings. Each is empty if there is nothing to report.
+    # Messages. Each is empty if there is nothing to report.
 
     def survived(self) -> str:
-        """Warn about object attributes that several incarnations share."""
+        """Name object attributes that several incarnations share."""
         names = self.handed.survived()
         return (
             ""
@@ -66,8 +66,15 @@ class Hints:
             )
         )
 
-    def kept_apart(self, called: dict[int, str]) -> str:
-        """Warn about names that one incarnation changes and another reads without seeing it."""
+    def kept_apart(self, called: dict[int, str], *, by_other_program: bool = False) -> str:
+        """Name what one incarnation changes and another reads without seeing it.
+
+        A server rightly loses its own variables in a crash. A program that never changes the name
+        itself expects the changes of another.
+        """
+
+        def is_writer(program: object, lives: Iterable[Life]) -> bool:
+            return any(_function(self.programs.get(life)) == _function(program) for life in lives)
 
         @cache
         def mentioned(program: object) -> dict[str, bool]:
@@ -77,7 +84,9 @@ class Hints:
             name
             for name, lives in self._by_life.items()
             if any(
-                lives.keys() != {life} and reads(mentioned(program), name, else_=True)
+                lives.keys() != {life}
+                and not (by_other_program and is_writer(program, lives))
+                and reads(mentioned(program), name, else_=True)
                 for life, program in self.programs.items()
             )
         ]
@@ -92,7 +101,7 @@ class Hints:
         )
 
     def in_common(self, names: Iterable[str], called: dict[int, str]) -> str:
-        """Warn about those of `names` that a program reads.
+        """Name those of `names` that a program reads.
 
         All incarnations and runs share them.
         """
@@ -109,7 +118,7 @@ class Hints:
         )
 
     def left_by_main(self, main: object, called: dict[int, str]) -> str:
-        """Warn about names that `main` reads and has changed in earlier runs."""
+        """Name names that `main` reads and has changed in earlier runs."""
         mentioned = mentions(main, called) if self._left else {}
         names = [name for name in self._left if reads(mentioned, name, else_=False)]
         return (
@@ -120,6 +129,13 @@ class Hints:
                 "this process, so this seed may behave differently when it is run alone"
             )
         )
+
+
+def _function(program: object) -> object:
+    """Return the code of a program, without its arguments or its object."""
+    while isinstance(program, partial):
+        program = program.func
+    return getattr(program, "__code__", type(program))
 
 
 def _list(names: list[str]) -> str:

@@ -28,15 +28,17 @@ class Memory:
 
     def __init__(self, draws: Stream) -> None:
         self.kept_apart = ""
-        """A warning, set after the run: one incarnation reads its copy of what another changed."""
+        """A message, set after the run: one incarnation reads its copy of what another changed."""
+        self.never_seen = ""
+        """The same, only for the names that the reading program never changes itself."""
         self.survived = ""
-        """A warning, set after the run: incarnations passed state through a shared object."""
+        """A message, set after the run: incarnations passed state through a shared object."""
         self.in_common = ""
-        """A warning, set after the run: programs use an object that cannot be swapped, such as a
+        """A message, set after the run: programs use an object that cannot be swapped, such as a
         Trio lock.
         """
         self.left_by_main = ""
-        """A warning, set after the run: `main` reads state that it changed in earlier runs."""
+        """A message, set after the run: `main` reads state that it changed in earlier runs."""
         self.stand_ins: dict[int, Any] = {}
         """Replacements, by `id`, for functions that a program may have imported by name."""
         self._draws = draws
@@ -109,7 +111,7 @@ class Memory:
         del self._views[life], self._loops[life], self._copies[life]
 
     def end(self, main: object) -> None:
-        """Leave the modules as the outside sees them, and build the warnings."""
+        """Leave the modules as the outside sees them, and build the messages."""
         self._look()
         self._enter(_OUTSIDE)
         outside = self._views[_OUTSIDE]
@@ -126,6 +128,7 @@ class Memory:
         called = {id(holder.target): holder.name for holder in self._holders}
         common = self._reach.common
         self.kept_apart = self._hints.kept_apart(called)
+        self.never_seen = self.kept_apart and self._hints.kept_apart(called, by_other_program=True)
         self.in_common = self._hints.in_common(
             [name for _, name in common], called | {id(value): name for value, name in common}
         )

@@ -1,7 +1,7 @@
 """Find which module-level names a program reads, and which it only writes to.
 
 If hosts only append to a list and only the outside reads it, the hosts learn nothing about each
-other from it, and no warning is needed. Any use that the analysis cannot follow counts as a read.
+other from it, and no message is needed. Any use that the analysis cannot follow counts as a read.
 """
 
 import dis

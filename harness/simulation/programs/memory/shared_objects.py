@@ -4,7 +4,7 @@
     world.host("one").start(server.run)     the state of `server` survives a crash
 
 gong cannot know whether this is intended, because the object may be the server or part of the test.
-It therefore leaves the state alone, and warns when one incarnation reads what another one wrote.
+It therefore leaves the state alone, and says so when one incarnation reads what another one wrote.
 """
 
 from functools import partial

@@ -18,7 +18,7 @@ from gong.checker.verifier.verify import verify
 from tests.support.checker.facts import generated_class, generated_history, has_order
 from tests.support.checker.generators import KINDS, histories
 
-pytestmark = [pytest.mark.slow, pytest.mark.filterwarnings("ignore::gong.checker.ModelWarning")]
+pytestmark = pytest.mark.slow
 
 FACTS = [
     {},

@@ -17,7 +17,6 @@ import io
 import queue
 import random
 import threading  # noqa: TID251 - the classes under test use it
-import warnings
 import wsgiref.headers
 from collections.abc import Iterator
 from decimal import Decimal
@@ -32,7 +31,6 @@ from boltons import cacheutils, dictutils, queueutils, setutils
 from msgspec.structs import replace
 
 import gong
-from gong.checker.errors import ModelWarning
 from gong.checker.formal import check
 from gong.methods import public_methods
 
@@ -151,8 +149,7 @@ def recorded(kind, pool, arguments, without, rng):
 
 def passes_in_silence(history, model):
     try:
-        with warnings.catch_warnings(action="ignore", category=ModelWarning):
-            verdict = check(history, model, shrink=False)
+        verdict = gong.check(history, model, shrink=False, known_failure="no result")
     except gong.CheckerError:
         return False
     return isinstance(verdict, gong.Linearizable) and not verdict.caveat

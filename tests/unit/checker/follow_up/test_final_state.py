@@ -70,20 +70,22 @@ def test_a_store_in_which_the_highest_lamport_timestamp_wins_loses_nothing(seed)
     assert not missing_writes(operations, operations[-1:])
 
 
-@pytest.mark.parametrize("is_lost", [True, False])
+@pytest.mark.parametrize("later_s", [0.001, 60])
 @pytest.mark.parametrize("model", ["txn-list-append", "kv"])
-def test_gong_check_keeps_its_verdict_and_warns(tmp_path, capsys, model, is_lost):
-    requests = [("txn", [["append", 0, 1]]), ("txn", [["r", 0, None if is_lost else [1]]])]
+def test_a_last_read_may_miss_a_write_only_soon_afterwards(tmp_path, capsys, model, later_s):
+    requests = [("txn", [["append", 0, 1]]), ("txn", [["r", 0, [1]]]), ("txn", [["r", 0, None]])]
     extra, level = {}, "serializable"
     if model == "kv":
-        requests = [("put", "a"), ("get", None if is_lost else "a")]
+        requests = [("put", "a"), ("get", "a"), ("get", None)]
         extra, level = {"key": "k"}, "sequential"
     events = [
         {"type": kind, "process": process, "f": f, "value": value, **extra}
+        | {"time": int(1e9 * later_s * process) + (kind == "ok")}
         for process, (f, value) in enumerate(requests)
         for kind in ("invoke", "ok")
     ]
     (file := tmp_path / "history.jsonl").write_text("".join(f"{json.dumps(e)}\n" for e in events))
     done = caller(capsys)("check", file, "--model", model, "--consistency", level)
-    assert done.code == 0
-    assert ("warning: data may have been lost" in done.err) == is_lost
+    assert (done.code, "data may have been lost" in done.out) == (
+        (2, True) if later_s > 1 else (0, False)
+    )

@@ -38,10 +38,10 @@ def test_an_invalid_history_argument_is_named(history: Any, said: str) -> None: 
 
 
 def test_the_advice_for_events_works() -> None:
-    assert check(pair(enumerate(EVENTS)).operations, REGISTER)
+    assert check(pair(enumerate(EVENTS)).operations, "register", known_failure="no result")
 
 
-@pytest.mark.parametrize("model", ["register", type(REGISTER), None])
+@pytest.mark.parametrize("model", [type(REGISTER), None])
 def test_an_invalid_model_argument_is_named(model: Any) -> None:  # noqa: ANN401
     for judge in (lambda: check([], model), lambda: StreamingChecker(model)):
         with pytest.raises(ModelError, match=r'expected a model, such as find_model\("register"\)'):

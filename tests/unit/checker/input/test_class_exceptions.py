@@ -86,8 +86,7 @@ def test_a_timeout_of_an_instance_stays_unknown(kind):
 
     recording = evicted_during(fail)
     recording.object.evict("a")
-    with pytest.warns(gong.checker.ModelWarning, match=kind.__name__):
-        assert gong.check(recording, gong.model_of(Cache))
+    assert kind.__name__ in gong.check(recording, gong.model_of(Cache)).caveat
 
 
 def test_an_exception_that_may_be_a_timeout_is_undecided_until_it_is_declared():
@@ -102,5 +101,4 @@ def test_an_exception_that_may_be_a_timeout_is_undecided_until_it_is_declared():
     declared.object.evict("a")
     reason = gong.check(undeclared, gong.model_of(Cache)).reason
     assert re.search("BusyError from evict.*deriving its class from TimeoutError", reason)
-    with pytest.warns(gong.checker.ModelWarning, match="BusyError"):
-        assert gong.check(declared, gong.model_of(Cache))
+    assert "BusyError" in gong.check(declared, gong.model_of(Cache)).caveat

@@ -9,8 +9,8 @@ from unittest import mock
 import pytest
 
 import gong
-from gong.checker import OperationError, cut_down, with_weaker_orders
-from gong.checker.input.interpretation import doubtful_failures, interpreted
+from gong.checker import OperationError, cut_down, formal, with_weaker_orders
+from gong.checker.input.interpretation import interpreted
 from gong.checker.linearizability.streaming.checker import StreamingChecker
 from gong.checker.model import ILLEGAL, UNKNOWN, Action, Model, State
 from gong.checker.verifier.certificate import certify
@@ -58,8 +58,8 @@ def passes(steps: list[Step], model: Model | str) -> bool:
     """The verdict, on which a file, a list, a stream and the certificate must agree."""
     model = gong.find_model(model) if isinstance(model, str) else model
     history = history_of(steps)
-    verdict = gong.check(history, model, shrink=False)
-    assert gong.check(list(history.operations), model, engine="reference").kind is verdict.kind
+    verdict = formal.check(history, model, shrink=False)
+    assert formal.check(list(history.operations), model, engine="reference").kind is verdict.kind
     stream = StreamingChecker(model)
     for record in records(steps):
         stream.feed(KINDS[record.pop("type")](**record))
@@ -90,7 +90,6 @@ def test_an_empty_collection_is_an_observation(
     lost = [ok(insert, 1), fail(take, error)]
     assert not passes(lost, model)
     assert passes(lost[::-1], model)
-    assert doubtful_failures(history_of(lost), gong.find_model(model)) == []
 
 
 @pytest.mark.parametrize(
@@ -117,23 +116,28 @@ def test_an_empty_queue_in_other_formats(text: str) -> None:
     [
         ("fifo-queue", ok("enqueue", 1), fail("dequeue", "pool exhausted"), True),
         ("fifo-queue", ok("enqueue", 1), fail("dequeue", "empty reply from server"), True),
-        ("fifo-queue", ok("enqueue", 1), fail("dequeue", None), True),
+        ("fifo-queue", ok("enqueue", 1), fail("dequeue", None), False),
         ("fifo-queue", ok("enqueue", 1), fail("dequeue", "connection refused"), False),
         ("fifo-queue", ok("enqueue", 1), fail("enqueue", "empty", 2), False),
         ("kv", ok("put", 1), fail("Get", "not-found"), True),
         ("kv", ok("put", 1), fail("get", [":key-does-not-exist", "no key"]), True),
         ("kv", ok("put", 1), fail("get", None), False),
+        ("kv", ok("put", 1), fail("get", "lookup n1: no such host"), False),
+        ("kv", ok("put", 1), fail("get", "leader not found"), False),
+        ("kv", ok("put", 1), fail("get", "the leader says: key not found"), True),
         ("set", ok("add", 1), fail("remove", "NOT_FOUND", 1), True),
         ("set", ok("add", 1), fail("add", "already exists", 2), True),
+        ("set", ok("add", 1), fail("add", "already exists", 1), False),
     ],
 )
-def test_other_failures_are_ignored_with_a_warning_if_they_may_be_observations(
+def test_other_failures_are_a_doubt_if_they_would_be_violations_as_observations(
     model: str, first: Step, failure: Step, *, is_doubtful: bool
 ) -> None:
     steps = [first, failure, failure]
     assert passes(steps, model)
-    warnings = doubtful_failures(history_of(steps), gong.find_model(model))
-    assert ["(line 3)" in text and "1 more" in text for text in warnings] == [True] * is_doubtful
+    verdict = gong.check(history_of(steps), model, known_failure="no result")
+    assert verdict.outcome == ("undecided" if is_doubtful else "passed")
+    assert not is_doubtful or [each.kind for each in verdict.doubts] == ["not found"]
 
 
 def test_conversion_to_finished_operations_keeps_the_observation() -> None:
@@ -154,10 +158,11 @@ class BlockingQueue(Model):
         return state[1:] if state and action.output in (state[0], UNKNOWN) else ILLEGAL
 
 
-def test_a_users_model_gets_a_warning_instead_of_a_result_that_it_may_not_expect() -> None:
+def test_a_users_model_gets_no_result_that_it_may_not_expect() -> None:
     steps = [fail("dequeue", "empty"), ok("Put", 1)]
     assert passes(steps, BlockingQueue())
-    assert len(doubtful_failures(history_of(steps), BlockingQueue())) == 1
+    verdict = gong.check(history_of(steps[::-1]), BlockingQueue(), known_failure="no result")
+    assert [each.kind for each in verdict.doubts] == ["not found"]
 
 
 def test_a_users_model_sees_its_own_spelling() -> None:

@@ -9,7 +9,6 @@ import pytest
 from gong.checker import (
     Linearizable,
     Model,
-    ModelWarning,
     OperationError,
     State,
     StreamingChecker,
@@ -55,8 +54,7 @@ def test_a_custom_model_may_hold_all_objects() -> None:
             """Anything goes."""
             return state
 
-    with pytest.warns(ModelWarning):
-        assert isinstance(check(used(store()), Whole()), Linearizable)
+    assert isinstance(check(used(store()), Whole(), known_failure="blind model"), Linearizable)
 
 
 def from_file(*calls: tuple[str, object, object]) -> History:

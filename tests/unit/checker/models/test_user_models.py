@@ -10,7 +10,7 @@ import pytest
 
 import gong
 from gong import ILLEGAL, UNKNOWN
-from gong.checker import ANYWHERE, ModelError, ModelWarning, StreamingChecker, lint, several
+from gong.checker import ANYWHERE, ModelError, StreamingChecker, lint, several
 from gong.checker.linearizability import confirmation
 from gong.checker.linearizability.per_key import all_keys
 from gong.checker.linearizability.search.lowering import native_search
@@ -270,7 +270,7 @@ def flagged(_self, state, action):
     ],
 )
 def test_a_correct_model_that_resembles_a_mistake_is_accepted(model):
-    assert gong.check(CORRECT[:1], model)
+    assert gong.check(CORRECT[:1], model, known_failure="no result")
     assert gong.check(CORRECT, model).caveat is None
     assert gong.check(STALE, model).is_confirmed
 
@@ -284,11 +284,12 @@ def test_a_correct_model_that_resembles_a_mistake_is_accepted(model):
     ],
     ids=["no comparison", "boolean", "always true"],
 )
-def test_a_pass_warns_if_the_model_rejects_nothing(step):
+def test_a_model_that_rejects_nothing_leaves_the_verdict_undecided(step):
     model = model_of(step, None)
-    with pytest.warns(ModelWarning, match="appears unable to reject anything"):
-        verdict = gong.check(STALE, model)
-    assert verdict.caveat in lint(STALE, model, verdict)
+    verdict = gong.check(STALE, model)
+    (doubt,) = verdict.doubts
+    assert (doubt.kind, verdict.formal.kind) == ("blind model", "linearizable")
+    assert doubt.text in lint(STALE, model, verdict)
 
 
 def test_the_only_read_of_a_long_history_shows_that_the_model_can_reject():

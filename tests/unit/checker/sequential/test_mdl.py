@@ -4,7 +4,8 @@ from pathlib import Path
 
 import pytest
 
-from gong.checker import NotLinearizable, VerdictKind, check, find_model
+from gong.checker import NotLinearizable, VerdictKind, find_model
+from gong.checker.formal import check
 from gong.checker.linearizability.search.lowering import native_search
 from gong.history import load
 from tests.support.checker.brute_force_sequential import has_order

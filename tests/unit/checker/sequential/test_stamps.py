@@ -11,11 +11,11 @@ from gong.checker import (
     ModelError,
     NotLinearizable,
     State,
-    check,
     find_model,
 )
 from gong.checker.budget import Meter
 from gong.checker.errors import OperationError
+from gong.checker.formal import check
 from gong.checker.limits import LimitReached, check_limits, limited
 from gong.checker.sequential import Consistency
 from gong.checker.sequential.precedence import PrecedenceGraph

@@ -40,21 +40,23 @@ def save(store, workload, *operations, results=None, name="20300101T000000.000Z"
 @pytest.mark.parametrize(
     ("model", "f", "read"), [("register", "write", "1"), ("eventual-set", "add", "[1]")]
 )
-def test_a_run_needs_a_success_of_each_kind_and_a_file_gets_a_warning(
-    gong, tmp_path, model, f, read
+@pytest.mark.parametrize("name", ["history", "plain"])
+def test_each_kind_needs_a_success_if_it_has_enough_attempts(
+    gong, tmp_path, *, model, f, read, name
 ):
-    operations = (
-        done(f, 3, "3, :error :busy", "fail"),
-        timed_out(f, 1),
-        timed_out(f, 2),
-        done("read", "nil", read),
-    )
-    reason = f"no {f} succeeded in 3 attempts (most common error, as in line 3: net-timeout)"
-    code, out, _ = gong("check", save(tmp_path, "w", *operations), "--model", model)
-    assert (code, out.splitlines()[1].strip()) == (2, reason)
-    code, _, err = gong("check", save(tmp_path, "w", *operations, name="plain"), "--model", model)
+    def check(timeouts):
+        failures = [timed_out(f, value) for value in range(1, timeouts + 1)]
+        operations = done(f, 0, "0, :error :busy", "fail"), *failures, done("read", "nil", read)
+        folder = tmp_path / str(timeouts)
+        named = {} if name == "history" else {"name": name}
+        return gong("check", save(folder, "w", *operations, **named), "--model", model)
+
+    reason = f"no {f} succeeded in %d attempts (most common error, as in line 3: net-timeout)"
+    code, out, _ = check(9)
+    assert (code, out.splitlines()[1].strip().startswith(reason % 10)) == (2, True)
+    code, _, err = check(2)
     assert code == 0
-    assert err.splitlines()[0].endswith(reason)
+    assert err.splitlines()[0].endswith(reason % 3)
 
 
 def test_a_long_error_without_spaces_keeps_its_beginning(gong, tmp_path):
@@ -137,16 +139,17 @@ def test_a_routine_run_is_quiet_unless_verbose(gong, tmp_path, command):
     code, out, err = gong(command, run, "--json")
     assert (code, err) == (0, "")
     result = json.loads(out)["histories"][0] if command == "stats" else json.loads(out)
-    assert "healings ended nothing" in str(result["warnings"])
+    assert "healings ended nothing" in str(result["notes" if command == "check" else "warnings"])
     assert result["minor_warnings"] == result["warnings"]
     assert " warning" not in gong("check", tmp_path)[1].splitlines()[0]
     assert "note: these healings ended nothing" in gong(command, run, "--verbose")[2]
 
 
-def test_a_key_that_is_missing_after_a_write_still_gets_a_warning(gong, tmp_path):
+def test_a_key_that_is_missing_after_a_write_is_undecided(gong, tmp_path):
     absent = done("read", "nil", "nil, :error :key-does-not-exist", "fail")
     run = save(tmp_path, "lin-kv", done("write", 1), done("read", "nil", 1), absent)
-    assert "may hide a violation" in gong("check", run)[2]
+    code, out, _ = gong("check", run)
+    assert (code, '--known-failure "not found"' in out) == (2, True)
 
 
 def test_the_unset_argument_of_a_read_is_no_key(gong, tmp_path):

@@ -240,13 +240,13 @@ def test_an_operation_that_is_not_of_the_model_is_named_by_file_and_line(
     assert "expected read, write" in result.err
 
 
-def test_a_torn_last_line_is_a_warning_on_stderr(gong_check: GongCheck, tmp_path: Path) -> None:
+def test_a_torn_last_line_is_a_note_on_stderr(gong_check: GongCheck, tmp_path: Path) -> None:
     file = tmp_path / "h.jsonl"
     file.write_text(Path(GOOD).read_text() + '{"index": 6, "ti')
     result = gong_check("--model", "register", "--json", str(file))
     assert result.code == ExitCode.VALID
     assert result.json()["verdict"] == "linearizable"
-    assert "warning:" in result.err
+    assert "note: line 8 is torn" in result.err
 
 
 def test_a_users_own_model_is_found_in_the_current_directory(

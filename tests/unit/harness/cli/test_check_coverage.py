@@ -38,11 +38,11 @@ def saved(path: Path, *parts: list[Line], timed: bool = True) -> Path:
     return file
 
 
-def warnings_of(gong: Gong, file: Path, model: str = "register") -> str:
-    result = gong("check", file, "--model", model, "--json")
-    assert result.code == 0
-    found = json.loads(result.out)
-    return "\n".join(found["warnings"])
+def notes_of(gong: Gong, file: Path, model: str = "register") -> str:
+    result = gong("check", file, "--model", model, "--json", "--known-failure", "no result")
+    assert (result.code, json.loads(result.out)["warnings"]) == (0, [])
+    notes = json.loads(result.out)["notes"]
+    return "\n".join(note for note in notes if not note.startswith("Not checked"))
 
 
 @pytest.mark.medium
@@ -68,24 +68,20 @@ def test_an_undecided_history_is_counted_too(gong: Gong, tmp_path: Path) -> None
     assert [found[name] for name in ("valid", "ok", "fail", "info")] == [None, 0, 1, 0]
 
 
-def test_a_pass_of_mostly_failed_operations_has_a_warning(gong: Gong, tmp_path: Path) -> None:
+def test_a_pass_of_mostly_failed_operations_has_a_note(gong: Gong, tmp_path: Path) -> None:
     good, bad = op(0, "write", 1) + op(0, "read", 1), op(1, "write", 2, "fail")
-    assert warnings_of(gong, saved(tmp_path, good, bad, bad)) == ""
-    assert "(3 failed out of 5)" in warnings_of(gong, saved(tmp_path, good, bad, bad, bad))
+    assert notes_of(gong, saved(tmp_path, good, bad, bad)) == ""
+    assert "(3 failed out of 5)" in notes_of(gong, saved(tmp_path, good, bad, bad, bad))
 
 
 @pytest.mark.parametrize("end", ["fail", "info"])
-def test_a_pass_without_a_successful_read_has_a_warning(
-    gong: Gong, tmp_path: Path, end: str
-) -> None:
+def test_a_pass_without_a_successful_read_has_a_note(gong: Gong, tmp_path: Path, end: str) -> None:
     file = saved(tmp_path, op(0, "write", 1), op(0, "write", 2), op(1, "read", None, end))
-    assert warnings_of(gong, file).startswith("no read succeeded")
+    assert notes_of(gong, file).startswith("no read succeeded")
 
 
 @pytest.mark.parametrize("timed", [True, False])
-def test_a_fault_without_a_success_has_a_warning(
-    gong: Gong, tmp_path: Path, *, timed: bool
-) -> None:
+def test_a_fault_without_a_success_has_a_note(gong: Gong, tmp_path: Path, *, timed: bool) -> None:
     file = saved(
         tmp_path,
         op(0, "write", 1),
@@ -94,7 +90,7 @@ def test_a_fault_without_a_success_has_a_warning(
         op(0, "read", 1),
         timed=timed,
     )
-    (warning,) = warnings_of(gong, file).splitlines()
+    (warning,) = notes_of(gong, file).splitlines()
     assert warning.startswith('no operation succeeded during the fault "partition"')
 
 
@@ -111,7 +107,7 @@ def test_faults_with_a_role_are_recognized(gong: Gong, tmp_path: Path, name: str
         file = tmp_path / "history.txt"
         during = nemesis("db", "pause") + write("fail") + nemesis(resumed, "resume")
         file.write_text(write("ok") + during + write("ok"))
-        return warnings_of(gong, file)
+        return notes_of(gong, file)
 
     assert 'no operation succeeded during the fault "pause"' in warnings("db")
     # db is still paused when the last write succeeds, so the only warning is about the healing.
@@ -122,7 +118,7 @@ def test_lint_takes_a_list_of_operations_as_check_does(tmp_path: Path) -> None:
     file = saved(tmp_path, op(0, "write", 1), op(0, "write", 2), op(1, "read", None, "fail"))
     operations, model = list(load(file).operations), find_model("register")
     (warning,) = lint(operations, model, check(operations, model))
-    assert warning.startswith("no read succeeded")
+    assert "no read succeeded" in warning
 
 
 @pytest.mark.parametrize("has_columns", [True, False])
@@ -135,7 +131,7 @@ def test_lint_takes_a_list_of_operations_as_check_does(tmp_path: Path) -> None:
         ((0, 1), {"session": 7}, False),
     ],
 )
-def test_a_release_by_another_process_has_a_warning(
+def test_a_release_by_another_process_has_a_note(
     tmp_path: Path, *, turns: tuple[int, ...], fields: Line, is_warned: bool, has_columns: bool
 ) -> None:
     parts = [op(p, ("acquire", "release")[n % 2], **fields) for n, p in enumerate(turns)]
@@ -226,6 +222,8 @@ def test_failures_that_are_observations_count_as_successes(gong: Gong, tmp_path:
     assert not result.err
 
 
-def test_a_failure_that_may_be_an_observation_has_a_warning(gong: Gong, tmp_path: Path) -> None:
+def test_a_failure_that_may_be_an_observation_is_a_doubt(gong: Gong, tmp_path: Path) -> None:
     file = saved(tmp_path, op(0, "write", 1), op(0, "read", None, "fail", error="not found"))
-    assert "this may hide a violation" in warnings_of(gong, file)
+    found = json.loads(gong("check", file, "--model", "register", "--json").out)
+    assert (found["valid"], found["outcome"]) == (True, "undecided")
+    assert [each["name"] for each in found["doubts"]] == ["not found", "no result"]

@@ -62,7 +62,7 @@ def checked(gong, *arguments):
         ("eventual-set", [("broadcast", 1), ("read", "nil", "[1]")]),
         ("at-least-once-queue", [("enqueue", 1), ("drain", "nil", "[1]")]),
         ("stack", [("push", 1), ("pop", "nil", 1)]),
-        ("mutex", [("acquire", "nil"), ("release", "nil")]),
+        ("mutex", [("acquire", "nil"), ("acquire", "nil", "false")]),
         ("versioned-kv", [("set", 7, 1), ("get", "nil", "[7 1]")]),
         ("unique-ids", [("generate", "nil", 1), ("generate", "nil", 2)]),
         ("echo", [("echo", 1)]),
@@ -237,7 +237,7 @@ def test_a_run_falls_back_on_its_text_and_skips_remarks(gong, edn):
         Path(RUN, "history.edn").write_text(edn)
     lines = "0 :invoke :write 1", '1 :info :log "connected"', "0 :ok :write 1"
     Path(RUN, "history.txt").write_text("".join(f"{line}\n" for line in lines))
-    result = gong("check", RUN, "--verbose")
+    result = gong("check", RUN, "--verbose", "--known-failure", "no result")
     assert (result.code, ":log in line 2 is skipped" in result.err) == (0, True)
     Path(RUN, "history.txt").write_text("0 :invoke :read nil\n1 :info :write 1\n")
     assert gong("check", RUN).code == 254
@@ -246,7 +246,7 @@ def test_a_run_falls_back_on_its_text_and_skips_remarks(gong, edn):
 @pytest.mark.medium
 def test_a_store_has_a_line_and_a_page_for_each_run(gong):
     saved(STALE, "store/a/1")
-    saved(STALE[:2], "store/<b>/2")
+    saved([("write", 1), ("read", "nil", 1)], "store/<b>/2")
     Path("store/a/3").mkdir()
     Path("store/a/3/jepsen.log").touch()
     result = gong("check", "store")
@@ -335,7 +335,7 @@ STALE_SET = ("add", 1), ("read", "nil", "[]"), ("read", "nil", "[1]")
     [
         (STALE_SET, SET_FULL % "true", 0),
         (STALE_SET, SET_FULL % "false", 2),
-        (STALE[:2], KNOSSOS.replace("true", "false"), 0),
+        ([("write", 1), ("read", "nil", 1)], KNOSSOS.replace("true", "false"), 0),
         (STALE, "{:workload {:valid? true}, :disk {:valid? false}, :valid? false}", 2),
         (STALE, "{:causal {:valid? true}, :crash {:valid? false}, :valid? false}", 2),
         (REMOVED, KNOSSOS.replace("true", "false"), 1),

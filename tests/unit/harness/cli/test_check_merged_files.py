@@ -52,7 +52,7 @@ def pair(tmp_path: Path) -> tuple[Path, Path]:
 def test_files_are_checked_separately_unless_they_belong_together(
     gong: Gong, pair: tuple[Path, Path]
 ) -> None:
-    apart = gong("check", "--model", "register", "--json", *pair)
+    apart = gong("check", "--model", "register", "--json", "--known-failure", "no result", *pair)
     assert apart.code == ExitCode.VALID
     assert "--together to check them as one history" in apart.err
     assert [each["verdict"] for each in json.loads(apart.out)["files"]] == ["linearizable"] * 2
@@ -122,8 +122,8 @@ def test_a_clock_that_starts_with_its_program_cannot_be_compared(
     assert gong("check", "--model", "register", "--together", one, two).err == ""
     one.write_text(line % (1, 4e9, 4e9 + 1))
     two.write_text(line % (2, 4e9, 4e9 + 1))
-    result = gong("check", "--model", "register", "--together", one, two)
-    assert "warning: one does not name the clock that its times come from" in result.err
+    result = gong("check", "--model", "register", "--together", "--verbose", one, two)
+    assert "note: one does not name the clock that its times come from" in result.err
 
 
 LOAD = """

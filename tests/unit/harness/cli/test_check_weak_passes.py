@@ -17,9 +17,11 @@ def warnings(capsys, tmp_path):
         ]
         path = tmp_path / "history.jsonl"
         path.write_text("".join(f"{json.dumps(event)}\n" for event in events))
-        code, _, err = caller(capsys)("check", path, "--model", model, "--consistency", consistency)
-        assert code == 0
-        return err
+        code, out, err = caller(capsys)(
+            "check", path, "--model", model, "--consistency", consistency
+        )
+        assert code == (2 if "--known-failure" in out else 0)
+        return out if code else err
 
     return check
 
@@ -35,7 +37,7 @@ def warnings(capsys, tmp_path):
         ("list-append", [["append", "x", 2], ["r", "x", [0, 2]]], False),
     ],
 )
-def test_transactions_that_never_see_each_other_get_a_warning(warnings, model, steps, is_empty):
+def test_transactions_that_never_see_each_other_are_undecided(warnings, model, steps, is_empty):
     write = ["w" if model == "rw-register" else "append", "x", 0]
     found = warnings(model, "causal", ("ok", "txn", [write]), ("ok", "txn", steps))
     assert ("no transaction read a value that another one wrote" in found) == is_empty

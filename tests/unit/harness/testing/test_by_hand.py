@@ -4,9 +4,10 @@ import sqlite3
 
 import pytest
 
+import gong
 from gong.checker.assertion import ConsistencyError
 from gong.harness.adapters import System
-from gong.harness.testing.errors import Misuse, UncheckedCall
+from gong.harness.testing.errors import Misuse
 from gong.harness.testing.evidence import Evidence
 from gong.harness.testing.failures import Failures
 from gong.harness.testing.recording import SharedRecording
@@ -65,6 +66,7 @@ def store(evidence, tmp_path):
 @pytest.mark.parametrize("model", [None, "mutex"])
 def test_a_lock_that_is_granted_twice_fails_a_test_that_also_uses_keys(store, evidence, model):
     store.client(1).put("x", 1)
+    store.client(1).get("x")
     store.client(1, model=model).acquire("a")
     evidence.judge()
     store.client(2, model=model).acquire("a")
@@ -72,18 +74,24 @@ def test_a_lock_that_is_granted_twice_fails_a_test_that_also_uses_keys(store, ev
         evidence.judge()
 
 
-def test_a_method_that_no_model_has_causes_a_warning(store):
+def test_a_method_that_no_model_has_is_named_in_a_note(store):
     client = store.client()
-    with pytest.warns(UncheckedCall, match=r"flush\(\) is not checked"):
-        assert client.flush() == "flushed"
+    client.get("x")
     assert client.unchecked.flush() == "flushed"
+    assert gong.check(store.recording, "kv").caveat is None
+    assert client.flush() == "flushed"
+    assert gong.check(store.recording, "kv").caveat.endswith("not recorded: flush")
 
 
-def test_the_fixture_recording_warns_of_an_operation_of_another_model():
-    client = SharedRecording()(Client({}), model="kv")
-    with pytest.warns(UncheckedCall, match=r"acquire\(\) is not checked"):
-        client.acquire("a")
+def test_an_operation_of_another_model_leaves_the_fixture_recording_undecided():
+    recording = SharedRecording()
+    client = recording(Client({}), model="kv")
+    client.get("x")
     client.close()
+    assert gong.check(recording, "kv")
+    client.acquire("a")
+    (doubt,) = gong.check(recording, "kv").doubts
+    assert (doubt.kind, doubt.subject) == ("unchecked call", "acquire")
 
 
 def test_a_client_stays_on_its_thread_and_uses_the_keys_of_its_run(store):

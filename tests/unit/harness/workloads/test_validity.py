@@ -41,18 +41,8 @@ def test_each_kind_has_to_succeed() -> None:
     assert reason == "too quiet: no write succeeded, of 2 attempted"
 
 
-def test_a_cas_that_found_another_value_has_not_succeeded() -> None:
-    assert too_few_successes([operation("cas", output=False)], ("cas",)) is not None
-    assert too_few_successes([operation("contains", output=False)], ("contains",)) is None
-
-
-def test_contention_is_named_as_the_cause_if_most_cas_found_another_value() -> None:
-    mismatch, timeout = operation("cas", output=False), operation("cas", Outcome.UNKNOWN)
-    reason = "too quiet: no cas succeeded, of 3 attempted"
-    assert too_few_successes([mismatch, timeout, timeout], ("cas",)) == reason
-    assert too_few_successes([mismatch, mismatch, timeout], ("cas",)) == (
-        f"{reason}; 2 found another value, so try more keys or fewer clients"
-    )
+def test_a_refusal_that_the_model_checks_is_a_result() -> None:
+    assert too_few_successes([operation("cas", output=False)], ("cas",)) is None
 
 
 def test_a_fault_has_to_hit_a_busy_system() -> None:

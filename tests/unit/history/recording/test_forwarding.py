@@ -8,7 +8,7 @@ import threading  # noqa: TID251 - its locks are recorded
 import pytest
 
 import gong
-from gong.checker import ModelWarning
+from gong.checker.verdict import formal_verdict
 from gong.harness.testing.recording import SharedRecording
 
 
@@ -193,8 +193,8 @@ def test_a_pass_names_the_operations_that_were_only_forwarded(check):
     with recording.object as client:
         client["a"] = 1
         assert (client.get("a"), client.size, client.port, list(client)) == (1, 1, 80, ["a"])
-    with pytest.warns(ModelWarning, match="recorded: __enter__, __exit__, __iter__, get, size$"):
-        assert check(recording, Map)
+    verdict = formal_verdict(check(recording, Map))
+    assert verdict.caveat.endswith("recorded: __enter__, __exit__, __iter__, get, size")
 
 
 def test_a_violation_names_them_too(check):
@@ -209,8 +209,8 @@ def test_they_are_named_for_a_built_in_model_and_from_a_worker():
     in_worker = pickle.loads(pickle.dumps(recording.object))
     recording.object.add(1)
     assert 2 not in in_worker
-    with pytest.warns(ModelWarning, match="not recorded: __contains__$"):
-        assert gong.check(recording, gong.find_model("set"))
+    verdict = gong.check(recording, "set", known_failure="no result")
+    assert verdict.caveat.endswith("not recorded: __contains__")
 
 
 def test_a_file_may_have_a_model_with_only_special_methods(tmp_path):

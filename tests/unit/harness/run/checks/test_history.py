@@ -31,9 +31,11 @@ class Crashing(gong.Model):
 def is_ignored(history, quiet=None, **checks):
     test = gong.Test(workload=gong.Workload(gong.Request("order"), **checks))
     observed = observed_with(quiet=quiet)
-    verdict, _ = check_run(test, RunOptions(seed=1), history, observed)
+    verdict, checked = check_run(test, RunOptions(seed=1), history, observed)
     timeline = SimpleNamespace(timings=SimpleNamespace(has=lambda outcome: b"\1"))
-    run = SimpleNamespace(is_violated=False, verdict=verdict, observed=observed, timeline=timeline)
+    run = SimpleNamespace(
+        is_violated=False, verdict=verdict, observed=observed, timeline=timeline, checked=checked
+    )
     [finding] = check_history(run)
     return finding.subject == NOTHING_TO_CHECK
 

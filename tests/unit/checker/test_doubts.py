@@ -1,0 +1,160 @@
+"""Each doubt has a history that raises it, and a similar one that passes."""
+
+import io
+import json
+from itertools import count
+
+import pytest
+
+import gong
+from gong.checker import UndecidedError, UnsupportedError
+from gong.checker.doubts import DoubtKind
+from tests.support.command_line import caller
+
+
+def done(f, value=None, output=None, process=0, **fields):
+    return {"process": process, "f": f, "value": value, "output": output, **fields}
+
+
+def text_of(*records):
+    times = count(0, 10)
+    timed = ({"call": next(times), "return": next(times)} | each for each in records)
+    return "".join(f"{json.dumps(each)}\n" for each in timed)
+
+
+@pytest.fixture(params=["columns", "a list"])
+def doubts(request):
+    def find(model, *records):
+        history = gong.load(io.BytesIO(text_of(*records).encode()))
+        given = history if request.param == "columns" else [*history.operations]
+        verdict = gong.check(given, model)
+        assert verdict.outcome == "passed" or verdict.formal
+        return [each.kind for each in getattr(verdict, "doubts", ())]
+
+    return find
+
+
+WRITE, READ = done("write", 1), done("read", None, 1)
+
+
+@pytest.mark.parametrize(
+    ("model", "update", "has_result"),
+    [
+        ("register", WRITE, False),
+        ("fifo-queue", done("enqueue", 1, "OK"), False),
+        ("counter", done("add", 1, 1), False),
+        ("set", done("add", 1), False),
+        ("set", done("add", 1, output=True), True),
+        ("kv", done("delete", None, output=False), True),
+        ("cas-register", done("cas", [1, 2], output=False), True),
+        ("mutex", done("acquire"), True),
+    ],
+)
+def test_an_update_is_a_result_only_if_it_could_have_been_wrong(doubts, model, update, has_result):
+    assert doubts(model, update) == ([] if has_result else ["no result"])
+
+
+@pytest.mark.parametrize(
+    ("f", "value", "attempts"), [("read", None, 10), ("write", 2, 10), ("cas", [5, 6], 50)]
+)
+def test_failures_must_be_too_many_for_chance(doubts, f, value, attempts):
+    others = [each for each in (WRITE, done("cas", [7, 8], output=False)) if each["f"] != f]
+    others += [done("read")] if f == "write" else [READ] if f == "cas" else []
+    refused = done(f, value, status="fail", error="busy")
+    assert doubts("cas-register", *others, *[refused] * (attempts - 1)) == []
+    assert doubts("cas-register", *others, *[refused] * attempts) == ["no success"]
+
+
+@pytest.mark.parametrize("status", ["fail", "info"])
+def test_not_found_is_a_doubt_only_if_no_order_explains_it(doubts, status):
+    written = done("put", 1, key="x"), done("get", None, 1, key="x")
+    missing = done("get", process=1, key="x", status=status, error="not found")
+    assert doubts("kv", *written, missing) == ["not found"]
+    assert doubts("kv", *written, done("delete", key="x"), missing) == []
+    assert doubts("kv", *written, missing | {"key": "y"}) == []
+    assert doubts("kv", *written, missing, done("delete", key="x")) == ["not found"]
+
+
+@pytest.mark.parametrize(("order", "found"), [((0, 1, 2), ["not found"]), ((2, 0, 1), [])])
+def test_a_nil_read_of_jepsen_has_two_readings(order, found):
+    steps = (":write", 1), (":read", 1), (":read", "nil")
+    text = "".join(
+        f"{{:process 0 :type {kind} :f {steps[at][0]} :value {steps[at][1]}}}\n"
+        for at in order
+        for kind in (":invoke", ":ok")
+    )
+    verdict = gong.check(gong.load(io.BytesIO(text.encode())), "register")
+    assert [each.kind for each in getattr(verdict, "doubts", ())] == found
+
+
+def test_a_lock_without_sessions_has_two_readings(doubts):
+    assert doubts("mutex", done("acquire"), done("release")) == []
+    assert doubts("mutex", done("acquire"), done("release", process=1)) == ["foreign release"]
+    assert doubts("mutex", done("acquire", session=1), done("release", process=1, session=1)) == []
+
+
+def test_a_number_and_its_string_may_be_one_key(doubts):
+    written = WRITE | {"key": 7}, READ | {"key": 7}
+    assert doubts("register", *written, done("read", key="7")) == ["unclear keys"]
+    assert doubts("register", done("read", key="7"), *written) == []
+
+
+def test_a_process_is_a_dropped_client_only_if_it_uses_the_data(doubts):
+    written = WRITE | {"key": "x"}, READ | {"key": "x"}
+    assert doubts("register", *written, done("fetch", None, 9, "a", key="x")) == ["dropped client"]
+    assert doubts("register", *written, done("kill", "n1", process="chaos")) == []
+
+
+def test_a_clock_must_separate_the_calls_of_a_process(doubts):
+    def times(per_tick):
+        ticks = (10**6 * (at // per_tick) for at in range(60))
+        records = (READ | {"call": tick + 10, "return": tick + 10} for tick in ticks)
+        return doubts("register", WRITE | {"call": 0, "return": 5}, *records)
+
+    assert (times(1), times(10)) == ([], ["unreliable times"])
+    late = {"call": 17 * 10**17, "return": 17 * 10**17 + 5}
+    assert doubts("register", WRITE, READ | late) == ["unreliable times"]
+
+
+def checked(*records, **options):
+    return gong.check(gong.load(io.BytesIO(text_of(*records).encode())), "register", **options)
+
+
+def test_a_doubt_is_no_pass_until_it_is_accepted():
+    with pytest.raises(UndecidedError, match=r'known_failure="no result"\.$'):
+        bool(checked(WRITE))
+    assert checked(WRITE, known_failure="no result: only read").outcome == "undecided"
+    verdict = checked(WRITE, known_failure=["stale read", "no result: only write"])
+    assert verdict
+    assert [each.anomaly for each in verdict.known_failures] == ["no result"]
+
+
+def test_an_accepted_violation_hides_no_other():
+    stale = [each | {"key": "x"} for each in (WRITE, done("write", 2), READ, done("read", None, 2))]
+    assert checked(*stale, known_failure="stale read").outcome == "passed"
+    verdict = checked(*stale, done("read", None, 9, key="y"), known_failure="stale read")
+    assert not verdict
+    assert "No known failure covers this" in verdict.counterexample.explanation
+
+
+@pytest.mark.parametrize(
+    ("value", "said"),
+    [
+        ("no reslt", "the closest is 'no result'"),
+        ("stuck", "a check has no finding 'stuck'"),
+        ("lost write after kill", "only a run"),
+        ("no result: (", "invalid regular expression"),
+        ("", "expected NAME"),
+    ],
+)
+def test_a_misspelt_name_is_refused(value, said, capsys, tmp_path):
+    with pytest.raises(UnsupportedError, match=said):
+        checked(WRITE, READ, known_failure=value)
+    (file := tmp_path / "history.jsonl").write_text(text_of(WRITE, READ))
+    result = caller(capsys)("check", file, "--known-failure", value)
+    assert (result.code, said in result.err) == (254, True)
+
+
+def test_the_manual_lists_each_name(request):
+    page = (request.config.rootpath / "docs/histories/checking.md").read_text()
+    assert [kind for kind in DoubtKind if f"| `{kind}` |" not in page] == []
