@@ -1,5 +1,6 @@
 """What a reader reports about a file: an error if it cannot be read, and otherwise doubts and notes."""
 
+import sys
 from typing import ClassVar, Final
 
 from gong.history.positions import NO_LINE, Position
@@ -29,13 +30,6 @@ class TruncatedFile(ReadingDoubt):
     name = "truncated file"
 
 
-class NilAfterWrite(ReadingDoubt):
-    """A read that is not checked, because nil means unknown, may show a lost write."""
-
-    __slots__ = ()
-    name = "nil after a write"
-
-
 class AmbiguousZero(ReadingDoubt):
     """A read of 0 may have seen a write, or the initial value."""
 
@@ -45,16 +39,20 @@ class AmbiguousZero(ReadingDoubt):
 
 
 class Dropped(str):
-    """A note that the end of a file was not read, which even a brief result must show."""
+    """A note that a part of a file was not read, which even a brief result must show."""
+
+    __slots__ = ()
+
+
+class NilAfterWrite(str):
+    """A note about reads of nil, which the checker takes both as unknown and as an absent value."""
 
     __slots__ = ()
 
 
 def log_note(message: str) -> None:
-    """Show a note for which there is no result to carry it. Unlike a warning, it never raises."""
-    import logging  # noqa: PLC0415 - rarely needed
-
-    logging.getLogger("gong").warning("%s", message)
+    """Print a note for which there is no result to carry it. Unlike a warning, it never raises."""
+    sys.stderr.write(f"gong: note: {message}\n")
 
 
 class HistoryError(Exception):

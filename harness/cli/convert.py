@@ -27,6 +27,7 @@ from gong.harness.cli.files import (
 )
 from gong.harness.formatting.terminal import echo
 from gong.history import History, HistoryError, Operation, Outcome
+from gong.history.errors import NilAfterWrite
 from gong.history.files.atomic_file import written_whole
 from gong.history.files.opening import CBOR_SUFFIX
 from gong.history.formats import cbor, jepsen_edn, jsonl as gong, operations as finished
@@ -111,9 +112,12 @@ def command(
         reader=reader,
     )
     history = for_any_model(history)
-    for note in history.notes:
+    nil_reads = [note for note in history.notes if isinstance(note, NilAfterWrite)]
+    for note in (note for note in history.notes if note not in nil_reads):
         echo(f"{source}: note: {note}", err=True)
-    decisive = [f"{name} cannot keep this doubt: {doubt}" for doubt in history.doubts]
+    decisive = [
+        f"{name} cannot keep this doubt: {doubt}" for doubt in (*history.doubts, *nil_reads)
+    ]
     decisive += _decisive_losses(history, name)
     try:
         marks = marks_of(history)

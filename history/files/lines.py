@@ -1,6 +1,5 @@
 """Decode JSON lines strictly, tolerating only the torn last line that a crash leaves."""
 
-import json
 import math
 import re
 from collections.abc import Callable, Iterable, Iterator
@@ -68,7 +67,7 @@ def decoded_lines(
             names = line.count(b'":') + line.count(b'" :')
             # Nested objects have names too. If all of them were decoded, none occurs twice.
             if isinstance(value, dict) and len(value) < names != _encode(value).count(b'":'):
-                json.loads(line, object_pairs_hook=_unique, parse_constant=str)
+                _check_names(line)
         except (ValueError, RecursionError) as why:
             if not line.strip():
                 continue
@@ -116,16 +115,29 @@ class NonFinite(float):
 
     def as_json(self) -> msgspec.Raw:
         """Return the spelling that `decoded_lines` accepts."""
-        return msgspec.Raw(json.dumps(self))
+        return msgspec.Raw(repr(self).replace("inf", "Infinity").replace("nan", "NaN"))
+
+
+def without_constants(text: bytes) -> bytes:
+    """Replace `Infinity` and `NaN` in JSON with null."""
+    return _CONSTANTS.sub(lambda found: found[1] or b"null", text)
 
 
 def _with_non_finite(
     line: bytes, decode: Callable[[bytes], T], non_finite: Callable[[str], float]
 ) -> T:
     """Decode a line that is strict JSON apart from Python's constants."""
-    decode(_CONSTANTS.sub(lambda found: found[1] or b"null", line))
+    decode(without_constants(line))
+    import json  # noqa: PLC0415 - only for such a line
+
     value: T = json.loads(line, parse_constant=non_finite)
     return value
+
+
+def _check_names(line: bytes) -> None:
+    import json  # noqa: PLC0415 - only needed for suspicious lines
+
+    json.loads(line, object_pairs_hook=_unique, parse_constant=str)
 
 
 def _unique(members: list[tuple[str, Any]]) -> dict[str, Any]:

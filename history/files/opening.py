@@ -6,7 +6,6 @@ An ordinary file is passed on unchanged, after a look at its first and last byte
 """
 
 import codecs
-import json
 import os
 import re
 import stat
@@ -118,8 +117,12 @@ def _plain(file: BinaryIO, closing: ExitStack, warnings: list[str], *, is_text: 
     head = _head(file)
     if not is_text or head.startswith(CBOR_MAGIC):
         return file
-    if (encoding := json.detect_encoding(head.rstrip(b"\0"))) not in ("utf-8", "utf-8-sig"):
-        file = copied(_decoded(_chunks(file), encoding))
+    head = head.rstrip(b"\0")
+    if b"\0" in head or not head[:1].isascii():  # other files are UTF-8
+        from json import detect_encoding  # noqa: PLC0415 - rarely needed
+
+        if not (encoding := detect_encoding(head)).startswith("utf-8"):
+            file = copied(_decoded(_chunks(file), encoding))
     if re.match(rb"[^\r\n]*\r++[^\r\n]", _head(file)) is not None:
         file = copied(chunk.replace(b"\r", b"\n") for chunk in _chunks(file))
     if codecs.BOM_UTF8 in _head(file):

@@ -13,7 +13,7 @@ from typing import Any, Final, Literal, TypeVar
 import msgspec
 from msgspec import Struct, field
 
-from gong.history.errors import HistoryError
+from gong.history.errors import Dropped, HistoryError
 from gong.history.event import Value
 from gong.history.files.opening import opened
 from gong.history.formats.json_text import objects_of
@@ -207,10 +207,11 @@ def read(directory: Path) -> History:
     ]
     kept = sorted(((line, r) for line, r in records if r), key=lambda pair: pair[1].call)
     skipped = ", ".join(f"{what} ({count:,})" for what, count in translator.skipped.items())
+    note = Dropped(f"these parts of the report are not checked: {skipped}")
     return History(
         operations=ranked(kept, source=str(directory)),
         header=_HEADER,
-        warnings=[f"these parts of the report are not checked: {skipped}"] if skipped else [],
+        warnings=[note] if skipped else [],
         source=str(directory),
         format=NAME,
     )

@@ -173,9 +173,7 @@ def as_in_knossos(history: History, *, may_have_floats: bool = True) -> History:
         nil_reads = [*compress(range(len(recorded)), map(ne, recorded, _outcomes(operations)))]
     warnings = list(history.warnings)
     if count:
-        message = _nil_after_write(count, line)
-        is_explained = _may_be_cleared(operations, nil_reads)
-        warnings.append(message if is_explained else NilAfterWrite(message))
+        warnings.append(NilAfterWrite(_nil_after_write(count, line)))
     if may_have_floats and (number := number_twice(operations)) is not None:
         warnings.append(two_numbers(number, "Clojure"))
     return dataclasses.replace(
@@ -244,21 +242,6 @@ def forget_nil_reads(operations: list[Operation]) -> tuple[int, int | None]:
                 doubtful.append(operation)
             operations[position] = replace(operation, outcome=Outcome.UNKNOWN, return_=None)
     return len(doubtful), doubtful[0].line if doubtful else None
-
-
-def _may_be_cleared(operations: Sequence[Operation], nil_reads: Sequence[int]) -> bool:
-    """Return whether each read of nil after a write has a key that some operation sets to nil."""
-    written: dict[Hashable, int] = {}
-    cleared: set[Hashable] = set()
-    for o in operations:
-        if o.f.lower() == "read" or o.outcome is Outcome.FAILED or o.is_mismatch:
-            continue
-        if (_last(o.value) if o.f.lower() == "cas" else o.value) is None:
-            cleared.add(o.key)
-        elif o.return_ is not None:
-            written[o.key] = min(o.return_, written.get(o.key, o.return_))
-    reads = (operations[index] for index in nil_reads)
-    return all(o.key in cleared or written.get(o.key, o.call) >= o.call for o in reads)
 
 
 def _nil_after_write(count: int, line: int | None) -> str:

@@ -5,7 +5,6 @@ the operation, they are converted for the built-in models; as in Porcupine's own
 the absent value. Any others are kept whole, as the argument and the result, for a model of the user's.
 """
 
-import json
 import re
 from collections.abc import Iterable, Sequence
 from dataclasses import replace
@@ -14,6 +13,7 @@ from typing import Any, BinaryIO, Final
 import msgspec
 
 from gong.history.errors import HistoryError
+from gong.history.files.lines import without_constants
 from gong.history.formats import json_text
 from gong.history.formats.relined import decoded
 from gong.history.formats.structs import name_field, named
@@ -64,8 +64,10 @@ def recognises(head: str) -> bool:
 
 def _first_object(head: str) -> Record:
     text = head.lstrip("[ \t\r\n").encode(errors="replace")
+    if not text.startswith(b"{"):
+        return {}
     try:
-        found = json.loads(text[: end_of(text, 0)]) if text.startswith(b"{") else {}
+        found = msgspec.json.decode(without_constants(text[: end_of(text, 0)]))
     except (ValueError, RecursionError):  # the other formats report that
         return {}
     return dict(found)

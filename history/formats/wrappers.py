@@ -1,12 +1,14 @@
 """Find the history in a JSON object such as `{"seed": 7, "operations": […]}`, and account for the rest."""
 
-import json
 import re
 import shlex
 from collections.abc import Iterator, Sequence
 from typing import Any, Final, NamedTuple
 
+import msgspec
+
 from gong.history.errors import Dropped, HistoryError
+from gong.history.files.lines import without_constants
 from gong.history.nesting import DEPTH_MAX, TOO_DEEP, end_of, is_too_deep
 from gong.history.schema import fields
 from gong.history.schema.fields import Fields
@@ -146,7 +148,7 @@ class Wrapper:
         if is_too_deep(text := self._value(member)):
             raise HistoryError(TOO_DEEP)
         try:
-            return json.loads(text)
+            return msgspec.json.decode(without_constants(text))
         except ValueError as why:
             raise HistoryError(f"the member {member.name} is not valid JSON: {why}") from why
 

@@ -10,16 +10,14 @@ from gong.history.errors import HistoryError
 from tests.support.command_line import caller
 
 WRITE = "{:process 0 :type :invoke :f :write :value 1}\n{:process 0 :type :ok :f :write :value 1}\n"
-CLEAR = WRITE.replace(":value 1", ":value nil")
-NIL = CLEAR.replace("write", "read")
+NIL = WRITE.replace(":value 1", ":value nil").replace("write", "read")
 
 
 @pytest.mark.parametrize(
     ("text", "doubts", "notes"),
     [
         (NIL + WRITE, [], 0),
-        (WRITE + NIL, ["nil after a write"], 0),
-        (WRITE + CLEAR + NIL, [], 1),
+        (WRITE + NIL, [], 1),
         (WRITE + "{:process 1 :ty", [], 1),
         (f"[{WRITE}", ["truncated file"], 0),
         (f"[{WRITE}{{:process 1 :ty", ["truncated file"], 0),
@@ -34,15 +32,15 @@ def test_a_message_is_a_doubt_if_it_could_hide_a_violation(text, doubts, notes):
 
 
 def test_a_doubt_keeps_its_name_in_a_copy():
-    doubts = gong.load(BytesIO((WRITE + NIL).encode())).doubts
-    assert [each.name for each in copy.deepcopy(doubts)] == ["nil after a write"]
+    doubts = gong.load(BytesIO(f"[{WRITE}".encode())).doubts
+    assert [each.name for each in copy.deepcopy(doubts)] == ["truncated file"]
 
 
-def test_records_outside_a_reader_refuse_a_doubt_and_log_a_note(caplog):
+def test_records_outside_a_reader_refuse_a_doubt_and_log_a_note(capsys):
     with pytest.raises(HistoryError, match="never closed"):
         list(gong.records(BytesIO(f"[{WRITE}".encode())))
     assert len(list(gong.records(BytesIO(f"{WRITE}{{:a".encode())))) == 2
-    assert "line 3 is torn" in caplog.text
+    assert "line 3 is torn" in capsys.readouterr().err
 
 
 def test_a_conversion_does_not_lose_a_doubt_in_silence(capsys, tmp_path):

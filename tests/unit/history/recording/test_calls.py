@@ -232,12 +232,14 @@ def test_a_dataclass_keeps_its_methods_and_the_contents_that_it_had(tmp_path):
         assert gong.check(history, gong.model_of(Types))
 
 
-def test_saving_says_which_argument_it_cannot_keep(tmp_path, caplog):
+def test_saving_says_which_argument_it_cannot_keep(tmp_path, capsys):
     recording, cache = by_class(Cache(), Cache)
     cache.put("a", 1, timeout=PurePath("x"))
+    cache.get("a")
     assert gong.check(recording, gong.model_of(Cache))
     recording.save(tmp_path / "history.jsonl")
-    assert "operation 0 (put): the file cannot keep an argument of the type Pure" in caplog.text
+    note = capsys.readouterr().err
+    assert "operation 0 (put): the file cannot keep an argument of the type Pure" in note
     with pytest.raises(OperationError, match="could not keep an argument of the type Pure"):
         gong.check(gong.load(tmp_path / "history.jsonl"), gong.model_of(Cache))
 
