@@ -14,7 +14,7 @@ from gong.harness.cli.maelstrom_options import read_settings
 from gong.harness.cli.numbers import NOT_NEGATIVE, SECONDS
 from gong.harness.cli.run import announce, perform_and_announce
 from gong.harness.cli.run_options import given_in, keep_option, run_options
-from gong.harness.cli.search import is_search, perform_search, search_options
+from gong.harness.cli.search import is_search, keep_if_asked, perform_search, search_options
 from gong.harness.faults.plan import Plan
 from gong.harness.formatting.terminal import echo
 from gong.harness.maelstrom.episodes import FAULTS
@@ -252,6 +252,7 @@ def test(
     for note in notes:
         echo(f"note: {note}", err=True)
     plan = None if replay is None else _stored_plan(replay)
+    keep_if_asked(context, replay)
     shared = {name: value for name, value in given_in(context).items() if name in _OF_ANY_RUN}
     if searches and replay is not None:
         ignored = [flag for name, flag in given.items() if name not in {*_OF_ANY_RUN, *_OF_A_CHECK}]

@@ -20,7 +20,7 @@ from gong.harness.cli.run_options import (
     keep_option,
     run_options,
 )
-from gong.harness.cli.search import is_search, perform_search, search_options
+from gong.harness.cli.search import is_search, keep_if_asked, perform_search, search_options
 from gong.harness.formatting.terminal import echo
 from gong.harness.planning.options import PartialOptions, partial_options
 from gong.harness.run.display import kept_cluster, summary
@@ -106,6 +106,7 @@ def perform(
         sys.path += [entry for entry in import_path_of(replay) if entry not in sys.path]
         for notice in replay_notices(replay, given):
             echo(notice, err=True)
+        keep_if_asked(context, replay)
     if searches:
         return perform_search(context, given, replay)
     job = Job(options=given, replay=replay, has_own_environment=options["own_environment"])
@@ -122,6 +123,8 @@ def _enter_project(context: click.Context, run: Path, given: PartialOptions) -> 
         return run
     if "out" in given:
         given["out"] = given["out"].absolute()
+    if context.params["failures"]:
+        context.params["failures"] = context.params["failures"].absolute()
     run = run.absolute()
     context.with_resource(chdir(project))
     return run

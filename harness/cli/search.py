@@ -25,6 +25,7 @@ from gong.harness.run.result import CODES
 from gong.harness.run.stored.directory import RunDirectory
 from gong.harness.run.supervised.inputs import import_path_of
 from gong.harness.search.cpu_meter import CpuMeter
+from gong.harness.search.keeping import keep_failure
 from gong.harness.search.planning import changed_variables, try_check, try_out
 from gong.harness.search.replacements import Replacements, calls_in
 from gong.harness.search.retries import Retry
@@ -61,7 +62,8 @@ def search_options(command: _Command) -> _Command:
         "--failures",
         type=click.Path(file_okay=False, path_type=Path),
         metavar="DIR",
-        help="Store each failure of a search in this directory, and try the stored ones first.",
+        help="Store each failure of a search in this directory, and try the stored ones first. A "
+        "replay stores the failure of its run there.",
     )(command)
     command = click.option(
         "--cpu",
@@ -99,11 +101,18 @@ def is_search(context: click.Context) -> bool:
             continue
         if is_asked and name in _NOT_FOR_A_SEARCH:
             raise click.UsageError(f"a search cannot be combined with {flag}")
-        if not is_asked and name in _ONLY_FOR_A_SEARCH:
+        is_kept = name == "failures" and params["replay"] is not None
+        if not is_asked and name in _ONLY_FOR_A_SEARCH and not is_kept:
             raise click.UsageError(
                 f"{flag} applies to the runs of a search, so it needs --search or `gong search`"
             )
     return is_asked
+
+
+def keep_if_asked(context: click.Context, replay: Path | None) -> None:
+    """Store the failure of a replayed run in the directory of `--failures`."""
+    if replay is not None and (folder := context.params["failures"]):
+        echo(f"gong has stored the failure as {keep_failure(replay, folder)}", err=True)
 
 
 @reusing_workers()
@@ -117,13 +126,11 @@ def perform_search(
     out = options.pop("out", OPTIONS["out"].default)
     if replay is None:
         options.setdefault("vary", True)
-    elif params["failures"]:
-        raise click.UsageError("a replay tries only its own steps, so it takes no --failures")
     else:
         checked, options = _to_check(replay, options, is_local=params["scheduler"] is None)
         if not params["own_environment"]:
             checked.changed_variables = changed_variables(replay)
-    stored = read_failures(params["failures"]) if params["failures"] else {}
+    stored = read_failures(params["failures"]) if params["failures"] and not checked else {}
     job = Job(options=partial_options(options))
     trying = partial(try_check, retry=checked) if checked else partial(try_out, stored=stored)
     with ExitStack() as stack:
@@ -150,6 +157,7 @@ def perform_search(
             cpu_limit_s=params["cpu"] or inf,
             rounds=trial.rounds(params["rounds"]),
             keeps_going=params["keep_going"],
+            checks_fix=checked is not None,
             meter=meter,
         )
         result = Search(

@@ -26,6 +26,7 @@ _REPLAY_EPILOG: Final = """\b
 Examples:
   gong replay runs/latest
   gong replay runs/latest --search 2m
+  gong replay runs/latest --failures tests/failures
 """
 
 
@@ -82,7 +83,9 @@ search.params.sort(key=lambda each: each.name != "search")  # the help begins wi
 @click.command(
     "replay",
     epilog=_REPLAY_EPILOG,
-    params=_options_of_run(without=("replay", "search"), shown=("cpu", "own_environment")),
+    params=_options_of_run(
+        without=("replay", "search"), shown=("cpu", "failures", "own_environment")
+    ),
 )
 @click.argument(
     "replay", metavar="RUN", type=click.Path(exists=True, file_okay=False, path_type=Path)

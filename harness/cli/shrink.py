@@ -1,6 +1,6 @@
 """`gong shrink`: replay a failing run with fewer faults, clients and seconds."""
 
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
 from functools import partial
 from pathlib import Path
 from typing import Any
@@ -15,6 +15,8 @@ from gong.harness.faults.plan import Moment
 from gong.harness.formatting.plurals import count_of
 from gong.harness.formatting.terminal import echo
 from gong.harness.formatting.text import visible
+from gong.harness.search.keeping import keep_failure
+from gong.harness.search.stored import read_failures
 from gong.harness.shrink.candidates import size_of
 from gong.harness.shrink.shrinking import shrink
 from gong.harness.workers.local import reusing_workers
@@ -58,6 +60,12 @@ _ENDINGS = {
     help="The number of fresh attempts that measure how often the smallest run fails.  "
     "[default: 5, or 2 in virtual time]",
 )
+@click.option(
+    "--failures",
+    type=click.Path(file_okay=False, path_type=Path),
+    metavar="DIR",
+    help="Store the shrunk failure in this directory, as a regression test for `gong search`.",
+)
 @jobs_option
 @out_option(help="The directory in which the directory of the attempts is created.")
 @click.option("--json", "as_json", is_flag=True, help="Print the result as one JSON object.")
@@ -68,6 +76,7 @@ def command(
     budget_s: float,
     attempts: int,
     measure: int | None,
+    failures: Path | None,
     jobs: int | None,
     out: Path,
     as_json: bool,
@@ -79,6 +88,8 @@ def command(
 
     For a run in virtual time, gong also removes single operations.
     """
+    if failures:
+        read_failures(failures)  # a bad directory must not waste the whole budget
     result = shrink(
         run,
         budget_s=budget_s,
@@ -88,6 +99,8 @@ def command(
         jobs=jobs,
         show_progress=partial(echo, err=True),
     )
+    path = result["shrunk"]
+    result["stored"] = str(keep_failure(Path(path), failures)) if failures and path else None
     echo(msgspec.json.encode(result) if as_json else summary(result))
     return ExitCode.NOT_VALID if result["reproduced"] else ExitCode.UNDECIDED
 
@@ -108,6 +121,7 @@ def summary(result: Mapping[str, Any]) -> str:
                 f"NOT REPRODUCED: {anomaly} did not occur again in {attempts}",
                 *(f"  {count:>4}  {outcome}" for outcome, count in result["outcomes"].items()),
                 f"  {advice[result['stopped_by']]}",
+                *_other_failures(result),
             ]
         )
     rate = f"in {result['failures']} of {count_of(result['measured'], 'fresh attempt')}"
@@ -120,6 +134,7 @@ def summary(result: Mapping[str, Any]) -> str:
         [
             f"REPRODUCED: {anomaly} with {size_of(result['smallest'])}",
             *(f"  {line}" for line in result.get("story", ())),
+            *_row("failure", result.get("fingerprint")),
             f"  original     {size_of(result['original'])}",
             *([f"  removed      {_removed(result)}"] if is_exact else []),
             f"  fails        {rate if result['measured'] else 'at a rate that was not measured'}",
@@ -127,11 +142,24 @@ def summary(result: Mapping[str, Any]) -> str:
             *(_whole_run(result) if is_exact else []),
             *(f"  fault        {fault}" for fault in faults),
             *(f"    with       {visible(part)}" for part in result.get("parts", ())),
-            *([f"  warning      {_divergence(result)}"] if result.get("difference") else []),
+            *_row("note", _divergence(result)),
+            *_other_failures(result),
             *([f"  report       {result['report']}"] if is_exact else []),
             f"  replay       {result['replay']}",
+            *_row("stored", result.get("stored")),
+            *_row("next", result.get("next")),
         ]
     )
+
+
+def _row(label: str, text: str | None) -> list[str]:
+    return [f"  {label:<12} {visible(text)}"] if text else []
+
+
+def _other_failures(result: Mapping[str, Any]) -> Iterator[str]:
+    for each in result.get("other_failures", ()):
+        yield from _row("also found", each["fingerprint"])
+        yield from _row("", each["run"])
 
 
 def _divergence(result: Mapping[str, Any]) -> str:

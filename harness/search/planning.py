@@ -129,7 +129,7 @@ def try_out(job: Job, stored: Mapping[Path, StoredFailure], test: Test | None = 
         may_use_real_time=is_open,
         has_time_limit="time_limit_s" in chosen or not chosen.get("vary"),
         terms=repr(sorted(without(given, _NO_TERMS).items())),
-        origin=(origin := _origin(run, chosen)),
+        origin=(origin := origin_of(run, chosen)),
         known_doubts=run.system.known_doubts,
         known_failures=run.options.known_failures,
     )
@@ -163,7 +163,7 @@ def try_check(job: Job, retry: Retry) -> Trial:
         is_virtual=run.options.virtual_time,
         shares_servers=run.shares_servers,
         why_real_time=None,
-        origin=_origin(run, given),
+        origin=origin_of(run, given),
         known_doubts=run.system.known_doubts,
         known_failures=run.options.known_failures,
         notes=[
@@ -207,7 +207,8 @@ def changed_variables(run: Path) -> list[str]:
     return [name for name in names if not name.startswith(VARIABLE_PREFIX)]
 
 
-def _origin(run: PreparedRun, chosen: PartialOptions) -> Origin:
+def origin_of(run: PreparedRun, chosen: PartialOptions) -> Origin:
+    """Describe a test for its stored failures. `chosen` has the options that no run has drawn."""
     options = run.options
     if options.test not in {None, UNNAMED}:
         name = Path(str(options.test)).name.removesuffix(":test")

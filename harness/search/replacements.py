@@ -1,8 +1,8 @@
-"""Aim the faults of an earlier failure at the calls that have replaced those which they hit.
+"""Aim the faults of an earlier failure at the calls and crash points that have replaced its own.
 
 The natural fix often changes the very call at which the fault struck, such as an `INSERT` that
 becomes an upsert, or `LPOP` that becomes `LMOVE`. The same fault must then be tried at each new call
-between the same two roles.
+between the same two roles. Likewise, a new `fsync` splits a crash point into two with other names.
 """
 
 from collections import Counter
@@ -13,16 +13,19 @@ from typing import Any, Final, TypeAlias
 
 from msgspec.structs import replace
 
+from gong.harness.cluster.disk.tripwire import IN_RECOVERY
 from gong.harness.faults.coverage.calls import HTTP_CALL, READ
 from gong.harness.faults.plan import LOSING, Moment, Step
 from gong.harness.run.result import RunResult
-from gong.harness.search.scenario import Scenario
+from gong.harness.search.scenario import Scenario, are_neighbours, crash_points_in, files_at
 
 Calls: TypeAlias = Mapping[str, Mapping[str, Any]]
 """The entries of a result's `calls`, by the `point` with which a step names each."""
 
 _REGULAR: Final = 5
 """A call that is rarer than this, and than half of the old one, probably belongs to a start-up."""
+_POINTS_MAX: Final = 4
+"""A crash point has at most so many successors. Further ones are rare orders of several threads."""
 
 
 def calls_in(result: RunResult) -> Calls:
@@ -33,47 +36,68 @@ def calls_in(result: RunResult) -> Calls:
 
 @dataclass(slots=True)
 class Replacements:
-    """Compares the calls of the run that failed with those of the runs that check its fix."""
+    """Compares what the run that failed did with what the runs do that check its fix."""
 
     before: Calls = field(default_factory=dict)
     """A stored failure does not list its calls, so any call on the link may be the new one."""
     _ever: set[str] = field(default_factory=set)
     _always: Calls | None = None
     """The calls of all runs so far. One that only some runs make is no evidence of a change."""
+    _points: Counter[str] = field(default_factory=Counter)
+    """How often the runs so far have passed each crash point."""
     _aims: Counter[str] = field(default_factory=Counter)
 
     def add(self, result: RunResult) -> None:
-        """Learn the calls of a run."""
+        """Learn the calls and the crash points of a run."""
+        self._points.update(crash_points_in(result))
         if calls := calls_in(result):
             self._ever.update(calls)
             known = calls if self._always is None else self._always
             self._always = {point: call for point, call in known.items() if point in calls}
 
     def successors(self, scenario: Scenario) -> dict[str, list[str]]:
-        """Return the new calls for each one that is gone, named as in `Scenario.goals`."""
+        """Return the new places for each one that is gone, named as in `Scenario.goals`."""
         moments = [step.at for entry in scenario.steps for step in entry.steps or () if step.at]
         return {
             at.place: [replace(at, point=point).place for point in points]
             for at in moments
-            if (points := self._new_calls(at))
+            if (points := self._new_points(at, scenario))
         }
 
     def aimed(self, scenario: Scenario) -> Scenario:
-        """Return the steps of the next run. The new calls take turns."""
+        """Return the steps of the next run. The new places take turns."""
         entries = [
-            replace(entry, steps=tuple(map(self._aimed, entry.steps))) if entry.steps else entry
+            replace(entry, steps=tuple(self._aimed(step, scenario) for step in entry.steps))
+            if entry.steps
+            else entry
             for entry in scenario.steps
         ]
         return replace(scenario, steps=tuple(entries))
 
-    def _aimed(self, step: Step) -> Step:
-        if not (step.at and self._always and (points := self._new_calls(step.at))):
+    def _aimed(self, step: Step, scenario: Scenario) -> Step:
+        if not (step.at and (points := self._new_points(step.at, scenario))):
             return step
         point = min(points, key=lambda each: self._aims[f"{step.kind} at {each}"])
         self._aims[f"{step.kind} at {point}"] += 1
-        finds_work = bool(self._always[point].get("polls", {}).get("with_work"))
+        finds_work = bool((self._always or {}).get(point, {}).get("polls", {}).get("with_work"))
         skips_empty = finds_work and step.kind in LOSING
         return replace(step, at=replace(step.at, point=point, skips_empty=skips_empty))
+
+    def _new_points(self, at: Moment, scenario: Scenario) -> list[str]:
+        if at.source != "file":
+            return self._new_calls(at)
+        if not at.point or at.point in self._points:
+            return []
+        # If a file is missing altogether, the runs may just not have come to a rare point.
+        if not files_at(at.point) <= {name for each in self._points for name in files_at(each)}:
+            return []
+        new = (p for p, _ in self._points.most_common() if p not in scenario.neighbours)
+        return [
+            point
+            for point in new
+            if are_neighbours(point, at.point)
+            and point.endswith(IN_RECOVERY) == at.point.endswith(IN_RECOVERY)
+        ][:_POINTS_MAX]
 
     def _new_calls(self, at: Moment) -> list[str]:
         """Return the calls that may have replaced that of a moment, with the writes first."""

@@ -17,6 +17,8 @@ REACHED_MIN: Final = 4
 seed and may have the old schedule, so at least three schedules are new."""
 _RUNS_PER_REACH: Final = 3
 """A check whose time is up goes on for this many runs for each one that has to reach the steps."""
+_STORED_RUNS_MIN: Final = 6
+"""A search tries a stored failure so often before it says that the steps are not reached."""
 _NAMES_SHOWN: Final = 5
 
 
@@ -42,10 +44,10 @@ class Retry:
     """Those that differ from the failed run's. One of them may have switched on the faulty code."""
     started: int = 0
     outcomes: Counter[str] = field(default_factory=Counter)
-    _reached: Counter[str] = field(default_factory=Counter)
-    """How many of the runs that passed have reached each fault and event."""
-    _checked: int = 0
-    """The number of runs that passed, and in which the checks that had failed ran again."""
+    has_recurred: bool = False
+    """Whether a run has failed in the same way."""
+    _passes: Counter[frozenset[str]] = field(default_factory=Counter)
+    """What the runs have reached that passed, and in which the checks that had failed ran again."""
     _skipped: Counter[str] = field(default_factory=Counter)
     """How many of the runs that passed have lacked each of those checks."""
     _started_before_aiming: int = 0
@@ -70,6 +72,7 @@ class Retry:
     def add(self, result: RunResult) -> None:
         """Count a run. One that is undecided or lacks a check shows nothing, whatever it has reached."""
         self.outcomes[result.outcome] += 1
+        self.has_recurred |= self.scenario.is_shown_by(result)
         if not self.replaced.successors(self.scenario):
             self._started_before_aiming = self.started
         self.replaced.add(result)
@@ -77,8 +80,8 @@ class Retry:
         for kind in result.faults_without_effect:
             self._without_effect[f"the fault {kind}"] = result.affects.get(kind, "traffic")
         successors = self.replaced.successors(self.scenario)
-        reached |= {old for old, new in successors.items() if not reached.isdisjoint(new)}
         self._seen |= reached
+        self._seen |= {old for old, new in successors.items() if not reached.isdisjoint(new)}
         if self.outcomes.total() % 4 == 2:
             known = self._seen | self._obstacles | successors.keys()
             self._obstacles.update([goal for goal in self.scenario.goals if goal not in known][:1])
@@ -87,14 +90,19 @@ class Retry:
         if missing := self.scenario.missing_checks(result):
             self._skipped.update(missing)
         else:
-            self._checked += 1
-            self._reached.update(reached)
+            self._passes[frozenset(reached)] += 1
+
+    def _passes_at(self, *places: str) -> int:
+        """Return how many of the runs that count have reached any of these."""
+        return sum(runs for reached, runs in self._passes.items() if not reached.isdisjoint(places))
 
     @property
     def times_reached(self) -> int:
         """The number of runs that passed and reached a step, for the step with the fewest."""
-        counts = (self._reached[goal] for goal in self.scenario.goals)
-        return min(counts, default=self._checked)
+        # If a place turns out to exist after all, what was done at its successors no longer counts.
+        successors = self.replaced.successors(self.scenario)
+        counts = (self._passes_at(goal, *successors.get(goal, ())) for goal in self.scenario.goals)
+        return min(counts, default=self._passes.total())
 
     @property
     def is_verified(self) -> bool:
@@ -107,15 +115,23 @@ class Retry:
 
     def _untried_successors(self) -> list[str]:
         successors = self.replaced.successors(self.scenario).values()
-        return [call for calls in successors for call in calls if not self._reached[call]]
+        return [call for calls in successors for call in calls if not self._passes_at(call)]
+
+    @property
+    def has_answer(self) -> bool:
+        """Whether a failure ends the check. After a different one, a few runs may still show the old."""
+        if self.outcomes["failed"] and not self.scenario.anomaly:
+            return True
+        is_enough = self.outcomes["failed"] > 0 and self.outcomes.total() >= REACHED_MIN
+        return self.has_recurred or is_enough
 
     @property
     def had_its_chance(self) -> bool:
         """Whether there is an answer, or further runs are unlikely to give one."""
         runs, outcomes = self.outcomes.total(), self.outcomes
-        if outcomes["failed"] or (
-            self._has_enough_runs and outcomes["passed"] >= outcomes["undecided"]
-        ):
+        if outcomes["failed"]:
+            return self.has_answer
+        if self._has_enough_runs and outcomes["passed"] >= outcomes["undecided"]:
             return True
         if successors := self.replaced.successors(self.scenario):
             needed = max(REACHED_MIN, *map(len, successors.values()))
@@ -132,7 +148,7 @@ class Retry:
     @property
     def runs_owed(self) -> int:
         """How many runs a search spends on reaching the steps, even if its time is up."""
-        return _RUNS_PER_REACH if self.is_required else 1
+        return _STORED_RUNS_MIN if self.is_required else 1
 
     def why_untested(self) -> str:
         """Say why the runs are too little evidence."""
@@ -143,7 +159,7 @@ class Retry:
                 f"{', '.join(self.changed_variables)}. Restore those variables, or pass "
                 "--own-environment if the bug does not depend on them, or if they are the fix"
             )
-        if self._skipped and self._checked < REACHED_MIN:
+        if self._skipped and self._passes.total() < REACHED_MIN:
             [(check, skips)] = self._skipped.most_common(1)
             return (
                 f"the failure was found by {check}, which did not run again in {skips:,} of "
@@ -164,7 +180,9 @@ class Retry:
         }
         if missed[0] in self._without_effect:
             return f"{missed[0]} affected no {self._without_effect[missed[0]]} in {runs}"
-        later = [goal for goal in missed[1:] if goal not in own]
+        if missed[0] in self.scenario.effects:
+            return f"the failure followed {missed[0]}, which did not occur in {runs}"
+        later = [goal for goal in missed[1:] if goal not in {*own, *self.scenario.effects}]
         more = f", nor {count_of(len(later), 'later step')}" if later else ""
         return f"the code no longer reaches the steps: {runs} did not reach {missed[0]}{more}"
 
@@ -176,9 +194,9 @@ class Retry:
         return f"The steps of the failure were reached {count} in {runs}, and no run failed."
 
     def replacements(self) -> list[str]:
-        """Say at which new calls the faults were aimed."""
+        """Say at which new calls and crash points the faults were aimed."""
         return [
-            f"The code no longer makes {old}, so gong aimed its faults at {' and '.join(new)}."
+            f"The code no longer has {old}, so gong aimed its faults at {' and '.join(new)}."
             for old, new in self.replaced.successors(self.scenario).items()
         ]
 
@@ -192,10 +210,9 @@ class Retry:
         """Say how a run of the scenario has failed."""
         if not self.scenario.anomaly:
             return f"It fails with the steps of {self.source}, which did not fail."
-        before = ": ".join(filter(None, (self.scenario.anomaly, self.scenario.subject)))
-        other = (
-            ""
-            if self.scenario.is_shown_by(failure)
-            else f", but in another way than before (the earlier failure was {before})"
+        before, steps = self.scenario.fingerprint, f"with the steps of {self.source}"
+        if self.scenario.is_shown_by(failure):
+            return f"Not fixed: it still fails {steps} ({before})."
+        return (
+            f'A different failure: {steps}, "{failure.fingerprint}" occurs instead of "{before}".'
         )
-        return f"It still fails with the steps of {self.source}{other}."

@@ -16,6 +16,7 @@ from msgspec.structs import replace
 
 from gong.harness.concurrency.futures import processors
 from gong.harness.concurrency.interrupts import until_signal
+from gong.harness.diagnosis.next_step import to_check, to_keep
 from gong.harness.errors import InputError, WorkLost, as_input_error
 from gong.harness.files.scratch import scratch_directory
 from gong.harness.formatting.plurals import count_of
@@ -360,7 +361,23 @@ class Search:
         result = result.with_findings([*found, *map(Found.note, details), *map(hint, notes)])
         if not self.tally.problem:  # that explains every gap
             result = with_gaps(result, gaps, self.trial.known_failures)
-        return result if result.outcome == "failed" else self._with_answer(result)
+        return self._with_fix(result if result.outcome == "failed" else self._with_answer(result))
+
+    def _with_fix(self, result: RunResult) -> RunResult:
+        """Add the answer of the check of a fix, and the command that follows from it."""
+        checked, searched = self.checked, result.search
+        if not (checked and checked.scenario.anomaly and searched) or result.outcome == "undecided":
+            return result
+        if result.outcome == "passed":
+            command = None if self.failures else to_keep(checked.source)
+            answer = f"Fixed ({checked.scenario.fingerprint}). {result.answer}"
+            return replace(
+                result, answer=answer, next=command, search=replace(searched, fix="fixed")
+            )
+        if checked.has_recurred:
+            searched = replace(searched, fix="not fixed")
+            return replace(result, next=to_check(checked.source), search=searched)
+        return replace(result, search=replace(searched, fix="a different failure"))
 
     def _why_untested(self, retry: Retry) -> str:
         if not retry.outcomes:
@@ -410,9 +427,9 @@ class Search:
 
     def _stored(self, failure: Failure, problems: list[str]) -> DistinctFailure:
         result, retry, file = failure.result, failure.retry, None
-        if retry and retry is not self.checked:
+        if retry and retry is not self.checked and retry.scenario.is_shown_by(result):
             file = retry.source
-        elif self.failures is not None:
+        elif self.failures is not None and not (retry and retry.scenario.is_shown_by(result)):
             try:
                 scenario = scenario_of(Path(str(result.run)), {})
                 file = store_failure(self.failures, scenario, self.trial.origin)

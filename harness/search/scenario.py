@@ -1,13 +1,16 @@
 """The part of a failed run that stays meaningful when the program changes: its options and steps."""
 
-from collections.abc import Collection, Iterator, Mapping
+import re
+from collections.abc import Collection, Iterable, Iterator, Mapping
 from dataclasses import dataclass, replace
 from math import inf
 from pathlib import Path
+from random import Random
 from typing import Any, Final
 
 from msgspec import Struct, structs
 
+from gong.harness.cluster.disk.tripwire import operations_at
 from gong.harness.diagnosis.fingerprint import Fingerprint, Signature
 from gong.harness.errors import InputError
 from gong.harness.faults.plan import REPLAY_WAIT_S, Plan, PlannedFault, Seconds
@@ -18,12 +21,21 @@ from gong.harness.run.result import RunResult
 from gong.harness.run.stored.changes import Branch, Changes, first_response, read_changes
 from gong.harness.run.stored.directory import RunDirectory
 from gong.harness.run.stored.replay import restated
-from gong.history import load
+from gong.harness.streams import stream
+from gong.harness.timeline.coverage import Coverage
+from gong.harness.timeline.timeline import Timeline
+from gong.history import History, load
 from gong.history.analysis import NS_PER_S
 
 _SLACK: Final = 1.5
 _SLACK_S: Final = 3.0
 """Under another schedule, the events for which the steps wait may come this much later."""
+_NARROW_ATTEMPTS: Final = 4
+"""So many attempts have the steps of the failure. After them, every fourth chooses new moments."""
+_SKIP_MAX: Final = 8
+"""Few servers make more file operations for one write."""
+_LATE_S: Final = 0.05
+"""The times of a fault in the result and in the history may differ by this much."""
 _OF_A_COMMAND: Final = "failed command "
 
 
@@ -42,6 +54,12 @@ class Scenario(Struct, frozen=True, kw_only=True, omit_defaults=True):
     """What the steps name, but the run itself did not reach."""
     checks: tuple[str, ...] = ()
     """The checks that failed. Another run tests the same thing only if they run again."""
+    on_leader: tuple[int, ...] = ()
+    """The seeds of the steps that hit the leader. Under another schedule, that may be another node."""
+    failovers: tuple[str, ...] = ()
+    """The kinds of fault after which another node took over from the leader that they had hit."""
+    neighbours: tuple[str, ...] = ()
+    """The run's other crash points next to those of the steps. They cannot have replaced those."""
 
     @property
     def fingerprint(self) -> Fingerprint:
@@ -50,8 +68,14 @@ class Scenario(Struct, frozen=True, kw_only=True, omit_defaults=True):
 
     @property
     def goals(self) -> list[str]:
-        """The faults and events that another run must reach in order to test the same thing."""
-        return [each for each in dict.fromkeys(_goals(self.steps)) if each not in self.unreached]
+        """The faults, events and effects that another run must reach in order to test the same thing."""
+        goals = dict.fromkeys((*_goals(self.steps), *self.effects))
+        return [each for each in goals if each not in self.unreached]
+
+    @property
+    def effects(self) -> list[str]:
+        """The goals that are no steps, but what those have caused."""
+        return [*map(_failover, self.failovers)]
 
     def without(self, goals: Collection[str]) -> "Scenario":
         """Return the scenario without the steps that wait for these events."""
@@ -92,11 +116,19 @@ class Attempt:
 
         The first attempt keeps the old seed. After that, half of them keep it for the requests, on which
         a bug in a store may depend. The others have new requests, and more time to reach the steps.
+        Some inject the same kinds of fault at other moments, where an incomplete fix may show.
         """
         scenario, seed = self.scenario, usual.options["seed"]
         stored = {n: tuple(v) if isinstance(v, list) else v for n, v in scenario.options.items()}
         options = usual.options | partial_options(stored)
-        branches, steps = [], scenario.steps
+        branches, steps, seen_s = [], scenario.steps, scenario.seen_s
+        if self.number % 4 in {1, 2}:  # the others keep the nodes, because a step may hit one twice
+            steps = tuple(_at_leader(s) if s.seed in scenario.on_leader else s for s in steps)
+        if self.number > _NARROW_ATTEMPTS and self.number % 4 == 3:
+            random = stream(seed, "moments")
+            delay_s = round(random.uniform(0, _SLACK_S), 3)
+            steps = tuple(_anywhere(each, delay_s, random) for each in steps)
+            seen_s = seen_s and seen_s + delay_s
         if self.number % 2:
             options["seed"] = seed
             if self.number % 4 == 1:
@@ -105,11 +137,29 @@ class Attempt:
                 options["time_limit_s"] = limit_s * _SLACK
         elif self.number:
             branches.append(Branch(at=0, seed=seed % 2**62, is_only_schedule=True))
-        load_s = scenario.seen_s and scenario.seen_s * _SLACK + _SLACK_S
+        load_s = seen_s and seen_s * _SLACK + _SLACK_S
         changes = Changes(branches=tuple(branches), load_s=load_s, overtime_s=_overtime_s(steps))
         return replace(
             usual, options=options, plan=steps, changes=changes, lists_skipped_faults=False
         )
+
+
+def _at_leader(entry: PlannedFault) -> PlannedFault:
+    return structs.replace(entry, target="leader-or-any")
+
+
+def _anywhere(entry: PlannedFault, delay_s: float, random: Random) -> PlannedFault:
+    """Delay a fault, and move its first crash to any point at the same files.
+
+    Its kinds of action stay, because the test may have ruled out the others.
+    """
+    entry = structs.replace(entry, start_s=round(entry.start_s + delay_s, 3))
+    first, *later = entry.steps or (None,)
+    if not (first and first.at and first.at.source == "file" and first.kind == "crash"):
+        return entry
+    pattern = "|".join(map(re.escape, sorted(files_at(first.at.point))))
+    at = structs.replace(first.at, point="", pattern=pattern, skip=random.randrange(_SKIP_MAX))
+    return structs.replace(entry, steps=(structs.replace(first, at=at), *later))
 
 
 def _hurried(entry: PlannedFault) -> PlannedFault:
@@ -138,17 +188,15 @@ def scenario_of(run: Path, given: Mapping[str, Any]) -> Scenario:
     result, steps = directory.read_result(), directory.read_plan() or ()
     if result.faults and not steps and directory.read_plan() is None:
         raise InputError(f"{run} has no plan.json; expected a run that has stored its steps")
-    seen_s = None
+    seen_s, covered = None, list[tuple[float, Coverage]]()
     if result.fault_times and not directory.has_edited_plan():
-        seen_s = _seen_s(directory, result)
-        timed = {each.kind for each in result.fault_times}
-        begun = {(f.kind, f.planned_s) for f in result.fault_times if f.start_s <= (seen_s or inf)}
-        steps = tuple(
-            step
-            for step in steps
-            # A fault of `gong.When` has no times.
-            if (step.kind, step.start_s) in begun or step.kind in result.faults.keys() - timed
-        )
+        history = load(directory.history)
+        began = first_response(history.operations, read_changes(run))
+        seen_s = _seen_s(history, result, began)
+        covered = [each for each in _covered(history, began) if each[0] <= (seen_s or inf)]
+        steps = _begun(steps, result, seen_s, {each.fault for _, each in covered})
+    on_leader = [(time_s, each) for time_s, each in covered if each.hit_leader]
+    points = [s.at.point for entry in steps for s in entry.steps or () if s.at and s.at.point]
     reached = reached_by(result)
     if result.reached is None:  # earlier versions stored only the points that they had reached
         reached |= {point.place for step in steps for point in step.points}
@@ -160,6 +208,17 @@ def scenario_of(run: Path, given: Mapping[str, Any]) -> Scenario:
         seen_s=seen_s,
         steps=tuple(step.fixed() for step in steps),
         unreached=tuple(sorted({*_goals(steps)} - reached)),
+        on_leader=tuple(step.seed for step in steps if _has_caused(step, on_leader, result)),
+        failovers=tuple(
+            kind
+            for kind in dict.fromkeys(s.kind for s in steps)
+            if kind in _with_failover(each for _, each in on_leader)
+        ),
+        neighbours=tuple(
+            seen
+            for seen in crash_points_in(result)
+            if seen not in points and any(are_neighbours(seen, each) for each in points)
+        ),
         # An invariant that finds nothing to object to without the final reads has not run again.
         checks=tuple(
             name
@@ -169,10 +228,68 @@ def scenario_of(run: Path, given: Mapping[str, Any]) -> Scenario:
     )
 
 
+def _begun(plan: Plan, result: RunResult, seen_s: float | None, kinds: Collection[str]) -> Plan:
+    """Return the steps that had begun when the failure was seen. The history shows these `kinds` before it.
+
+    This is the only place where steps are left out, and it leaves out no kind that the failure may need.
+    """
+    timed = {each.kind for each in result.fault_times}
+    begun = {(f.kind, f.planned_s) for f in result.fault_times if f.start_s <= (seen_s or inf)}
+    early = {step.kind for step in plan if (step.kind, step.start_s) in begun}
+    # A fault of `gong.When` has no times.
+    whole = (result.faults.keys() - timed) | ({*kinds} - early)
+    return tuple(step for step in plan if (step.kind, step.start_s) in begun or step.kind in whole)
+
+
+def _covered(history: History, began: int) -> Iterator[tuple[float, Coverage]]:
+    """Yield what each fault has covered, with its start on the clock of the plan."""
+    timeline = Timeline(history)
+    for fault, coverage in zip(timeline.faults, timeline.coverage, strict=True):
+        yield (fault.start - began) / NS_PER_S, coverage
+
+
+def _has_caused(
+    step: PlannedFault, covered: Collection[tuple[float, Coverage]], result: RunResult
+) -> bool:
+    """Return whether a step that names one node is behind any of these faults of the history."""
+    return isinstance(step.target, int) and any(
+        each.fault == step.kind and actual.start_s - _LATE_S <= time_s <= actual.end_s
+        for actual in result.fault_times
+        if (actual.kind, actual.planned_s) == (step.kind, step.start_s)
+        for time_s, each in covered
+    )
+
+
 def reached_by(result: RunResult) -> set[str]:
     """Return the faults that had an effect in a run and their events, as `Scenario.goals` names them."""
     kinds = (kind for kind in result.faults if result.effects.get(kind) != 0)
-    return {*(f"the fault {kind}" for kind in kinds), *(result.reached or ())}
+    failovers = map(_failover, _with_failover(result.coverage))
+    return {*(f"the fault {kind}" for kind in kinds), *(result.reached or ()), *failovers}
+
+
+def _with_failover(covered: Iterable[Coverage]) -> set[str]:
+    return {each.fault for each in covered if each.hit_leader and each.leader_changed}
+
+
+def _failover(kind: str) -> str:
+    return f"a change of leader through {kind}"
+
+
+def crash_points_in(result: RunResult) -> dict[str, int]:
+    """Return how often a run has passed each crash point."""
+    listed = result.crash_points["points"] if result.crash_points else ()
+    return {each["point"]: each["seen"] for each in listed}
+
+
+def files_at(point: str) -> set[str]:
+    """Return the files of the operations before and after a crash point."""
+    return {operation.partition(" ")[2] for operation in operations_at(point)} - {""}
+
+
+def are_neighbours(first: str, second: str) -> bool:
+    """Return whether two crash points follow or precede the same file operation."""
+    pairs = zip(operations_at(first), operations_at(second), strict=True)
+    return any(one and one == other for one, other in pairs)
 
 
 def _goals(steps: Plan) -> Iterator[str]:
@@ -182,11 +299,10 @@ def _goals(steps: Plan) -> Iterator[str]:
         yield f"the fault {step.kind}"
 
 
-def _seen_s(directory: RunDirectory, result: RunResult) -> float | None:
+def _seen_s(history: History, result: RunResult, began: int) -> float | None:
     """Return when the counterexample was complete. An invariant need not name all of its evidence."""
     if result.verdict != "not-linearizable" or not result.counterexample:
         return None
-    operations, named = load(directory.history).operations, {*result.counterexample.operations}
+    operations, named = history.operations, {*result.counterexample.operations}
     ends = [o.return_time or o.call_time for o in operations if o.index in named]
-    began = first_response(operations, read_changes(directory.path))
     return round(max(0, max(ends) - began) / NS_PER_S, 3) if ends and began else None

@@ -88,6 +88,20 @@ def store_failure(folder: Path, scenario: Scenario, origin: Origin) -> Path:
     return unfinished.replace(path)
 
 
+def remove_larger(kept: Path) -> None:
+    """Delete the files next to a stored failure that have the run from which it was shrunk."""
+    stored = read_failures(kept.parent)
+    small = stored.pop(kept)
+    for path, other in stored.items():
+        is_same_run = (other.test, other.options.get("seed")) == (small.test, small.options["seed"])
+        has_steps = {(s.kind, s.seed) for s in small.steps} <= {
+            (s.kind, s.seed) for s in other.steps
+        }
+        is_larger = other.signature.needs is None or len(other.steps) > len(small.steps)
+        if is_same_run and has_steps and is_larger and other.fingerprint.matches(small.fingerprint):
+            path.unlink()
+
+
 def without_settings(settings: Collection[str], names: Collection[str]) -> tuple[str, ...]:
     """Return the NAME=VALUE pairs that have none of these names."""
     return tuple(each for each in settings if each.partition("=")[0] not in names)
@@ -144,5 +158,6 @@ def _without_private_text(scenario: Scenario, private: re.Pattern[str]) -> Scena
         steps=tuple(entries),
         subject="" if private.search(scenario.subject) else scenario.subject,
         unreached=tuple(each for each in scenario.unreached if not private.search(each)),
+        neighbours=tuple(each for each in scenario.neighbours if not private.search(each)),
         checks=tuple(each for each in scenario.checks if not private.search(each)),
     )

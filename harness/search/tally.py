@@ -97,6 +97,7 @@ class Tally:
     unfinished: int = 0
     """The number of runs that have started and not finished."""
     keeps_going: bool = False
+    checks_fix: bool = False
     failures: list[Failure] = field(default_factory=list)
     seconds: float = 0.0
     problem: str | None = None
@@ -155,9 +156,16 @@ class Tally:
         return self.outcomes.total()
 
     @property
+    def _may_go_on(self) -> bool:
+        """Whether the check of a fix has seen only other failures, and may still see its own."""
+        retry = self.failures[0].retry
+        return self.checks_fix and retry is not None and not retry.has_answer
+
+    @property
     def is_over(self) -> bool:
         """Whether a run has failed, or the test evidently cannot run at all."""
-        return (bool(self.failures) and not self.keeps_going) or self._is_hopeless
+        goes_on = not self.failures or self.keeps_going or self._may_go_on
+        return not goes_on or self._is_hopeless
 
     @property
     def _is_hopeless(self) -> bool:
@@ -297,17 +305,22 @@ class Tally:
             self._suspect = result
 
     def _add_failure(self, result: RunResult, retry: Retry | None) -> list[RunResult]:
-        if self.failures and not self.keeps_going:
+        if self.failures and not (self.keeps_going or self.checks_fix):
             return [result]
         fingerprint = result.fingerprint
         assert fingerprint is not None
+        # The first failure decides the result, and "not fixed" is the more important answer.
+        is_old = self.checks_fix and retry is not None and retry.scenario.is_shown_by(result)
         for known in self.failures:
-            if known.fingerprint.matches(fingerprint):
+            is_like = known.fingerprint.matches(fingerprint)
+            if is_like and (not is_old or known.result.answer == result.answer):
                 known.runs += 1
                 # What is unknown would otherwise let it absorb every other cause.
                 known.fingerprint = known.fingerprint.completed_by(fingerprint)
                 return [result]
-        self.failures.append(Failure(result, retry, fingerprint))
+        self.failures.insert(
+            0 if is_old else len(self.failures), Failure(result, retry, fingerprint)
+        )
         return []
 
     def _add_notes(self, result: RunResult) -> None:

@@ -5,6 +5,7 @@ from pathlib import Path
 from typing import Final
 
 import trio
+from msgspec.structs import replace
 
 from gong.harness.diagnosis.sequence import request_story
 from gong.harness.errors import InputError, as_input_error
@@ -60,11 +61,8 @@ def _attempt_of(result: RunResult, run: Path | None) -> Attempt:
     elif len(times) > 1:
         # A lost write may be noticed much later, but the first fault after it is the usual cause.
         faults = faults[: 1 + sum(fault.end_s < times[-2] for fault in faults)]
-    return Attempt(
-        outcome=result.outcome,
-        anomaly=result.anomaly,
-        subject=result.subject,
-        reason=result.reason,
+    return replace(
+        Attempt.of(result),
         run=None if run is None else str(run),
         failed_at_s=max(times, default=None),
         suspects=tuple(faults),

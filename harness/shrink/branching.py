@@ -206,8 +206,7 @@ def explain(
 def _ending(result: RunResult, failed: Attempt) -> Ending:
     if result.anomaly is None:
         return "did not fail"
-    attempt = Attempt(outcome="failed", anomaly=result.anomaly, subject=result.subject)
-    return "failed" if attempt.fails_like(failed) else "failed otherwise"
+    return "failed otherwise" if Attempt.of(result).is_another_failure([failed]) else "failed"
 
 
 async def _until_interrupted(search: Bisection, budget_s: float) -> None:

@@ -16,9 +16,11 @@ from msgspec.structs import replace
 from gong.harness.concurrency.interrupts import until_signal
 from gong.harness.diagnosis.attribution import set_up_of
 from gong.harness.diagnosis.failure import locate_failure
+from gong.harness.diagnosis.next_step import to_check
 from gong.harness.diagnosis.sequence import request_story
 from gong.harness.faults.plan import FaultTimes, Plan
 from gong.harness.formatting.plurals import times
+from gong.harness.formatting.text import visible
 from gong.harness.report import write_run_report
 from gong.harness.run.result import FindingKind, RunResult
 from gong.harness.run.stored.changes import (
@@ -32,6 +34,7 @@ from gong.harness.run.stored.directory import RunDirectory
 from gong.harness.run.topology import REPLICAS, Topology
 from gong.harness.shrink.candidates import size_of
 from gong.harness.shrink.exact_search import ExactSearch
+from gong.harness.shrink.needs import mark_as_smallest
 from gong.harness.shrink.removals import Parts
 from gong.harness.shrink.replays import Replay, all_at_once, replay
 from gong.harness.shrink.search import Attempt
@@ -42,6 +45,9 @@ from gong.history.analysis import NS_PER_S
 
 _LATE_S: Final = 0.05
 """A fault that started this much later than planned is planned for its actual time."""
+_COST_FACTOR, _COST_MIN_S = 3, 10.0
+"""An attempt is stopped once it has taken so much longer than the original, which leaves room for a
+busy machine. A candidate that is costlier is of no use, and one that hangs would use up the budget."""
 
 
 @dataclass(kw_only=True)
@@ -62,12 +68,19 @@ class ExactShrinking:
     _replays: list[RunResult] = field(default_factory=list)
     _difference: str | None = None
     _is_late: bool = False
+    _others: list[Attempt] = field(default_factory=list)
+    """The first attempt of each different failure. Its run is kept."""
+    _limit_s: float = inf
+    _began: float = 0.0
+    _fingerprint: str | None = None
 
     def shrink(self, *, budget_s: float, schedules: int, replays: int) -> dict[str, Any]:
         """Return the fields of `gong shrink --json` that describe the search."""
         trio.run(self._until_interrupted, budget_s, schedules, replays)
         self._remove_others()
         self._mark_as_shrunk()
+        for each in (*self._others, *([self._search.failure] if self._search else ())):
+            write_run_report(Path(str(each.run)))
         return self._result()
 
     def _mark_as_shrunk(self) -> None:
@@ -76,10 +89,11 @@ class ExactShrinking:
             path, changes = Path(str(self._search.failure.run)), self._search.best.changes
             source = changes.shrunk_from or size_of(_size(self._original))
             (path / CHANGES).write_bytes(msgspec.json.encode(replace(changes, shrunk_from=source)))
-            write_run_report(path)
+            original, is_minimal = self.failure.fingerprint, self._search.needs_its_faults
+            self._fingerprint = str(mark_as_smallest(path, original, is_minimal=is_minimal))
 
     async def _until_interrupted(self, budget_s: float, schedules: int, replays: int) -> None:
-        began = trio.current_time()
+        began = self._began = trio.current_time()
         async with until_signal():
             with trio.move_on_after(budget_s) as budget:
                 attempt, self._original = await self._perform(None)
@@ -94,6 +108,7 @@ class ExactShrinking:
                     on_accepted=self._remove_others,
                 )
                 now = trio.current_time()
+                self._limit_s = max(_COST_MIN_S, _COST_FACTOR * (now - began))
                 reserve_s = 3 * ceil(replays / self.jobs) * (now - began)
                 await search.run(budget.deadline - min(reserve_s, (budget.deadline - now) / 2))
                 self._mark_as_shrunk()
@@ -103,23 +118,31 @@ class ExactShrinking:
             self._is_late = budget.cancelled_caught
 
     async def _perform(self, changes: Changes | None) -> tuple[Attempt, Parts | None]:
-        replayed = await replay(self.run, changes, self.directory)
-        attempt = _attempt_of(replayed)
+        replayed = Replay(RunResult(outcome="undecided", reason="it took too long"), None)
+        with trio.move_on_after(self._limit_s):
+            replayed = await replay(self.run, changes, self.directory)
+        attempt, result = Attempt.of(replayed.result), replayed.result
         self._attempts.append(attempt)
-        number = len(self._attempts)
-        if changes is None and replayed.result.virtual_time is not None:
-            self._difference = replayed.result.virtual_time.difference
+        if changes is None and result.virtual_time is not None:
+            self._difference = result.virtual_time.difference
         if replayed.path is not None and attempt.fails_like(self.failure):
-            parts = read_parts(replayed.path, replayed.result, self.standing, self.topology)
-            self.show_progress(f"attempt {number}: {attempt.summary} with {size_of(_size(parts))}")
+            parts = read_parts(replayed.path, result, self.standing, self.topology)
+            self._show(f"{attempt.summary} with {size_of(_size(parts))}")
             return attempt, parts
+        is_new = attempt.is_another_failure([self.failure, *self._others])
+        if replayed.path is not None and is_new and _is_trustworthy(result, changes):
+            self._others.append(attempt)
+            self._show(f"a different failure: {visible(str(attempt.fingerprint))}")
+            return attempt, None
         # A candidate lacks faults and requests on purpose, so the advice to add some would mislead.
-        is_quiet = [each.kind for each in replayed.result.findings[:1]] == [FindingKind.TOO_QUIET]
-        self.show_progress(
-            f"attempt {number}: {'did not fail' if is_quiet else attempt.summary[:100]}"
-        )
+        is_quiet = [each.level for each in result.findings[:1]] == ["inconclusive"]
+        self._show("did not fail" if is_quiet else attempt.summary[:100])
         replayed.discard()
         return attempt, None
+
+    def _show(self, text: str) -> None:
+        elapsed_s = trio.current_time() - self._began
+        self.show_progress(f"attempt {len(self._attempts)}, after {elapsed_s:.0f} s: {text}")
 
     async def _verify(self, _: int) -> None:
         assert self._search is not None
@@ -128,17 +151,18 @@ class ExactShrinking:
         replayed.discard()
 
     def _remove_others(self) -> None:
-        best = self._search and Path(str(self._search.failure.run)).name
+        best = [self._search.failure] if self._search else []
+        kept = {Path(str(each.run)).name for each in (*best, *self._others)}
         for path in self.directory.iterdir():
             if path.is_symlink():
                 path.unlink()
-            elif path.name != best:
+            elif path.name not in kept:
                 shutil.rmtree(path)
 
     def _result(self) -> dict[str, Any]:
         search, replays = self._search, self._replays
         virtual = [each.virtual_time for each in replays if each.virtual_time]
-        failures = sum(_attempt_of(Replay(r, None)).fails_like(self.failure) for r in replays)
+        failures = sum(Attempt.of(r).fails_like(self.failure) for r in replays)
         differences = (*(each.difference for each in virtual), self._difference)
         unstarted = None if self._attempts else "budget" if self._is_late else "interrupt"
         path = search and search.failure.run
@@ -163,18 +187,17 @@ class ExactShrinking:
             "recorded_operations": best and best.operations,
             "story": best.details.get("story", []) if best else [],
             "report": path and f"{path}/report.html",
+            "shrunk": path,
+            "fingerprint": self._fingerprint,
+            "other_failures": [each.as_json() for each in self._others],
+            "next": path and to_check(path),
         }
 
 
-def _attempt_of(replayed: Replay) -> Attempt:
-    result = replayed.result
-    return Attempt(
-        outcome=result.outcome,
-        anomaly=result.anomaly,
-        subject=result.subject,
-        reason=result.reason,
-        run=result.run,
-    )
+def _is_trustworthy(result: RunResult, changes: Changes | None) -> bool:
+    """Return whether a candidate's failure is a bug. Without its requests, a system may seem down or wrong."""
+    has_all_requests = changes is None or changes.kept is None
+    return has_all_requests or result.findings[0].kind == FindingKind.VIOLATION
 
 
 def _size(parts: Parts) -> dict[str, Any]:

@@ -46,6 +46,13 @@ class ExactSearch:
                 await self._try(batch)
         self.stopped_by = "budget" if budget.cancelled_caught else None
 
+    @property
+    def needs_its_faults(self) -> bool:
+        """Whether the best run has not failed without any one of its faults and steps."""
+        return self.stopped_by is None or all(
+            any(map(each.includes, self._rejected)) for each in self.best.single_faults
+        )
+
     def _schedules(self, removal: Removal) -> int:
         """An earlier end disturbs nothing, and a single request is not worth several tries."""
         is_small = len(removal.parts) <= 1 and removal.parts <= {r.name for r in self.best.requests}

@@ -92,12 +92,26 @@ class Parts:
     def is_load_free(self) -> bool:
         """Whether a candidate without some faults or steps lets the load send whatever it likes.
 
-        Removing requests binds the others to their clients and times. But without one election, the
-        later ones have other times and winners, so steps must be removed before any request is.
-        Trying a suspect alone already removes requests.
+        Removing requests binds the others to their clients and times. A few fixed requests hit a
+        timing window only by luck, so they would make every fault seem necessary. Faults and steps
+        are therefore removed first. Trying a suspect alone already removes requests.
         """
-        has_steps = any(len(each.steps or ()) > 1 for each in self.faults)
-        return has_steps and self.changes.kept is None and not self.suspects
+        return self.changes.kept is None and not self.suspects
+
+    @property
+    def single_faults(self) -> Iterator[Removal]:
+        """The removals that must all have been rejected before each fault counts as necessary."""
+        steps = (n for each in self.faults if len(each.steps or ()) > 1 for n in _step_names(each))
+        return (Removal(frozenset([name])) for name in (*map(_name, self.faults), *steps))
+
+    @property
+    def _first_request(self) -> frozenset[Hashable]:
+        """Times count from the first request, so some request must stay before the first fault."""
+        if not (self.faults and self.requests):
+            return frozenset()
+        start = self.began + min(each.start_s for each in self.faults) * NS_PER_S
+        early = {each.name for each in self.requests if (each.response_time or inf) <= start}
+        return frozenset(() if early & self.evidence else [self.requests[0].name])
 
     def _guesses(self) -> Iterator[Removal]:
         """Try short runs with the likeliest suspect, with no fault, and with each other suspect."""
@@ -127,7 +141,8 @@ class Parts:
         )
 
     def _proposals(self) -> Iterator[Removal]:
-        removable = [each for each in self.requests if each.name not in self.evidence]
+        fixed = self.evidence | self._first_request
+        removable = [each for each in self.requests if each.name not in fixed]
         requests = [each for each in removable if each.name not in self.set_up]
         names = [each.name for each in requests]
         if self.suspects:

@@ -5,9 +5,9 @@ it. That favours candidates that were lucky, so the failure rate is measured on 
 search starts no process: it is given a function that performs an attempt.
 """
 
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Iterable
 from dataclasses import dataclass, field
-from typing import Literal
+from typing import Literal, Self
 
 import trio
 from msgspec import Struct
@@ -15,6 +15,7 @@ from msgspec import Struct
 from gong.harness.diagnosis.fingerprint import Fingerprint, Signature
 from gong.harness.faults.plan import FaultTimes
 from gong.harness.formatting.text import visible
+from gong.harness.run.result import RunResult
 from gong.harness.shrink.candidates import Candidate, smaller
 
 
@@ -35,6 +36,18 @@ class Attempt(Struct, frozen=True, kw_only=True):
     """What tells failures with one anomaly apart, such as the message of an assertion."""
     signature: Signature = Signature()
 
+    @classmethod
+    def of(cls, result: RunResult) -> Self:
+        """Return what the result of a run says, without the hints at the cause."""
+        return cls(
+            outcome=result.outcome,
+            anomaly=result.anomaly,
+            subject=result.subject,
+            signature=result.signature,
+            reason=result.reason,
+            run=result.run,
+        )
+
     @property
     def fingerprint(self) -> Fingerprint:
         """That of its failure."""
@@ -49,6 +62,16 @@ class Attempt(Struct, frozen=True, kw_only=True):
     def fails_like(self, original: "Attempt") -> bool:
         """Return whether this attempt shows the failure of the original run."""
         return original.fingerprint.is_kept_by(self.fingerprint)
+
+    def is_another_failure(self, known: Iterable["Attempt"]) -> bool:
+        """Return whether it has failed, and certainly in another way than each of these."""
+        own = self.fingerprint
+        others = (each.fingerprint for each in known)
+        return bool(self.anomaly) and not any(e.matches(own.shaped_like(e)) for e in others)
+
+    def as_json(self) -> dict[str, str | None]:
+        """Describe a failure for the field `other_failures` of `gong shrink --json`."""
+        return {"fingerprint": str(self.fingerprint), "run": self.run}
 
 
 @dataclass(kw_only=True)
@@ -68,13 +91,17 @@ class Search:
     """What kept the search from trying every smaller candidate."""
     attempts: list[Attempt] = field(default_factory=list)
     measured: list[Attempt] = field(default_factory=list)
+    original: Attempt = field(init=False)
     _attempt_s: float = 0.0
     """How long the attempt that accepted `best` took."""
+
+    def __post_init__(self) -> None:
+        self.original = self.failure
 
     @property
     def measured_failures(self) -> int:
         """The number of fresh attempts that failed in the same way as the given run."""
-        return sum(attempt.fails_like(self.failure) for attempt in self.measured)
+        return sum(attempt.fails_like(self.original) for attempt in self.measured)
 
     async def run(self, budget_s: float) -> None:
         """Reproduce the failure, shrink the run, and measure how often the result fails."""
@@ -121,7 +148,7 @@ class Search:
         for _ in range(self.attempts_max):
             began = trio.current_time()
             attempt = await self._attempt(candidate)
-            if attempt.fails_like(self.failure):
+            if attempt.fails_like(self.original):
                 self.best, self.failure = candidate, attempt
                 self._attempt_s = trio.current_time() - began
                 return True

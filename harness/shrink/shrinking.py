@@ -14,6 +14,7 @@ import trio
 from gong.checker.budget import sharing_memory
 from gong.harness.concurrency.futures import processors
 from gong.harness.concurrency.interrupts import until_signal
+from gong.harness.diagnosis.next_step import to_check
 from gong.harness.errors import InputError
 from gong.harness.faults.when import is_standing
 from gong.harness.formatting.text import visible
@@ -22,6 +23,7 @@ from gong.harness.run.stored.replay import replay_notices
 from gong.harness.shrink.attempts import perform, read_failure
 from gong.harness.shrink.candidates import Candidate, size_of
 from gong.harness.shrink.exact import ExactShrinking
+from gong.harness.shrink.needs import mark_as_smallest
 from gong.harness.shrink.replays import require_virtual_time
 from gong.harness.shrink.search import Attempt, Search
 
@@ -51,7 +53,7 @@ def shrink(
         raise InputError("--jobs: runs in real time disturb each other, so they take turns")
     directory = _create_directory(out, run)
     if prepared.options.virtual_time:
-        show_progress(f"reproducing {visible(str(failure.anomaly))}")
+        show_progress(f"reproducing {visible(str(failure.fingerprint))}, for up to {budget_s:g} s")
         shrinking = ExactShrinking(
             run=run,
             failure=failure,
@@ -111,7 +113,13 @@ def _shrink_in_real_time(
     )
     show_progress(f"reproducing {failure.anomaly}: {size_of(msgspec.to_builtins(given))}")
     trio.run(_until_interrupted, search, budget_s)
-    return result_of(search, given)
+    found = result_of(search, given)
+    if search.is_reproduced and (path := search.failure.run):
+        # Real runs may miss a failure by chance, but each candidate has had its attempts.
+        is_minimal = search.stopped_by is None
+        marked = mark_as_smallest(Path(path), failure.fingerprint, is_minimal=is_minimal)
+        found |= {"shrunk": path, "fingerprint": str(marked), "next": to_check(path)}
+    return found
 
 
 def _create_directory(out: Path, run: Path) -> Path:
@@ -136,6 +144,10 @@ def result_of(search: Search, given: Candidate) -> dict[str, Any]:
     """Return the fields of `gong shrink --json` that describe the search."""
     measured, is_reproduced = len(search.measured), search.is_reproduced
     replay = ["gong", "replay", str(search.failure.run)]
+    others: list[Attempt] = []
+    for each in search.attempts:
+        if each.is_another_failure([search.original, *others]):
+            others.append(each)
     return {
         "reproduced": is_reproduced,
         "anomaly": search.failure.anomaly,
@@ -148,4 +160,8 @@ def result_of(search: Search, given: Candidate) -> dict[str, Any]:
         "outcomes": dict(Counter(each.summary for each in search.attempts)),
         "stopped_by": search.stopped_by,
         "replay": shlex.join(replay) if is_reproduced else None,
+        "shrunk": None,
+        "fingerprint": None,
+        "other_failures": [each.as_json() for each in others],
+        "next": None,
     }

@@ -13,10 +13,12 @@ from trio.testing import MockClock
 import gong as package
 from gong.harness.faults.plan import Moment, PlannedFault, Step
 from gong.harness.planning.options import RunOptions
+from gong.harness.run.job import Job
 from gong.harness.run.preparation import prepare_job
 from gong.harness.run.result import RunResult
 from gong.harness.run.stored.changes import CHANGES, Changes, Sent
 from gong.harness.run.stored.directory import RunDirectory
+from gong.harness.search.keeping import keep_failure
 from gong.harness.search.retries import Retry
 from gong.harness.search.scenario import Scenario, _hurried, _overtime_s, scenario_of
 from tests.support.command_line import caller
@@ -111,7 +113,7 @@ def test_stored_failures_go_first_and_leave_time_for_new_runs(search, runs):
 
 def test_a_failure_is_stored_once(search):
     search([failed()], *SEARCH)
-    assert "It still fails" in search([PASSED, failed()], *SEARCH).out
+    assert "Not fixed: it still fails" in search([PASSED, failed()], *SEARCH).out
     assert len(stored()) == 1
 
 
@@ -138,10 +140,10 @@ def test_the_stored_failure_of_another_test_leaves_no_gap(search):
 
 
 @pytest.mark.parametrize(("last", "code"), [(PASSED, 0), (PASSED | {"reached": []}, 2)])
-def test_a_stored_failure_gets_three_runs_to_reach_its_steps(search, runs, capsys, last, code):
+def test_a_stored_failure_gets_six_runs_to_reach_its_steps(search, runs, capsys, last, code):
     search([failed()], *SEARCH)
     missed = {"outcome": "undecided", "reached": []}
-    runs.results = [missed, PASSED, missed, last]
+    runs.results = [missed, PASSED, *[missed] * 4, last]
     done = caller(capsys)(*SEARCH, "--search=0.1", "--jobs=1")
     assert (done.code, runs.results) == (code, [])
     assert ("was not tested: the code no longer reaches" in done.out) == bool(code)
@@ -150,9 +152,14 @@ def test_a_stored_failure_gets_three_runs_to_reach_its_steps(search, runs, capsy
 @pytest.mark.parametrize(
     ("results", "code", "text"),
     [
-        ([PASSED, failed("a")], 1, "It still fails"),
-        ([failed("b")], 1, "in another way than before"),
-        ([PASSED, PASSED | {"reached": []}, *[PASSED] * 3], 0, "reached 4 times in 5 runs"),
+        ([PASSED, failed("a")], 1, "Not fixed: it still fails"),
+        ([failed("b"), *[PASSED] * 3], 1, "A different failure: with the steps of"),
+        ([failed("b"), failed("a")], 1, "Not fixed"),
+        (
+            [PASSED, PASSED | {"reached": []}, *[PASSED] * 3],
+            0,
+            "Fixed (broken assertion: a). The steps",
+        ),
         ([*[PASSED] * 3, *[PASSED | {"reached": []}] * 9], 2, "reached only 3 times in 12 runs"),
         ([PASSED | {"reached": []}] * 3, 2, "did not reach the event"),
         ([PASSED | {"faults": {}}] * 3, 2, "did not reach the fault"),
@@ -280,3 +287,40 @@ def test_the_scenario_of_a_shrunk_run_keeps_the_fault_before_its_first_request(t
     run.write_result(RunResult.of({"outcome": "failed", "faults": {"kill": 1}} | fields))
     scenario = scenario_of(run.path, {})
     assert (scenario.goals, scenario.seen_s) == (["the fault kill"], 3.6)
+
+
+def covered(*, is_failover):
+    fault = {"fault": "kill-at-event", "nodes": ["n1"], "start_s": 1, "seconds": 1}
+    fault |= {"reads": 0, "writes": 0, "hit_leader": True, "leader_changed": is_failover}
+    return RunResult.of(PASSED | {"faults": {"kill-at-event": 1}, "coverage": [fault]})
+
+
+@pytest.mark.parametrize("is_failover", [True, False])
+def test_a_step_counts_only_with_the_change_of_leader_that_it_caused(is_failover):
+    steps = (PlannedFault(kind="kill-at-event", start_s=1, length_s=1, target=2, seed=5),)
+    effects = {"failovers": ("kill-at-event",), "on_leader": (5,)}
+    retry = Retry(Path(), Scenario(anomaly="stale read", options={}, steps=steps, **effects))
+    targets = set()
+    for _ in range(4):
+        targets.add(retry.next_job(Job(options={"seed": 1})).plan[0].target)
+        retry.add(covered(is_failover=is_failover))
+    assert (retry.is_verified, targets) == (is_failover, {2, "leader-or-any"})
+    assert is_failover or "a change of leader" in retry.why_untested()
+
+
+def test_a_replay_stores_its_failure_without_the_settings_of_the_user(search):
+    search([failed()], *SEARCH[:-1], "--setting=PASSWORD=open-sesame")
+    assert search([PASSED] * 4, *CHECK, "--failures=failures").code == 0
+    assert "sesame" not in stored()[0].read_text()
+    assert "steps of failures/" in search([failed()], *SEARCH).out
+
+
+def test_a_shrunk_failure_replaces_the_one_from_which_it_was_made(search):
+    search([failed("a"), failed("b")], *SEARCH, "--keep-going")
+    run, before = RunDirectory(Path("runs/latest")), stored()
+    run.write_plan(())
+    fields = run.read_result().as_json() | {"faults": {}, "signature": {"needs": []}}
+    run.write_result(RunResult.of(fields))
+    file = keep_failure(run.path, Path("failures"))
+    assert (len(stored()), file in before) == (2, False)
+    assert {json.loads(each.read_text())["subject"] for each in stored()} == {"a", "b"}

@@ -72,3 +72,31 @@ def test_a_call_that_was_replaced_is_not_missed():
         miss = partial(Found, level="note", kind=kind)
         assert retry.is_about_replaced_call(miss(subject=STEP.at.place))
         assert not retry.is_about_replaced_call(miss(subject="another", text=STEP.at.place))
+
+
+OLD_POINT = "after `rename table` and before `write log`"
+SPLIT = ["after `rename table` and before `fsync .`", "after `fsync .` and before `write log`"]
+USUAL = "after `fsync log` and before `write log`"
+
+
+@pytest.mark.parametrize(
+    ("points", "aims", "is_verified"),
+    [
+        ([USUAL, *SPLIT], SPLIT, True),
+        ([USUAL, OLD_POINT, *SPLIT], [], True),
+        ([USUAL, "after `write other` and before `write log`"], [], False),
+    ],
+    ids=["split by a sync", "still there", "not come up"],
+)
+def test_a_crash_point_that_a_fix_has_split_is_tried_at_both_halves(points, aims, is_verified):
+    step = Step(kind="crash", at=Moment("file", OLD_POINT))
+    entry = PlannedFault(kind="crash-points", start_s=1, length_s=1, steps=(step,))
+    retry = Retry(Path(), Scenario(anomaly="lost", options={}, steps=(entry,), neighbours=(USUAL,)))
+    tried, seen = set(), {"points": [{"point": each, "seen": 3} for each in points]}
+    while not retry.had_its_chance:
+        plan = retry.next_job(Job(options={"seed": 1})).plan
+        moments = [s.at for each in plan for s in each.steps if s.at.point in points]
+        tried |= {each.point for each in moments}
+        fields = {"reached": [each.place for each in moments], "crash_points": seen}
+        retry.add(RunResult(outcome="passed", faults={"crash-points": 1}, **fields))
+    assert (tried - {OLD_POINT}, retry.is_verified) == ({*aims}, is_verified)

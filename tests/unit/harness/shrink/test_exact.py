@@ -25,10 +25,9 @@ from gong.harness.run.stored.changes import (
 )
 from gong.harness.run.stored.directory import RunDirectory
 from gong.harness.shrink.branching import Bisection
-from gong.harness.shrink.exact import _attempt_of, read_parts
+from gong.harness.shrink.exact import read_parts
 from gong.harness.shrink.exact_search import ExactSearch
 from gong.harness.shrink.removals import Parts
-from gong.harness.shrink.replays import Replay
 from gong.harness.shrink.search import Attempt
 from gong.harness.timeline.access import Accesses
 from gong.harness.workloads import Played, Request, play, time_limit
@@ -45,7 +44,7 @@ GIVEN = Parts(
     requests=[Sent(n % 4, n // 4, n / 4, "wrote", 1 + n * 250 * MS) for n in range(40)],
     load_s=10.0,
 )
-NEEDED = {(1, 1), (2, 5)}
+NEEDED = {(0, 0), (2, 5)}
 
 
 async def shrunk(fails, *, schedules=3, jobs=2, given=GIVEN):
@@ -76,12 +75,13 @@ async def shrunk(fails, *, schedules=3, jobs=2, given=GIVEN):
 
 def test_an_application_is_tried_with_one_suspect_and_its_set_up_and_then_without_faults():
     parts = dataclasses.replace(GIVEN, suspects=GIVEN.faults[4:], set_up=frozenset({(0, 0)}))
+    parts = dataclasses.replace(parts, evidence=frozenset({(1, 0)}))
     changes, second, *others, last = map(parts.without, parts.removals())
     assert second.faults == ()
     assert not any(GIVEN.requests[0] in each.removed for each in (second, *others))
     assert last.removed == (GIVEN.requests[0],)
     assert changes.faults == (GIVEN.faults[4],)
-    assert [each.end_s for each in changes.kept[:2]] == [0, 2]
+    assert [each.end_s for each in changes.kept[:3]] == [0, 0.25, 2]
     assert 8.5 <= changes.load_s < 9
 
 
@@ -98,7 +98,12 @@ async def test_elections_are_removed_before_requests_are_bound_to_their_clients(
 
     best = await shrunk(fails, given=dataclasses.replace(GIVEN, faults=(strategy, GIVEN.faults[1])))
     assert [step.seed for fault in best.faults for step in fault.steps] == [2, 5]
-    assert not best.requests
+    assert best.requests == GIVEN.requests[:1]  # times count from it
+
+
+async def test_a_fault_is_removed_before_the_requests_make_it_seem_necessary(autojump_clock):
+    best = await shrunk(lambda parts: parts.changes.kept is None or bool(parts.faults))
+    assert not best.faults
 
 
 def has_the_cause(parts):
@@ -177,7 +182,7 @@ def test_a_fault_that_let_calls_pass_starts_just_before_the_one_that_it_hit(tmp_
 
 def test_another_assertion_is_another_failure():
     first, same, other = (
-        _attempt_of(Replay(RunResult(outcome="failed", findings=[found]), None))
+        Attempt.of(RunResult(outcome="failed", findings=[found]))
         for found in (Found(level="failure", kind="broken assertion", subject=s) for s in "aab")
     )
     assert same.fails_like(first)
