@@ -1,4 +1,4 @@
-"""A small key-value store on Raft, which is correct unless a bug is switched on.
+"""A small key-value store on Raft, which is correct unless bugs are switched on, with commas between them.
 
 A node forwards a client's request to the leader, and resends it until there is a response. Reads go
 through the log, like writes. `adapter.py` describes the bugs.
@@ -82,9 +82,9 @@ class Server(Node):
     def __init__(self, name: str, peers: list[str], bug: str) -> None:
         super().__init__(name, peers, bug)
         self.disk = Storage(Path("journal.jsonl"))
-        if bug == "forgotten-term":
+        if "forgotten-term" in bug:
             self.disk.term, self.disk.vote = 0, None
-        if bug == "forgotten-vote":
+        if "forgotten-vote" in bug:
             self.disk.vote = None
         self.leader: str | None = None
         self.votes: set[str] = set()
@@ -104,7 +104,7 @@ class Server(Node):
     async def execute(self, request: Message, client: asyncio.StreamReader) -> object:
         if request["f"] == "leads":
             return self.leader == self.name
-        if self.bug == "follower-reads" and request["f"] == "get" and self.leader != self.name:
+        if "follower-reads" in self.bug and request["f"] == "get" and self.leader != self.name:
             return self.values.get(request["key"])
         request |= {"id": os.urandom(8).hex(), "origin": self.name}
         response = self.waiting[request["id"]] = asyncio.get_running_loop().create_future()
@@ -123,16 +123,16 @@ class Server(Node):
         if self.leader != self.name:
             return
         is_current = self.disk.log[self.committed]["term"] == self.disk.term
-        reads_locally = self.bug == ("deposed-leader-reads" if is_current else "new-leader-reads")
+        reads_locally = ("deposed-leader-reads" if is_current else "new-leader-reads") in self.bug
         if reads_locally and request["f"] == "get":
             self._respond(request, self.values.get(request["key"]))
             return
-        if self.bug == "stuck-follower" and any(
+        if "stuck-follower" in self.bug and any(
             0 < matched < len(self.disk.log) - WINDOW for matched in self.matched.values()
         ):
             return
         self._append({"term": self.disk.term, "request": request})
-        if self.bug == "early-ack" and request["f"] == "put":
+        if "early-ack" in self.bug and request["f"] == "put":
             self._respond(request, None)
 
     def _respond(self, request: Message, result: object) -> None:
@@ -149,7 +149,7 @@ class Server(Node):
         while self.committed < index:
             self.committed += 1
             if request := self.disk.log[self.committed].get("request"):
-                if request["id"] not in self.results or self.bug == "double-apply":
+                if request["id"] not in self.results or "double-apply" in self.bug:
                     self.results[request["id"]] = self._apply(request)
                 if self.leader == self.name:
                     self._respond(request, self.results[request["id"]])
@@ -197,7 +197,7 @@ class Server(Node):
         if self.leader is None and len(self.votes) >= self.majority:
             print(f"{self.name} leads term {self.disk.term}", flush=True)
             self.leader = self.name
-            if not (self.bug == "stale-next-index" and self.next):
+            if not ("stale-next-index" in self.bug and self.next):
                 self.next = dict.fromkeys(self.peers, len(self.disk.log))
             self.matched = dict.fromkeys(self.peers, 0)
             self._append({"term": self.disk.term})  # commits the entries of earlier terms
@@ -237,7 +237,7 @@ class Server(Node):
     def _follow(self, leader: str) -> None:
         print(f"{self.name} follows {leader} in term {self.disk.term}", flush=True)
         self.leader = leader
-        if self.bug == "buffered-catch-up":
+        if "buffered-catch-up" in self.bug:
             self.disk.is_buffering = True
             asyncio.get_running_loop().call_later(CATCH_UP_S, self.disk.flush)
 
@@ -254,7 +254,7 @@ class Server(Node):
     def _commit_replicated(self) -> None:
         last = len(self.disk.log) - 1
         stored = sorted([last, *self.matched.values()])
-        index = last if self.bug == "async-failover" else stored[len(self.peers) // 2]
+        index = last if "async-failover" in self.bug else stored[len(self.peers) // 2]
         if self.disk.log[index]["term"] == self.disk.term:
             self._commit(index)
 

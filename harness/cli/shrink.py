@@ -125,6 +125,7 @@ def summary(result: Mapping[str, Any]) -> str:
             ]
         )
     rate = f"in {result['failures']} of {count_of(result['measured'], 'fresh attempt')}"
+    fingerprint = result.get("fingerprint")
     faults = map(_fault, result["smallest"]["faults"])
     if is_exact := "identical" in result:
         replays = count_of(result["measured"], "replay")
@@ -134,7 +135,7 @@ def summary(result: Mapping[str, Any]) -> str:
         [
             f"REPRODUCED: {anomaly} with {size_of(result['smallest'])}",
             *(f"  {line}" for line in result.get("story", ())),
-            *_row("failure", result.get("fingerprint")),
+            *_row("failure", None if fingerprint == result["anomaly"] else fingerprint),
             f"  original     {size_of(result['original'])}",
             *([f"  removed      {_removed(result)}"] if is_exact else []),
             f"  fails        {rate if result['measured'] else 'at a rate that was not measured'}",

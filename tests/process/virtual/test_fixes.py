@@ -137,7 +137,9 @@ def test_a_stored_failure_survives_a_harmless_change(job, tmp_path):
     )
     (stored,) = (folder / "failures").iterdir()
     assert (code, result["runs"]) == (1, 1)
-    assert result["answer"] == f"It still fails with the steps of failures/{stored.name}."
+    assert result["answer"].startswith(
+        f"Not fixed: it still fails with the steps of failures/{stored.name} ("
+    )
 
 
 def test_only_a_search_shows_a_fix(job, tmp_path):

@@ -10,6 +10,7 @@ from msgspec.structs import replace
 
 from gong.harness.cli import main
 from gong.harness.cli.shrink import summary
+from gong.harness.diagnosis.fingerprint import Signature
 from gong.harness.faults.plan import FaultTimes, Moment, PlannedFault, Step
 from gong.harness.shrink.attempts import read_failure
 from gong.harness.shrink.candidates import Candidate, smaller
@@ -192,3 +193,14 @@ def test_a_run_that_did_not_fail_is_refused(tmp_path, capsys, result, message):
     with pytest.raises(SystemExit, match="254"):
         main(["shrink", str(tmp_path)])
     assert message in capsys.readouterr().err
+
+
+async def test_a_lost_write_stays_one_and_another_failure_is_reported(autojump_clock):
+    lost = Attempt(outcome="failed", anomaly="lost write")
+    cached = replace(STALE, signature=Signature(reappears=True), run="other")
+    outcomes = {0: cached, 1: cached}
+    search = search_for(lambda run: outcomes.get(len(run.faults), lost))
+    search.failure = search.original = lost
+    await search.run(1e6)
+    assert len(search.best.faults) == 2
+    assert "also found   stale read\n               other" in summary(result_of(search, GIVEN))
