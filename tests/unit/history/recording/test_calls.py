@@ -21,8 +21,7 @@ import pytest
 from msgspec.structs import replace
 
 import gong
-from gong.checker import ModelError, OperationError
-from gong.checker.errors import ModelWarning
+from gong.checker import DoubtKind, ModelError, OperationError
 from gong.harness.testing.recording import SharedRecording
 from gong.harness.timeline.units import doubt_about_unit
 from gong.history.analysis import Timings
@@ -299,10 +298,11 @@ def after_timeout():
 
 
 @pytest.mark.parametrize("error", [KeyError(), ConnectionResetError(), after_timeout()], ids=repr)
-def test_a_pass_counts_the_other_exceptions(check, error):
-    words = rf"1 exception was not checked \(1 {type(error).__name__} from get\)"
-    with pytest.warns(ModelWarning, match=words):
-        assert check(put_and_get(by_class, error), Heap).statistics.crashed == 1
+def test_the_other_exceptions_are_no_results(check, error):
+    verdict = check(put_and_get(by_class, error), Heap)
+    assert DoubtKind.NO_RESULT in [doubt.kind for doubt in verdict.doubts]
+    assert f"{type(error).__name__}()" in verdict.explanation
+    assert verdict.formal.statistics.crashed == 1
 
 
 def test_an_exception_ends_its_operation(check):
@@ -322,8 +322,9 @@ def test_an_acknowledgement_that_comes_and_goes_is_not_passed_in_silence():
     recording, cache = by_class(Moody(), Cache)
     cache.put("a", False)
     cache.put("a", True)
-    with pytest.warns(ModelWarning, match="put returned a value in 1 of 2 calls"):
-        gong.check(recording, gong.model_of(Cache))
+    verdict = gong.check(recording, gong.model_of(Cache))
+    assert verdict.outcome == "undecided"
+    assert "put returned a value in 1 of 2 calls" in verdict.explanation
 
 
 @pytest.mark.medium
@@ -357,7 +358,7 @@ def test_a_harmless_change_during_the_recording_hides_no_violation(check):
 
     recording, jobs = by_class(Lossy(), Counted)
     jobs.put(1)
-    assert check(recording, Counted)
+    assert check(recording, Counted).formal  # undecided, because nothing has been read
     jobs.get()
     assert check(recording, Counted).counterexample.operation == 1
     assert Counted.calls == 1
@@ -375,13 +376,6 @@ def test_a_list_that_still_grows_after_the_recording_is_named(check):
     vouchers.redeem("A1")
     with pytest.raises(ModelError, match=r"Vouchers\.used, which changed during the recording"):
         check(recording, Vouchers)
-
-
-def test_an_unchecked_exception_is_shown_but_not_raised_if_warnings_are_errors(check):
-    recording = put_and_get(by_class, TimeoutError())
-    with warnings.catch_warnings(action="error", record=True) as shown:
-        assert check(recording, Heap)
-    assert "1 exception was not checked" in str(shown[0].message)
 
 
 @pytest.mark.medium
