@@ -34,7 +34,6 @@ _THRESHOLDS: Final = {
     "timeline.suspects:AFTERMATH_S": "How long some requests may keep failing between faults",
     "run.phases.rate_limits:REST_S": "The pause after which gong expects a rate limit to be over",
     "search.tally:_RUNS_MIN": "The runs that a search needs to pass without a note",
-    "search.tally:_SKIPS_MIN": "The runs after which a search gives up on a skipped check",
     "search.tally:_EMPTY_RUNS_MAX": "The runs without a success after which a search gives up",
     "search.record.contents:SEARCHES_MAX": "The searches in a record",
     "search.record.contents:RUNS_MAX": "The runs in a record",

@@ -9,7 +9,7 @@ from gong.harness.formatting.text import quoting, visible_lines
 
 Label: TypeAlias = Literal["also failed", "doubt", "to accept", "not tested", "note"]
 """In the order in which they are shown."""
-DOUBTS: Final = ("suspect", "inconclusive")
+_DOUBTS: Final = ("suspect", "inconclusive")
 """The levels of the findings that leave a run undecided, although its evidence is valid."""
 WITHOUT_VERDICT: Final = frozenset(
     {
@@ -68,7 +68,7 @@ def _how_to_accept(result: Mapping[str, Any]) -> Iterator[str]:
     found = [
         each for each in result.get("findings", ()) if each["level"] not in {"note", "warning"}
     ]
-    deciding = ("failure",) if result.get("outcome") == "failed" else DOUBTS
+    deciding = ("failure",) if result.get("outcome") == "failed" else _DOUBTS
     if not found or found[0]["level"] not in deciding:
         return
     names = dict.fromkeys(each["kind"] for each in found if each["level"] in deciding)

@@ -9,40 +9,16 @@ A value has only one of these forms. Otherwise `stuck` would accept each asserti
 import re
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from dataclasses import dataclass
-from difflib import get_close_matches
-from typing import Final, Self
+from typing import Final
 
+from gong.checker.known.declarations import Declaration, closest_name
 from gong.harness.errors import InputError
 from gong.harness.run.result import FindingKind
 
-_FORM: Final = re.compile(
-    r"(?s)(?P<anomalies>[^:]+?)(?:: (?P<text>.+?))?(?: after (?P<faults>\S+(?:(?<=,) \S+)*))?"
-)
 _WORDS: Final = re.compile(r"[\w ,-]+")
 _INVARIANT: Final = f"{FindingKind.BROKEN_INVARIANT} "
 _PREFIXES: Final = (_INVARIANT, "failed command ")
 """The user's own name follows each of these."""
-_SIMILARITY_MIN: Final = 0.8
-"""Two swapped letters leave this much of a name with five."""
-
-
-@dataclass(frozen=True, slots=True)
-class Declaration:
-    """A value of the first form."""
-
-    given: str
-    anomalies: Sequence[str]
-    pattern: str
-    faults: Sequence[str]
-
-    @classmethod
-    def parse(cls, given: str) -> Self | None:
-        """Split a value, whatever names it has. A user's model may define its own anomalies."""
-        if not (found := _FORM.fullmatch(given.strip())):
-            return None
-        anomalies = [each.strip() for each in found["anomalies"].split(",")]
-        faults = [each.strip() for each in (found["faults"] or "").split(",") if each.strip()]
-        return cls(given, anomalies, found["text"] or "", faults)
 
 
 def declarations_in(values: Iterable[str]) -> list[Declaration]:
@@ -110,7 +86,7 @@ class Vocabulary:
             yield f"expected ANOMALY[,ANOMALY][: REGEX][ after FAULT[,FAULT]]. {advice}"
         elif declaration and not self.has_own_anomalies and _WORDS.fullmatch(head):
             for name in head.split(","):
-                if _closest(name.strip(), _names()) or (declaration.faults and ends_with_fault):
+                if closest_name(name.strip(), _names()) or (declaration.faults and ends_with_fault):
                     yield f"{_unknown('failure', name.strip(), _names())}. {advice}"
 
     def _problems_of_anomaly(self, name: str) -> Iterator[str]:
@@ -122,7 +98,7 @@ class Vocabulary:
 
     def _problems_of_fault(self, fault: str) -> Iterator[str]:
         kind = _kind_of(fault)
-        if kind not in self.faults and (_closest(kind, self.faults) or not self.is_open):
+        if kind not in self.faults and (closest_name(kind, self.faults) or not self.is_open):
             yield _unknown("fault", kind, self.faults)
         # A search may choose another number of nodes, and an event has a syntax of its own.
         target = "" if "@" in fault else fault.partition(":")[2]
@@ -144,15 +120,9 @@ def _without_number(node: str) -> str:
     return re.sub(r"-?\d+$", "", node)
 
 
-def _closest(name: str, names: Collection[str]) -> str | None:
-    plain = {each.casefold(): each for each in names}
-    close = get_close_matches(name.casefold(), plain, n=1, cutoff=_SIMILARITY_MIN)
-    return plain[close[0]] if close else None
-
-
 def _unknown(noun: str, name: str, names: Collection[str]) -> str:
     said = f"there is no {noun} {name!r}"
-    if closest := _closest(name, names):
+    if closest := closest_name(name, names):
         return f"{said}; the closest is {closest!r}"
     if noun == "failure":
         return f"{said}; expected the name in an explanation, such as 'lost write' or 'stuck'"

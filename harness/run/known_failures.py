@@ -2,36 +2,35 @@
 
 A history cannot prove that a fault has caused a failure. "After" means that it can have: the fault
 began before the failure was seen, and was not over before the failure began, if that time is known.
-An accepted violation must not hide another, so `rest_of_history` goes on checking.
+An accepted violation must not hide another, so `RestOfHistory` goes on checking.
 """
 
 import re
-import warnings
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, field, replace
+from functools import partial
 from math import inf
 from typing import Final
 
 from msgspec import structs
 
-from gong.checker import Invalid, ModelWarning, NotLinearizable
+from gong.checker import Invalid, NotLinearizable
 from gong.checker.explain.explanation import Anomaly
 from gong.checker.input.suspect_answers import placeholders_as_values
+from gong.checker.known.declarations import Declaration, Sighting
+from gong.checker.known.rest_of_history import Account, RestOfHistory, sightings_in
 from gong.harness.diagnosis.failure import locate_failure
 from gong.harness.faults.kinds import KINDS
-from gong.harness.report.remarks import DOUBTS, WITHOUT_VERDICT
+from gong.harness.report.remarks import WITHOUT_VERDICT
 from gong.harness.run.checks.findings import UNLESS_FAILED, EndedRun, Finding, Level, hints
 from gong.harness.run.checks.hangs import calm_since
-from gong.harness.run.checks.history import model_used
-from gong.harness.run.checks.judged import Account
-from gong.harness.run.declarations import Declaration, declarations_in
-from gong.harness.run.rest_of_history import UNDECIDED, RestOfHistory, Sighting, sightings_in
-from gong.harness.run.result import MISSED_WRITE, FindingKind, KnownFailure
+from gong.harness.run.checks.history import budget_of, check_model, guarantees_of, model_used
+from gong.harness.run.declarations import declarations_in
+from gong.harness.run.result import FindingKind, KnownFailure
 from gong.harness.timeline.faults import Fault
 from gong.history.analysis import NS_PER_S
 
-_ONLY_BY_NAME: Final = (Anomaly.LOST_WRITE, UNDECIDED)
-"""Declaring a `violation` does not accept these."""
+_DOUBTS: Final = (Level.SUSPECT, Level.INCONCLUSIVE, Level.OWED)
 _IN_LOGS: Final = (
     FindingKind.LOG_PATTERN,
     FindingKind.DEAD_THREAD,
@@ -73,7 +72,9 @@ class KnownFailures:
             account, operations = Account(), run.history.operations
             account.add(operations, unjudged=() if is_of_invariant else operations)
         else:
-            rest = RestOfHistory(run.history, model, run.options)
+            names = guarantees_of(run.options, run.history.header, model)
+            check = partial(check_model, model, budget=budget_of(run.options))
+            rest = RestOfHistory(run.history, model, names, check)
             if not self._accepts_all(rest):
                 return False
             account = rest.account
@@ -84,10 +85,7 @@ class KnownFailures:
     def _accepts_all(self, rest: RestOfHistory) -> bool:
         firsts = (self._faults_of(each)[:1] for each in self._declarations())
         starts = sorted({fault.start for first in firsts for fault in first})
-        with (
-            placeholders_as_values(),
-            warnings.catch_warnings(action="ignore", category=ModelWarning),
-        ):
+        with placeholders_as_values():
             searches = (*map(rest.sightings_before, starts), rest.sightings())
             return all(self._known(s, FindingKind.VIOLATION) for each in searches for s in each)
 
@@ -102,7 +100,7 @@ class KnownFailures:
         for each in found:
             if each.level is Level.FAILURE and run.options.known_failures:
                 yield from self._excused(each)
-            elif each.level.name.lower() in DOUBTS and each.kind not in WITHOUT_VERDICT:
+            elif each.level in _DOUBTS and each.kind not in WITHOUT_VERDICT:
                 yield self._excused_doubt(each)
             else:
                 yield each
@@ -149,7 +147,7 @@ class KnownFailures:
         self, failure: Sighting, kind: str, declarations: Iterable[Declaration]
     ) -> KnownFailure | None:
         for each in declarations:
-            if not (_names(each, failure, kind) and re.search(each.pattern, failure.text)):
+            if not each.describes(failure, kind):
                 continue
             faults = self._explaining(failure, self._faults_of(each))
             if faults or not each.faults:
@@ -225,12 +223,3 @@ class KnownFailures:
             return locate_failure(run.directory.path, run.history, judged).time or inf
         exits = {each.text: each.noticed for each in run.observed.ends.last_words.exits}
         return finding.time or exits.get(finding.text) or inf
-
-
-def _names(declaration: Declaration, failure: Sighting, kind: str) -> bool:
-    """Return whether a declaration names the anomaly of a failure, or its kind of finding."""
-    names = declaration.anomalies
-    # A read that misses a lost write may get another name.
-    is_missed = Anomaly.LOST_WRITE in names and failure.anomaly in MISSED_WRITE
-    is_covered = kind in names and failure.anomaly not in _ONLY_BY_NAME
-    return failure.anomaly in names or is_missed or is_covered

@@ -14,7 +14,6 @@ from gong.harness.faults.coverage.handover import Handover
 from gong.harness.faults.interface import Kill
 from gong.harness.faults.plan import FaultTimes
 from gong.harness.formatting.plurals import count_of
-from gong.harness.report.remarks import DOUBTS
 from gong.harness.timeline.client_errors import ErrorGroup
 from gong.harness.timeline.coverage import Coverage
 from gong.harness.timeline.failovers import Failover
@@ -136,12 +135,10 @@ class Found(Struct, frozen=True, kw_only=True):
 
 _PRINTED: Final = {
     "failures": ("failure",),
-    "warnings": (*DOUBTS, "warning"),
+    "warnings": ("suspect", "inconclusive", "warning"),
     "notes": ("note",),
 }
 """The fields of a result that have the messages of findings, each with the levels of those."""
-MISSED_WRITE: Final = frozenset({"stale read", "lost write", "lost update"})
-"""The anomalies in which an operation misses a write. The nearby operations decide which it is."""
 
 
 class Latency(Struct, frozen=True):

@@ -53,7 +53,7 @@ def with_faults(
     found: Any = getattr(verdict, "counterexample", None)
     if found is None:
         return verdict
-    found = replace(found, explanation=without_faults(found), fault_lines=0)
+    found = replace(found, explanation=found.without_faults, fault_lines=0)
     if model is not None:
         recovery = _recovery(history)
         meter = meter or own_allowance(len(history.operations))
@@ -94,11 +94,6 @@ def _read_at_follower(found: Counterexample, timeline: Timeline) -> list[str]:
     if node_number(str(read.node)) in may_have_led:
         return []
     return [f"The stale read went to {read.node}, which did not lead; {before[-1].name} did."]
-
-
-def without_faults(found: Counterexample) -> str:
-    """Return an explanation without what `with_faults` has appended."""
-    return found.explanation.rsplit("\n", found.fault_lines)[0]
 
 
 def with_fewer_faults(lines: Sequence[str], most: int) -> list[str]:

@@ -18,7 +18,7 @@ from pathlib import Path
 from tempfile import gettempdir
 from traceback import walk_stack
 
-from gong.history.errors import HistoryError, log_note
+from gong.history.errors import HistoryError
 
 
 class Reimports:
@@ -28,6 +28,8 @@ class Reimports:
         self._creator = os.getpid()
         self._needs_marker = True
         self._is_incomplete = False
+        self.doubt = ""
+        """Why the recording may lack operations. A worker may also check a history of its own."""
         self._place = ""
         self._is_global = False
         for frame, line in walk_stack(sys._getframe()):  # noqa: SLF001 - a documented function
@@ -70,8 +72,7 @@ class Reimports:
             self._is_incomplete = True
             _unlink(others)  # the next recording starts afresh
             raise HistoryError(problem)
-        if others:
-            log_note(problem)
+        self.doubt = problem if others else ""
 
     def _note_read(self, markers: list[Path]) -> None:
         self._needs_marker = True

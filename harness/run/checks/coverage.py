@@ -5,6 +5,7 @@ from collections.abc import Callable, Iterator, Sequence
 from math import inf
 from typing import Final, NamedTuple
 
+from gong.checker.doubts import DoubtKind
 from gong.harness.adapters.catalogue import MAELSTROM
 from gong.harness.cluster.clocks.offsets import UNHANDLED_CALLS
 from gong.harness.cluster.network.interface import Ability
@@ -123,7 +124,12 @@ def _without_success(run: EndedRun) -> Iterator[Finding]:
 
     Some runs of a search send few requests on purpose, so it requires the others of all its runs together.
     """
-    reasons = {f: too_few_successes(run.history.operations, [f]) for f in run.observed.load.asked}
+    doubts = {d.subject: d.text for d in run.checked.doubts if d.kind is DoubtKind.NO_SUCCESS}
+    # Unlike the checker, the run knows what the user asked for, however rarely it was sent.
+    reasons = {
+        f: doubts.get(f) or too_few_successes(run.history.operations, [f])
+        for f in run.observed.load.asked
+    }
     is_read = run.timeline.accesses.is_read
     served = {is_read(f) for f, why in reasons.items() if not why}
     for f, why in reasons.items():

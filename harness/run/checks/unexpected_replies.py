@@ -73,7 +73,7 @@ def _after_a_write(reads: Sequence[Operation], run: EndedRun) -> list[Operation]
 
 def _is_any_amid_successes(reads: Sequence[Operation], operations: Sequence[Operation]) -> bool:
     """Return whether a node gave such a reply while it served other requests, and so was no follower."""
-    served: dict[str | None, list[int]] = {}
+    served: dict[str | None, list[float]] = {}
     for each in operations:
         if each.outcome is Outcome.OK:
             served.setdefault(each.node, []).append(each.call_time)

@@ -58,11 +58,11 @@ def run(tmp_path, image_cache):
     (tmp_path / "prefix.txt").write_text("old")
     (tmp_path / "shop.py").write_text(TEST.replace("PLACE", "/data"))
 
-    def perform(*words):
+    def perform(*words, status=0):
         """Return the result, with the calls of `set_up` and with what the client has read."""
         command = GONG, "run", "--json", *(words or ["shop.py"])
         done = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, check=False)
-        assert done.returncode == 0, done.stdout + done.stderr
+        assert done.returncode == status, done.stdout + done.stderr
         events = map(json.loads, (tmp_path / "runs/latest/history.jsonl").read_text().splitlines())
         token, *starts = next(each["value"] for each in events if each.get("type") == "ok")
         calls = done.stderr.count("set_up is running")
@@ -90,14 +90,12 @@ def test_later_commands_reuse_the_set_up_until_an_input_changes(run, tmp_path, i
     assert run("shop.py", "--start-from=nothing")["starts"] == 1
 
 
-def test_a_crash_in_the_separate_run_of_the_set_up_is_reported(run, tmp_path):
+def test_a_crash_in_the_separate_run_of_the_set_up_fails_the_run(run, tmp_path):
     crash = """shell("sh -c 'kill -ABRT $$'; true")\n    return token"""
     (tmp_path / "shop.py").write_text(TEST.replace("PLACE", "/data").replace("return token", crash))
-    result = run()
-    assert result["reused"] == "set-up"
-    assert "set-up: crash: the process sh of store died of SIGABRT" in str(
-        [result["reason"], *result["warnings"]]
-    )
+    result = run(status=1)
+    assert result["reused"] is None
+    assert result["reason"].startswith("crash: the process sh of store died of SIGABRT")
 
 
 def test_a_set_up_that_a_restart_would_lose_is_repeated(run, tmp_path):

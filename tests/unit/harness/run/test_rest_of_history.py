@@ -8,8 +8,8 @@ from random import Random
 import pytest
 
 import gong
-from gong.harness.run import rest_of_history
-from gong.harness.run.rest_of_history import sightings_in
+from gong.checker.known import rest_of_history
+from gong.checker.known.rest_of_history import sightings_in
 from gong.harness.run.stored.directory import RunDirectory
 from gong.harness.run.verdicts import judge
 from gong.harness.timeline.fault_context import with_faults
@@ -127,7 +127,8 @@ def test_a_known_failure_excuses_only_its_own_evidence(tmp_path, bug):
 def test_what_is_left_at_the_limit_is_listed(tmp_path, monkeypatch):
     monkeypatch.setattr(rest_of_history, "_WORK_MAX", 0)
     result = result_of(tmp_path, 1, None)
-    assert (result.outcome, kinds_of(result)["unjudged operations"]) == ("passed", 1)
+    assert result.outcome == "passed"
+    assert "unjudged operations" in [each.kind for each in result.findings]
 
 
 @pytest.mark.parametrize(("pause_ms", "outcome"), [(1_000, "passed"), (20_000, "failed")])

@@ -9,6 +9,7 @@ import heapq
 import json
 import os
 import queue
+import re
 import sys
 import types
 import warnings

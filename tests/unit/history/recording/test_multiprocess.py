@@ -209,6 +209,7 @@ if __name__ == "__main__":
     if "repeats" in sys.argv:
         create()
     print(len(recording.operations), "operations, and status", worker.exitcode)
+    print(recording.header.get("lacks_worker"))
 """
 
 

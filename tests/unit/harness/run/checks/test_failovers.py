@@ -260,11 +260,11 @@ def test_shards_with_a_boolean_leads_still_pass(run, fault):
 
 @pytest.mark.parametrize(
     "other",
-    [3, ["a"], lambda _: ["a"], lambda *_: None, lambda *_: 2, lambda *_: ["a"]],
-    ids=["number", "list", "no node", "nothing", "count", "other shards"],
+    [lambda _: ["a"], lambda *_: None, lambda *_: 2, lambda *_: ["a"]],
+    ids=["no node", "nothing", "count", "other shards"],
 )
-def test_an_older_adapter_may_use_the_name_of_the_hook(run, other):
-    older = type("Older", (Routed,), {"replicated_shards": other})
-    result = run(older(RoutedTruth(replicas=ONE, has_served_by=True)), "kill-leader")
+def test_a_faulty_hook_for_the_replicas_gets_a_hint(run, other):
+    faulty = type("Faulty", (Routed,), {"replicated_shards": other})
+    result = run(faulty(RoutedTruth(replicas=ONE, has_served_by=True)), "kill-leader")
     assert result.outcome == "passed"
-    assert any("replicated_shards" in each for each in result.warnings) == callable(other)
+    assert any("replicated_shards" in each for each in result.notes)
