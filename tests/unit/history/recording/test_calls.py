@@ -9,7 +9,6 @@ import heapq
 import json
 import os
 import queue
-import re
 import sys
 import types
 import warnings
