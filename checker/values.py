@@ -145,6 +145,20 @@ def show(value: Value) -> str:
     return f"{text[:half]}{ELLIPSIS}{text[-half:]}"
 
 
+def show_apart(one: Value, other: Value) -> tuple[str, str] | None:
+    """Return the first parts in which two values differ, if `show` makes them look alike."""
+    if ELLIPSIS not in (shown := show(one)) or shown != show(other):
+        return None
+    texts = _words(one), _words(other)
+    if texts[0] == texts[1]:
+        return None
+    pairs = enumerate(zip(*texts, strict=False))
+    at = next((at for at, (a, b) in pairs if a != b), min(map(len, texts)))
+    begin = max(0, at - _SHOWN_CHARACTERS_MAX // 3)
+    first, second = (f"{ELLIPSIS}{text[begin : begin + _SHOWN_CHARACTERS_MAX]}" for text in texts)
+    return first + ELLIPSIS, second + ELLIPSIS
+
+
 def _words(value: Value) -> str:
     if type(value) is int and value.bit_length() < _SHOWN_CHARACTERS_MAX:
         return str(value)

@@ -12,7 +12,6 @@ from gong.checker.stages.case import Case
 from gong.checker.values import show, token
 from gong.history import History, Operation, Outcome
 from gong.history.columns import ABSENT, NULL
-from gong.history.errors import NilAfterWrite
 from gong.history.python_calls import LACKS_WORKER, UNCHECKED
 
 _SAMPLE: Final = 1000
@@ -33,8 +32,7 @@ nanoseconds half an hour after boot.
 def of_reader(given: object) -> Iterator[Doubt]:
     """Yield the doubts that came up while the file was read."""
     for each in given.doubts if isinstance(given, History) else ():
-        if not isinstance(each, NilAfterWrite):  # `absences` checks both readings
-            yield Doubt(DoubtKind(each.name), str(each), invalidates=each.invalidates)
+        yield Doubt(DoubtKind(each.name), str(each), invalidates=each.invalidates)
 
 
 def of_calls(case: Case, history: History) -> Iterator[Doubt]:

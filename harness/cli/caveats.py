@@ -12,7 +12,7 @@ from gong.checker.lint import hints_about, limits_of
 from gong.harness.cli.models import Specification
 from gong.harness.cli.not_checked import not_checked, not_checked_text
 from gong.history import History
-from gong.history.errors import Dropped, NilAfterWrite
+from gong.history.errors import Dropped
 
 
 class Remarks(NamedTuple):
@@ -56,7 +56,6 @@ def remarks_on(verdict: Verdict, history: History, specified: Specification) -> 
     shown = [*limits_of(history, model, verdict), *specified.warnings]
     shown += (note for note in history.notes if isinstance(note, Dropped))
     of_reader = [note for note in history.notes if not isinstance(note, Dropped)]
-    of_reader += (doubt for doubt in history.doubts if isinstance(doubt, NilAfterWrite))
     hints = hints_about(history, model, verdict)
     if "masked" in history.header:
         shown.append(

@@ -148,7 +148,7 @@ class CallLog:
     @property
     def doubt(self) -> str:
         """Why the operations that were read last may lack those of a worker, or ""."""
-        return getattr(self._reimports, "doubt", "")
+        return self._reimports.doubt
 
     def operations(self) -> list[Operation]:
         """Return the operations of all processes so far, in call order."""

@@ -40,7 +40,13 @@ def test_a_reader_and_the_rules_of_fields_read_the_same_file(page):
     page.follow()
 
 
-@follows("histories/checking.md", Step("check down.csv", status=2), ".csv", "evidence.py")
+@follows(
+    "histories/checking.md",
+    Step("check down.csv", status=2),
+    Step("check writes.csv", status=2),
+    ".csv",
+    "evidence.py",
+)
 def test_the_three_verdicts_are_printed_as_shown(page):
     page.follow()
 

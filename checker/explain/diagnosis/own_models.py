@@ -33,7 +33,7 @@ def difference_among(
 ) -> Differs | None:
     """Compare a result with the closest of the possible states. Return None if listing them is clear enough."""
     differences = _differences(culprit, states[:_STATES_MAX])
-    is_long = any(
+    is_long = ELLIPSIS in show(culprit.action.output) or any(
         ELLIPSIS in culprit.model.describe_states(state) for state in states[:_STATES_MAX]
     )
     if not differences or not (is_long or differences[0].missing or differences[0].extra):

@@ -1,6 +1,7 @@
 """Assembles an explanation from a finding's timeline and the words for its kind."""
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
+from typing import Final
 
 from gong.checker.explain.explanation import Explanation
 from gong.checker.explain.findings import ACROSS_KEYS, WHOLE, Finding, Mention, Scope, mentions_in
@@ -16,7 +17,10 @@ from gong.checker.explain.wording import (  # noqa: F401 - each registers its fi
 )
 from gong.checker.explain.wording.phrases import all_of, sentences, words_for
 from gong.checker.explain.wording.timeline import Timeline
-from gong.checker.values import Value, show
+from gong.checker.values import ELLIPSIS, Value, show, show_apart
+
+_COMPARED_MAX: Final = 20
+"""The values of so many of the last steps are compared, because formatting a long value is slow."""
 
 
 def explanation_of(
@@ -34,8 +38,23 @@ def explanation_of(
         anomaly=anomaly,
         headline=f"{anomaly.capitalize()}{on_key}: {summary}.",
         steps=timeline.steps(),
-        reason=sentences(reason, *_limits(scope, timeline)),
+        reason=sentences(reason, _hidden_difference(listed, timeline), *_limits(scope, timeline)),
     )
+
+
+def _hidden_difference(listed: Sequence[Mention], timeline: Timeline) -> str:
+    """Say where two values differ that the steps shorten to the same text. The latest result counts."""
+    first: dict[str, tuple[Mention, Value]] = {}
+    for one in sorted(listed, key=lambda one: -one.operation.call)[:_COMPARED_MAX]:
+        for value in (one.operation.output, one.operation.value):
+            if ELLIPSIS in (shown := show(value)):
+                later, its_value = first.setdefault(shown, (one, value))
+                if later is not one and (parts := show_apart(its_value, value)):
+                    return (
+                        f"The long values differ: {timeline.step(later)} has {parts[0]} where "
+                        f"{timeline.step(one)} has {parts[1]}"
+                    )
+    return ""
 
 
 def _limits(scope: Scope, timeline: Timeline) -> Iterable[str]:
