@@ -208,12 +208,17 @@ class InParts:
     def _general_candidates(self) -> Iterator[tuple[Parts, int]]:
         """Yield the fields and sizes for the whole history, because the greedy search may be stuck too early."""
         paths = (path for paths, _ in self._traces.paths.values() for path in paths)
+        records = []
         for place in _places_in(paths):
             value = part_of(self._greedy.path[-1].state, map(view_of, place))
+            initial = part_of(self._problem.table.model.initial, map(view_of, place))
+            if place and _is_record(value, initial):
+                records.append(place)
             if isinstance(value, tuple | frozenset | str):
                 yield (*place, Part(PartKind.SIZE)), self._problem.live_count
             if not isinstance(value, tuple | frozenset) and fields_of(value) is None:
                 yield place, self._problem.live_count
+        yield from zip(records, repeat(self._problem.live_count))
 
     def _parts_for(self, result: int) -> Iterator[Parts]:
         """Yield the parts that may have to do with a result, those with the easiest searches first."""
@@ -272,6 +277,13 @@ class InParts:
                     yield tuple(sorted({value, other}, key=repr))
             if len(three := {value, *ends[:2]}) == 3:
                 yield tuple(sorted(three, key=repr))
+
+
+def _is_record(value: State, initial: State) -> bool:
+    """Whether a field appears to keep its size, as a version `(term, number)` does, which is compared as a whole."""
+    if isinstance(value, tuple) and isinstance(initial, tuple):
+        return 0 < len(value) == len(initial)
+    return fields_of(value) is not None
 
 
 def _emptying(queue: deque[T]) -> Iterator[T]:
