@@ -40,6 +40,9 @@ _EXPLAINED_WORK_MAX: Final = 1_000_000
 deleted, and each deleted read makes the next check harder.
 """
 
+_DESCRIBING_WORK: Final = 200_000
+"""The work for comparing the culprit of a core with what a user's model expects."""
+
 _RECHECK_MAX: Final = 5_000
 _RECHECK_SHARE: Final = 10
 """A violation found in a window is often explained better by checking the whole key again. That is
@@ -166,7 +169,12 @@ def _cut_down(
     if any(step.rule is Rule.ELEMENTS for step in core.steps):
         taken = tuple(step for step in taken if step.rule is not Rule.ELEMENTS)
     core = structs.replace(core, steps=(*taken, *core.steps))
-    return replace(verdict, counterexample=_with_core(found, core, model, part))
+    if not is_built_in(
+        model
+    ):  # shrinking may have used up the allowance, and must not have been in vain
+        meter = Meter(meter.budget, deadline=meter.deadline).allowing(_DESCRIBING_WORK + len(part))
+    with limited(meter):
+        return replace(verdict, counterexample=_with_core(found, core, model, part))
 
 
 def _in_full(
