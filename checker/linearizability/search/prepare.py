@@ -12,6 +12,7 @@ Two kinds of operation cannot affect the verdict and are omitted:
   leaves a linearization.
 """
 
+from bisect import bisect_left
 from collections.abc import Hashable, Iterable
 
 from msgspec import Struct
@@ -71,6 +72,30 @@ def prepare(part: list[Operation], model: Model) -> Problem:
         arrivals=arrivals,
         crashed_before=crashed_before,
         table=TransitionTable(model, classes.actions, classes.observers),
+    )
+
+
+def restricted(problem: Problem, numbers: list[int]) -> Problem:
+    """Return the problem that has only these operations. The numbers must ascend."""
+    operations = [problem.operations[number] for number in numbers]
+    live_count = bisect_left(numbers, problem.live_count)
+    arrivals, crashed_before = _between_returns(
+        [(one.call, one.return_ or 0) for one in operations[:live_count]],
+        [one.call for one in operations[live_count:]],
+    )
+    kinds: dict[int, int] = {}
+    classes = [kinds.setdefault(problem.classes[number], len(kinds)) for number in numbers]
+    table = problem.table
+    return Problem(
+        operations=operations,
+        live_count=live_count,
+        classes=classes,
+        observers=[problem.observers[number] for number in numbers],
+        arrivals=arrivals,
+        crashed_before=crashed_before,
+        table=TransitionTable(
+            table.model, [table.actions[k] for k in kinds], [table.observers[k] for k in kinds]
+        ),
     )
 
 

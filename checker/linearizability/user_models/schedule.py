@@ -1,5 +1,6 @@
 """Decide one object of a user's model with several searches, because each is hopeless for some models.
 
+A class whose keys are independent is `split` before any search, and the rest applies to each key.
 The live search goes first, and `nearby` looks for a violation wherever it is stuck. If neither decides, the rows of
 `_ALONE` run one after another, and then those of `_IN_TURNS` take turns (`gong.checker.linearizability.search.turns`).
 
@@ -31,6 +32,7 @@ from gong.checker.linearizability.search.turns import TURN, Entry, Result, Searc
 from gong.checker.linearizability.search.wing_gong import SearchStopped, search
 from gong.checker.linearizability.user_models.finders.live.search import LiveSearch, suits
 from gong.checker.linearizability.user_models.provers.nearby import Nearby
+from gong.checker.linearizability.user_models.split import Split, independent_keys
 from gong.checker.model import Model, as_written
 from gong.checker.models.built_in import is_built_in
 from gong.checker.models.classes.model import ClassModel
@@ -108,11 +110,24 @@ def search_key(
     part: list[Operation], model: Model, meter: Meter, engine: str = "auto"
 ) -> tuple[str, Accepted | Refuted | OutOfBudget]:
     """Search one object's history, and return the engine's label and its result."""
-    return general.search_key(part, model, meter, engine, _live_first)
+    return general.search_key(part, model, meter, engine, _split_first)
 
 
 def _form_of(model: Model) -> _Form:
     return _Form.CLASS if isinstance(model, ClassModel) else _Form.STEP
+
+
+def _may_be_cut(problem: Problem, meter: Meter) -> bool:
+    """Whether the source may allow checking a part of the history. An excerpt is not cut any further."""
+    return _form_of(problem.table.model) is _Form.CLASS and not meter.is_excerpt
+
+
+def _split_first(
+    native: NativeSearch | None, problem: Problem, meter: Meter, choice: str
+) -> Result | SearchStopped:
+    if choice == "auto" and _may_be_cut(problem, meter) and (keys := independent_keys(problem)):
+        return Split(problem, keys).run(native, meter, partial(_live_first, native, choice=choice))
+    return _live_first(native, problem, meter, choice)
 
 
 def _live_first(
@@ -120,9 +135,7 @@ def _live_first(
 ) -> Result | SearchStopped:
     model = problem.table.model
     is_live = choice == "auto" and suits(model)
-    # The excerpts of a class are not cut any further while they are shrunk.
-    is_whole = _form_of(model) is _Form.CLASS and not meter.is_excerpt
-    nearby = Nearby(native if is_live and is_whole else None, problem)
+    nearby = Nearby(native if is_live and _may_be_cut(problem, meter) else None, problem)
     live = LiveSearch(problem, nearby.refute)
     try:
         if is_live and (early := live.run()) is not None:

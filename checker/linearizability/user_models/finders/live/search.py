@@ -65,26 +65,26 @@ class LiveSearch:
         """The first response that no order has got past."""
         return 0 if self._walk is None else self._walk.reached
 
-    def run(self) -> SearchAccepted | Refuted | None:
-        """Return an order or what `refute` has found, or None to give up.
+    def run(self, until: int | None = None) -> SearchAccepted | Refuted | None:
+        """Return an order or what `refute` has found, or None to give up, as it does at the response `until`.
 
         Raises:
             LimitReached: see `gong.checker.limits`.
         """
         with suppress(ModelError, UncopyableError):  # the exhaustive search reports these
             walk = self._walk = Walk(self._problem)
-            order = self._complete_order(walk)
+            order = self._complete_order(walk, until)
             if order is not None and walk.object.confirms(order):
                 return SearchAccepted(order)
         return self._suspects.refuted
 
-    def _complete_order(self, walk: Walk) -> list[int] | None:
+    def _complete_order(self, walk: Walk, until: int | None) -> list[int] | None:
         order = _Order(walk, self._suspects)
         patience = min(_PATIENCE_MAX, _PATIENCE_MIN + _PATIENCE_PER_OPERATION * walk.end)
-        while not order.extend(patience):
+        while not order.extend(patience, until=until):
             if self._suspects.refuted or not order.gets_further_with_caution(patience // 2):
                 return None
-        return order.numbers()
+        return order.numbers() if order.reached == walk.end else None
 
 
 class _Suspects:

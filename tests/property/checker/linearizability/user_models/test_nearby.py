@@ -1,4 +1,4 @@
-"""The proofs of locality, and the search that uses them, agree with plain objects and with brute force.
+"""The proofs of locality, and the searches that use them, agree with plain objects and with brute force.
 
 Each generated class is mostly one that a proof accepts, with a statement or two that is written to defeat it.
 """
@@ -11,10 +11,12 @@ from contextlib import suppress
 import pytest
 from msgspec import structs
 
-from gong.checker import ModelError, model_of
+from gong.checker import CheckerError, ModelError, model_of
+from gong.checker.formal import check
 from gong.checker.linearizability.search.lowering import native_search
 from gong.checker.linearizability.search.prepare import prepare
 from gong.checker.linearizability.shrink.cut_down import cut_at_culprit
+from gong.checker.linearizability.user_models import split
 from gong.checker.linearizability.user_models.provers import nearby
 from gong.checker.model import Action
 from gong.checker.models.classes.snapshots import snapshot
@@ -85,6 +87,7 @@ KEYED = (
         "return self.d.popitem()", "return [self.d.pop(k) for k in list(self.d)]",
         "self.d[a] = b in self.d", "self.d[a] = self.d[b] = []", "x = self.d\nx[b] = a",
         "try:\n  return self.d[a]\nexcept KeyError:\n  self.d[b] = 1", "self.d[a == 1] = b",
+        "if len(self.d) < 2:\n  self.d[a] = b", "if a == b == 2:\n  self.d.clear()\nself.d[a] = b",
     ],
 )  # fmt: skip
 
@@ -223,15 +226,21 @@ def is_proof(history, model, steps):
     return not any(map(rest.take, steps)) and brute_force.has_order(rest, 10_000) is False
 
 
-def compare(pieces, seed):
-    """Return the truth about a history, and whether an excerpt has refuted it."""
-    kind, source = generated(pieces, rng := random.Random(seed))
-    history, model = small_history(kind, rng, 9), model_of(kind)
+def class_and_history(pieces, rng):
+    kind, source = generated(pieces, rng)
+    history = small_history(kind, rng, 9)
     if rng.random() < 0.5:  # few of those histories have a violation by themselves
         at = rng.randrange(len(history))
         others = [one.output for one in history if one.f == history[at].f and one.return_]
         output = rng.choice([*others, 1]) if history[at].output is not None else None
         history[at] = structs.replace(history[at], output=output)
+    return kind, source, history
+
+
+def compare(pieces, seed):
+    """Return the truth about a history, and whether an excerpt has refuted it."""
+    kind, source, history = class_and_history(pieces, rng := random.Random(seed))
+    model = model_of(kind)
     truth, where = has_order(kind, history), f"seed {seed}\n{source}"
     assert is_proof(history, model, []) != truth, where
     everything = Step(rule=Rule.VERSIONS, keep=tuple(RemainingHistory(history, model).items))
@@ -264,3 +273,25 @@ def test_an_excerpt_refutes_only_what_brute_force_refutes(pieces, monkeypatch):
             counts[compare(pieces, seed)] += 1
     assert counts[True, False] > 40
     assert counts[False, True] > 3
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("bundle", "is_live"), [(1, True), (5, True), (5, False)])
+def test_a_class_that_is_split_gets_the_verdict_of_brute_force(bundle, is_live, monkeypatch):
+    counts, splits, run = Counter(), [], split.Split.run
+    monkeypatch.setattr(split, "_OPERATIONS_MIN", 0)
+    monkeypatch.setattr(split, "_BUNDLE", bundle)
+    monkeypatch.setattr(nearby, "_SUSPECT_MIN", 0 if bundle > 1 else 50)
+    monkeypatch.setattr(split.Split, "run", lambda *given: splits.append(0) or run(*given))
+    if not is_live:
+        monkeypatch.setattr(split.LiveSearch, "run", lambda *_: None)
+    for seed in range(1000 * bundle + is_live, 1000 * bundle + 500, 2):
+        splits.clear()
+        # Some of the classes fail in some orders, or have results that gong refuses as ambiguous.
+        with suppress(BuggyClassError, CheckerError, ValueError):
+            kind, source, history = class_and_history(KEYED, random.Random(seed))
+            truth, verdict = has_order(kind, history), check(history, model_of(kind), shrink=False)
+            assert verdict.kind == ("linearizable" if truth else "not-linearizable"), (seed, source)
+            assert truth or verdict.is_confirmed, (seed, source)
+            counts[truth, bool(splits)] += 1
+    assert min(counts[truth, is_split] for truth in (True, False) for is_split in (True, False)) > 5
