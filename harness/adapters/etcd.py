@@ -20,7 +20,7 @@ import time
 from base64 import b64decode, b64encode
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import closing, suppress
-from functools import cached_property
+from functools import cache, cached_property
 from http.client import HTTPConnection, HTTPException
 from pathlib import Path
 from typing import Any, ClassVar, Final
@@ -51,7 +51,7 @@ _LOOKED_AT: Final = [f"looked at/{number:05}" for number in range(10_000)]
 _AT_ONCE: Final = 128
 """The number of keys created per transaction, which is etcd's default limit."""
 _COMPACTION_BATCH: Final = "experimental-compaction-batch-limit"
-"""Not every release has this flag."""
+"""The setting keeps this name for the releases that have renamed the flag."""
 _CATCH_UP: Final = "snapshot-catchup-entries"
 _CATCH_UP_DEFAULT: Final = 5000
 """A member keeps so many entries before its snapshot, and sends those to a follower if they suffice."""
@@ -278,6 +278,20 @@ def _try_asking(client: Client, path: str, body: object) -> dict[str, Any] | Non
         return None
 
 
+def _program_of(node: Node) -> str:
+    return node.version or find_program("etcd") or "etcd"
+
+
+@cache
+def _release_of(program: str) -> tuple[int, ...]:
+    """Return the numbers of the program's release, or none if it is missing or prints none."""
+    if not shutil.which(program):
+        return ()
+    shown = subprocess.run([program, "--version"], capture_output=True, check=False)  # noqa: S603
+    release = re.search(rb"(\d+)\.(\d+)\.(\d+)", shown.stdout)
+    return tuple(map(int, release.groups())) if release else ()
+
+
 def _peer_url(node: Node) -> str:
     return f"http://{node.address('peer')}"
 
@@ -307,7 +321,7 @@ class System(adapters.System):
         """Start one member. All members get the same peer URLs, which determine the cluster ID."""
         peers = ",".join(f"{each.name}={_peer_url(each)}" for each in node.all)
         return [
-            node.version or find_program("etcd") or "etcd",
+            _program_of(node),
             *("--name", node.name, "--data-dir", str(node.data / "etcd")),
             *("--listen-client-urls", f"http://{node.address()}"),
             *("--advertise-client-urls", f"http://{node.address()}"),
@@ -404,20 +418,24 @@ class Varied(Configurable, System):
     def client(self, node: Node) -> Client:
         """Return a client. With small batches, the removal of revisions can lag behind the load."""
         client = super().client(node)
-        client._awaits_removal = _COMPACTION_BATCH not in (self.settings or {})  # noqa: SLF001
+        has_batches = any(_COMPACTION_BATCH.endswith(name) for name in self.settings or {})
+        client._awaits_removal = not has_batches  # noqa: SLF001
         return client
 
     def environment(self, node: Node) -> Mapping[str, str]:
         """Pass the limits that some releases lack. They ignore an unknown variable, but not a flag."""
-        settings, variables = self.settings or {}, {}
+        settings, limits = self.settings or {}, {}
         if limit := settings.get(_COMPACTION_BATCH):
-            variables["ETCD_EXPERIMENTAL_COMPACTION_BATCH_LIMIT"] = limit
+            limits["COMPACTION_BATCH_LIMIT"] = limit
         count = str(settings.get("snapshot-count", ""))
         # etcd refuses to start if it gets both a flag and its variable.
         has_flag = any(_CATCH_UP in name for name in (*settings, *self.options))
         if count.isdecimal() and int(count) < _CATCH_UP_DEFAULT and not has_flag:
-            variables["ETCD_EXPERIMENTAL_SNAPSHOT_CATCHUP_ENTRIES"] = count
-        return variables
+            limits["SNAPSHOT_CATCHUP_ENTRIES"] = count
+        # Release 3.7 has only the new names, and 3.6 refuses to start if it gets both.
+        is_renamed = limits and _release_of(_program_of(node)) >= (3, 6)
+        prefix = "ETCD_" if is_renamed else "ETCD_EXPERIMENTAL_"
+        return {prefix + name: value for name, value in limits.items()}
 
     def compact(self, node: Node) -> None:
         """Discard all earlier revisions."""
@@ -460,10 +478,9 @@ class Upgrade(System):
         """The two newest releases on PATH and next to this Python, the older one first."""
         programs = {}
         for folder in *os.get_exec_path(), str(Path(sys.executable).parent):
-            if program := shutil.which("etcd", path=folder):
-                shown = subprocess.run([program, "--version"], capture_output=True, check=False)  # noqa: S603
-                if release := re.search(rb"(\d+)\.(\d+)\.(\d+)", shown.stdout):
-                    programs[tuple(map(int, release.groups()))] = program
+            program = shutil.which("etcd", path=folder)
+            if program and (release := _release_of(program)):
+                programs[release] = program
         newest = sorted(programs)[-2:]
         # etcd does not support an upgrade that skips a minor release.
         return [programs[release] for release in newest if release[1] >= newest[-1][1] - 1]

@@ -138,7 +138,27 @@ def test_a_watch_from_a_compacted_revision_fails(monkeypatch) -> None:
 def test_frequent_snapshots_also_shorten_the_log_for_followers(settings, kept) -> None:
     system = etcd.Varied()
     system.use_settings(settings)
-    assert system.environment(None).get("ETCD_EXPERIMENTAL_SNAPSHOT_CATCHUP_ENTRIES") == kept
+    assert (
+        system.environment(SimpleNamespace(version="missing")).get(
+            "ETCD_EXPERIMENTAL_SNAPSHOT_CATCHUP_ENTRIES"
+        )
+        == kept
+    )
+
+
+@pytest.mark.parametrize(
+    ("release", "prefix"),
+    [("3.5.21", "ETCD_EXPERIMENTAL_"), ("3.6.0", "ETCD_"), ("3.7.1", "ETCD_")],
+)
+def test_the_limits_have_the_names_of_the_release(tmp_path, release, prefix) -> None:
+    (program := tmp_path / "etcd").write_text(f"#!/bin/sh\necho etcd Version: {release}\n")
+    program.chmod(0o755)
+    system = etcd.Varied()
+    system.use_settings({"snapshot-count": "10", "experimental-compaction-batch-limit": "2"})
+    assert system.environment(SimpleNamespace(version=str(program))) == {
+        f"{prefix}COMPACTION_BATCH_LIMIT": "2",
+        f"{prefix}SNAPSHOT_CATCHUP_ENTRIES": "10",
+    }
 
 
 @pytest.mark.parametrize(
