@@ -43,6 +43,11 @@ _REPLY_BYTES_MAX: Final = 1 << 20
 _ANY_HOST: Final = re.compile(r"(?:localhost|127\.0\.0\.1|0\.0\.0\.0|\[::1?\])?(:\d+)")
 _RESP_WORD: Final = re.compile(r""""(?:\\.|[^"\\])*"(?!\S)|'[^']*'(?!\S)|(\S+)""")
 """A quote within a word, as in JSON, is text."""
+_ESCAPE: Final = re.compile(r"\x1b(?:\[[0-?]*[ -/]*[@-~]|\][^\a\x1b]*(?:\a|\x1b\\)|[ -/]*[0-~])")
+"""A terminal's control sequence, operating system command or plain escape sequence (ECMA-48)."""
+_UP_TO_PROGRESS: Final = re.compile(rb"\A.*\r(?![\r\n])[^\n]*", re.DOTALL)
+"""A progress meter, such as curl's, returns to the start of its line to rewrite it."""
+_NO_ERRORS: Final = ("ok", "none", "nil", "null", "success", "0")
 _RETRY_S: Final = 0.4
 _nonces: Final = count(1)
 
@@ -59,6 +64,17 @@ class _Client(ABC):
     def send(self, request: Any) -> str:  # noqa: ANN401 - a string, or the words of a command
         """Send a request, and return its reply."""
 
+    def is_error(self, reply: str) -> bool:
+        """Return whether a reply is certainly no success. The names in a JSON object are not its text."""
+        start, brace, rest = reply.partition("{")
+        try:
+            fields = json.loads(brace + rest)
+        except ValueError:
+            return re.match(self.error_start, reply) is not None
+        errors = (each for name, each in fields.items() if name.lower() in ("err", "error"))
+        has_error = any(each and str(each).lower() not in _NO_ERRORS for each in errors)
+        return has_error or re.match(self.error_start, start) is not None
+
     def send_until_accepted(self, request: str | Sequence[object], within_s: float = 20) -> str:
         """Repeat a request, such as one that adds a node, until its reply is no error.
 
@@ -68,7 +84,7 @@ class _Client(ABC):
         while True:
             try:
                 reply = self.send(request)
-                if not re.match(self.error_start, reply):
+                if not self.is_error(reply):
                     return reply
             except (OSError, HTTPException, UnexpectedReply) as error:
                 reply = f"{type(error).__name__}: {error}"
@@ -185,10 +201,11 @@ class HttpClient(TextClient):
 
     def _redirect(self, request: str, reply: str) -> tuple[Node, str] | None:
         status, _, location = reply.partition(" ")
-        # After 303, the request may already have been executed.
-        if status not in ("301", "302", "307", "308") or not re.fullmatch(r"\S+", location):
-            return None
         method, path, *body = request.split(" ", 2)
+        # Servers also use 302 as 303, for a request that they have executed (RFC 9110, 15.4).
+        is_moved = status in ("301", "307", "308") or (status, method) == ("302", "GET")
+        if not is_moved or not re.fullmatch(r"\S+", location):
+            return None
         # Some servers name only the leader. As a relative path, its name would become a key.
         is_node = "/" not in location or re.match(r"[^/]*:\d+/", location)
         url = urlsplit(f"//{location}" if is_node else urljoin(path, location))
@@ -256,7 +273,8 @@ class RespClient(TextClient):
 class CommandClient(_Client):
     """Runs a program for each request, without a shell. Returns `STATUS [OUTPUT]`.
 
-    The output is the standard output or, if that is empty, the last line of standard error.
+    The output is the standard output or, if that is empty, the last line of standard error that
+    follows any progress meter.
     """
 
     error_start = r"[^0]"
@@ -277,8 +295,9 @@ class CommandClient(_Client):
         ended = run_program(words, self.directory, self.timeout_s)
         if ended.returncode < 0:
             raise UnexpectedReply(f"{words[0]} was ended by signal {-ended.returncode}")
-        output = ended.stdout.strip() or ended.stderr.strip().rpartition(b"\n")[2]
-        return f"{ended.returncode} {_normalized(output)}".rstrip()
+        last_error = _UP_TO_PROGRESS.sub(b"", ended.stderr).strip().rpartition(b"\n")[2]
+        output = _normalized(ended.stdout) or _normalized(last_error)
+        return f"{ended.returncode} {output}".rstrip()
 
 
 def _decompressed(content: bytes) -> bytes:
@@ -303,8 +322,8 @@ def _content_type(body: str) -> str:
 
 
 def _normalized(reply: bytes) -> str:
-    """Decode a reply. A JSON object gets one layout, because the order of its keys may be random."""
-    text = reply.decode(errors="replace").strip()
+    """Decode a reply without its colours. A JSON object gets one layout, because its order may vary."""
+    text = _ESCAPE.sub("", reply.decode(errors="replace")).strip()
     if not text.startswith("{"):
         return text
     try:

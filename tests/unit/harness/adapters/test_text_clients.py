@@ -37,7 +37,8 @@ NODES = [
     ("reply", "is_followed"),
     [
         ("307 http://127.0.9.2:20/k?a=1", True),
-        ("302 http://localhost:20/k", True),
+        ("308 http://localhost:20/k", True),
+        ("302 http://localhost:20/k", False),
         ("301 127.0.9.2:20", True),
         ("303 http://127.0.9.2:20/k", False),
         ("307 http://other.invalid:20/k", False),
@@ -64,6 +65,28 @@ def test_a_reply_that_a_crash_has_cut_off_is_an_error(kind, reply):
         theirs.shutdown(socket.SHUT_WR)
         with pytest.raises(ConnectionError):
             kind(NODES[0])._exchange(ours, "GET /k")
+
+
+def test_only_a_get_is_repeated_after_302():
+    client = HttpClient(NODES[0])
+    assert client._redirect("GET /k", "302 127.0.9.2:20") == (NODES[1], "GET /k")
+    assert client._redirect("POST /k v1", "302 /k") is None
+
+
+@pytest.mark.parametrize(
+    ("kind", "reply", "is_error"),
+    [
+        (LineClient, '{"error": null, "ok": true}', False),
+        (LineClient, '{"Err": "OK", "failed": 0}', False),
+        (LineClient, '{"ack": 0, "error": "no quorum"}', True),
+        (LineClient, "ERR {1}", True),
+        (HttpClient, '200 {"error": "timeout"}', True),
+        (HttpClient, '200 {"error": ""}', False),
+        (HttpClient, '503 {"error": null}', True),
+    ],
+)
+def test_a_json_reply_is_read_as_data(kind, reply, is_error):
+    assert kind(NODES[0]).is_error(reply) == is_error
 
 
 def test_a_header_gets_a_new_nonce_in_each_request():
@@ -122,6 +145,12 @@ def test_quotes_enclose_a_word_only_in_new_tests(has_quoted_words, words):
         ('echo "$0"; echo log >&2', "0 $(a) 'b"),
         ("cat; echo first >&2; echo last >&2; exit 3", "3 last"),
         ("sleep 60 &", "0"),
+        (r"printf '\033[1;32mOK\033(B\033[m\033]0;title\007\n'", "0 OK"),
+        (r"printf 'Dload Speed\n\r  0 0\r100 7\n' >&2", "0"),
+        (
+            r"printf 'Dload Speed\n\r  0 0\ncurl: (7) refused\r\n' >&2; exit 7",
+            "7 curl: (7) refused",
+        ),
     ],
 )
 def test_a_programs_reply_is_its_status_and_its_output(script, reply):
