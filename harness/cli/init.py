@@ -17,10 +17,11 @@ from gong.harness.cluster.interface import System
 from gong.harness.concurrency.interrupts import until_signal
 from gong.harness.errors import StartError
 from gong.harness.first_test.command import Command
+from gong.harness.first_test.lessons import Lessons
 from gong.harness.first_test.probe import Exchange, TrialFailed
 from gong.harness.first_test.requests import CLIENTS, Requests
 from gong.harness.first_test.source import complete_test, skeleton
-from gong.harness.first_test.trial import Lessons, Trial
+from gong.harness.first_test.trial import Trial
 from gong.harness.formatting.plurals import count_of
 from gong.harness.formatting.terminal import echo
 from gong.node.runtime.nursery import bare_errors
@@ -43,9 +44,9 @@ Placeholders of the command, of --file and of --join:
   {join:--join {address}}      only at that of the others; it names the first
 
 \b
-Placeholders of --put and --get (with --api command, also those above):
-  {key} {value}                strings of letters and digits
-  {key.int} {value.int}        the same, for a server that takes only integers
+Placeholders of the requests (with --api command, also those above):
+  {key} {value} {old}          strings of letters and digits
+  {key.int} {value.int} …      the same, for a server that takes only integers
   {nonce}                      a new integer each time, also in a header
 
 Exit status: 0 the file was written, 2 the cluster did not start or serve, 254 invalid arguments.
@@ -53,14 +54,14 @@ Exit status: 0 the file was written, 2 the cluster did not start or serve, 254 i
 _WIDTH: Final = 79
 _SHOWN_MAX: Final = 300
 _LOG_ROLES: Final = (
-    "If the server logs and flushes each change of its role, pass --leader, or edit `leads`."
+    "If a node logs and flushes a line when it wins, pass --leader, or edit `leads`."
 )
 _LATE_LEADER: Final = (
-    "The test finds a new leader by a write, and so only after its first commit. A search "
+    "The test finds a new leader by a request, and so only after its first commit. A search "
     f"therefore cannot aim a fault at the end of an election. {_LOG_ROLES}"
 )
 _NO_LEADER: Final = (
-    "The writes do not show which node leads, so the test cannot aim faults at the leader or at "
+    "The replies do not show which node leads, so the test cannot aim faults at the leader or at "
     f"elections. {_LOG_ROLES}"
 )
 
@@ -72,6 +73,13 @@ _NO_LEADER: Final = (
 )
 @click.option("--put", metavar="REQUEST", help="A write, with {key} and {value}.")
 @click.option("--get", metavar="REQUEST", help="A read, with {key}.")
+@click.option("--delete", metavar="REQUEST", help="A delete, with {key}.")
+@click.option("--cas", metavar="REQUEST", help="A compare-and-set, with {key}, {old} and {value}.")
+@click.option(
+    "--written",
+    metavar="REGEX",
+    help="Matches the whole of each reply that acknowledges a write, if gong cannot tell.",
+)
 @click.option(
     "--api",
     type=click.Choice(list(CLIENTS)),
@@ -94,7 +102,7 @@ _NO_LEADER: Final = (
 @click.option(
     "--leader",
     metavar="REGEX",
-    help='Matches each role that a node logs. It leads if the last match contains "leader".',
+    help='Matches the roles that a node logs. It leads if the last match contains "leader".',
 )
 @click.option(
     "--nodes",
@@ -113,9 +121,9 @@ def command(
     api: str,
     headers: Sequence[str],
     files: Sequence[str],
-    join: str | None,
     leader: str | None,
     nodes: int,
+    **others: str | None,
 ) -> ExitCode:
     """Write a test for your own key-value server.
 
@@ -124,18 +132,21 @@ def command(
     """
     _require_new(file)
     start = Command(template, files)
-    _require_pattern(leader)
+    _require_pattern("--leader", leader)
+    _require_pattern("--written", others["written"])
     name = shlex.quote(str(file))
     if put is None and get is None:
-        if join is not None:
-            raise InputError("--join needs --put and --get; in a skeleton, add a method `begin`")
+        if flag := next((flag for flag, given in others.items() if given is not None), None):
+            raise InputError(
+                f"--{flag} needs --put and --get; in a skeleton, write the method yourself"
+            )
         _write(file, skeleton(start, nodes, leader))
         echo(f"Wrote {file}. Fill in its Client, and then check it:")
         echo(f"  gong run {name} --conformance")
         return ExitCode.VALID
     if put is None or get is None:
         raise InputError("pass both --put and --get, or neither for a skeleton")
-    requests = Requests.parse(api, put=put, get=get, headers=headers, join=join)
+    requests = Requests.parse(api, put=put, get=get, headers=headers, **others)
     echo(f"Starting {count_of(nodes, 'node')}, and writing a few keys …", err=True)
     adapter = _adapter(file, start, nodes)
     trial = Trial(adapter, requests, leader=leader, directory=file.absolute().parent)
@@ -147,21 +158,21 @@ def command(
     _write(file, complete_test(start, nodes, requests, lessons))
     reads_log = bool(lessons.leader or lessons.roles)
     if nodes > 1 and not reads_log:
-        lessons.notes.append(_LATE_LEADER if lessons.has_sole_writer else _NO_LEADER)
+        lessons.notes.append(_LATE_LEADER if lessons.leader_serves else _NO_LEADER)
     for note in lessons.notes:
         echo(textwrap.fill(note, _WIDTH, break_on_hyphens=False) + "\n")
-    has_leader = nodes > 1 and (reads_log or lessons.has_sole_writer)
+    has_leader = nodes > 1 and (reads_log or lessons.leader_serves)
     echo(f"Wrote {file}. Read it, and then try:")
     echo(f"  gong run {name} --faults {'kill-leader' if has_leader else 'kill'}")
     echo(f"  gong search {name}")
     return ExitCode.VALID
 
 
-def _require_pattern(leader: str | None) -> None:
+def _require_pattern(flag: str, pattern: str | None) -> None:
     try:
-        re.compile(leader or "")
+        re.compile(pattern or "")
     except re.error as error:
-        raise InputError(f"--leader: expected a regular expression: {error}") from error
+        raise InputError(f"{flag}: expected a regular expression: {error}") from error
 
 
 def _require_new(file: Path) -> None:

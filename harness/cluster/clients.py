@@ -14,6 +14,7 @@ client unless the reply was complete. `gong.harness.cluster.session` decides whe
 
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterable
 from contextlib import asynccontextmanager
+from dataclasses import replace
 from functools import partial
 from inspect import isawaitable, iscoroutine, iscoroutinefunction
 from threading import Lock  # noqa: TID251 - a call may return in its thread after a timeout
@@ -121,6 +122,8 @@ class Client:
 
     async def perform(self, request: Request) -> Response:
         """Perform one operation and record it."""
+        if not self.system.cas_creates_keys and request.f == "cas" and request.value[0] is None:
+            request = replace(request, f="put", value=request.value[1])
         call, began = _Call(self, request), trio.current_time()
         with trio.move_on_after(self.system.operation_timeout_s):
             await call.ask()

@@ -157,6 +157,15 @@ class Node:
             return ""
         return found.string if whole_line else found[0]
 
+    def last_to_log(self, pattern: str) -> "Node":
+        """Return the member of `all` that has logged a match most recently, or this node if none has.
+
+        That server may have ended since. The order of matches between two calls is only an estimate.
+        """
+        times = [(each.output.matched_at(pattern), each) for each in self.all]
+        logged = [(time, each) for time, each in times if time is not None]
+        return max(logged, key=lambda pair: pair[0])[1] if logged else self
+
     def port(self, name: str = MAIN) -> int:
         """Return a port on `host` that is reserved for this node. Each name gets its own port."""
         return self.ports(name)
@@ -229,6 +238,8 @@ class System(ABC):
     """Whether the keys that clients receive are unique to the run, if there is no `command`."""
     value_bytes_max: ClassVar[int] = 16_000
     """The length up to which the values of write-once keys are padded. With 0, none is."""
+    cas_creates_keys: ClassVar[bool] = True
+    """Whether `cas` takes None for an absent key. Otherwise, gong calls and records `put` for that."""
     settle_s: ClassVar[float] = 10.0
     """The pause before the final reads of a workload with an eventual guarantee. Within this time after
     healing, the nodes must converge and redeliver unacknowledged messages."""

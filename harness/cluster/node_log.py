@@ -1,5 +1,6 @@
 """Let an adapter look at what a server has logged since its latest start."""
 
+import os
 import re
 from pathlib import Path
 
@@ -14,6 +15,8 @@ class NodeLog:
         self._start = 0
         self._searches: dict[str, tuple[int, re.Match[str] | None]] = {}
         """For each pattern, the offset up to which it was searched for, and its last match."""
+        self._matched_at: dict[str, int] = {}
+        """For each pattern, the time of the file's last change when a new match was found."""
 
     def forget(self) -> None:
         """Ignore the lines so far, because their server has ended."""
@@ -35,5 +38,11 @@ class NodeLog:
                 offset += len(line)
                 for match in expression.finditer(plain_text(line)):
                     found = match
+                    self._matched_at[pattern] = os.fstat(file.fileno()).st_mtime_ns
         searches[pattern] = offset, found
         return found
+
+    def matched_at(self, pattern: str) -> int | None:
+        """Return a time between the last match and the search that found it, even after `forget`."""
+        self.last_match(pattern)
+        return self._matched_at.get(pattern)

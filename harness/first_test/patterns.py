@@ -20,6 +20,8 @@ _BEFORE_STATUS: Final = re.compile(
     r"^\W*$|^\d{3} \W*$|(code|status|err|error|errno|ok|success|result|ret|found)\W*[:=]\W*$",
     re.IGNORECASE,
 )
+_ANY_ERROR: Final = re.compile(r"5\d\d$|5\d\d .*Internal Server Error|50[234]", re.DOTALL)
+_REFUSAL: Final = re.compile(r"(?i)^(3\d\d|421|50[234])\b|(not|no)[ _-]?(the |a )?leader|redirect")
 _RANDOM_MIN: Final = 4
 """A word is an identifier if it has this many forms."""
 
@@ -47,6 +49,16 @@ def pattern_of(
 def matches_any(pattern: str, replies: Collection[str]) -> bool:
     """Return whether the pattern matches the whole of one of the replies."""
     return any(re.fullmatch(pattern, reply) for reply in replies)
+
+
+def may_be_any_error(reply: str) -> bool:
+    """Return whether an HTTP server or a proxy gives this reply whatever has gone wrong."""
+    return _ANY_ERROR.match(reply) is not None
+
+
+def is_refusal(reply: str) -> bool:
+    """Return whether the reply sends the client to another node, and so says nothing about its key."""
+    return _REFUSAL.search(reply) is not None
 
 
 def _split(reply: str) -> list[str]:

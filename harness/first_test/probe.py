@@ -1,6 +1,5 @@
 """Send single requests to a new cluster, and wait until it serves."""
 
-import re
 import shlex
 from collections.abc import Iterable, Sequence
 from contextlib import suppress
@@ -8,7 +7,7 @@ from dataclasses import dataclass
 from http.client import HTTPException
 from itertools import count
 from pathlib import Path
-from typing import Any, Final
+from typing import Any, ClassVar, Final
 
 import trio
 
@@ -17,7 +16,7 @@ from gong.harness.adapters.connection import connect
 from gong.harness.adapters.text_clients import UnexpectedReply
 from gong.harness.cluster.calling import ask
 from gong.harness.cluster.nodes import SystemCluster
-from gong.harness.first_test.patterns import trial_value
+from gong.harness.first_test.patterns import matches_any, trial_value
 from gong.harness.first_test.requests import CLIENTS, Request, Requests
 
 PAUSE_S: Final = 0.4
@@ -52,6 +51,11 @@ class Exchange:
 class Probe:
     """The requests to one cluster."""
 
+    replication_s: ClassVar[float] = 4.0
+    """A follower may apply a write only at the next heartbeat."""
+    candidacy_s: ClassVar[float] = 2.0
+    """After this time without a leader, most followers have started an election."""
+
     def __init__(self, cluster: SystemCluster, requests: Requests, directory: Path) -> None:
         """A client program runs in `directory`."""
         self.cluster = cluster
@@ -61,6 +65,8 @@ class Probe:
         """The attributes of the client that differ from their defaults."""
         self.shown: list[Exchange] = []
         """The exchanges that explain the result or the failure."""
+        self.early_writes: list[Exchange] = []
+        """The writes up to the first that was read back. An election may have refused them."""
         self.was_late = False
         """Whether the first write that was read back had been missing in an earlier read."""
         self.election_s = 0.0
@@ -119,6 +125,7 @@ class Probe:
         writes: list[Exchange] = []
         while trio.current_time() < deadline:
             latest = [await self.put(node, new_key()) for node in self.nodes]
+            self.early_writes += latest
             await trio.sleep(PAUSE_S)
             # A server may acknowledge a write some time before it applies it.
             writes = [*filter(self.may_be_ok, writes[-8 * len(latest) :]), *latest]
@@ -150,23 +157,51 @@ class Probe:
             )
         return (
             "If no node leads, check the IDs and the list of peers in --command. Otherwise, "
-            "change --put or --get. For a server of integers, use {key.int} or {value.int}."
+            "change --put or --get. For a server of integers, use {key.int} or {value.int}. If one "
+            "of these replies acknowledges a write, pass its pattern as --written."
         )
 
     def may_be_ok(self, write: Exchange) -> bool:
         """Return whether the reply can be an acknowledgement. An error is none, whatever its effect."""
-        error_start = CLIENTS[self.requests.api].error_start
-        return write.reply is not None and not re.match(error_start, write.reply)
+        if write.reply is None:
+            return False
+        return self.is_declared(write) or not self._client(write.node).is_error(write.reply)
+
+    def is_declared(self, write: Exchange) -> bool:
+        """Return whether the user has said that the reply is an acknowledgement."""
+        return bool(matching(self.requests.written, [write]))
 
     async def put(self, node: Node, key: str, padding: str = "") -> Exchange:
         """Write a new value."""
+        return await self._write(node, self.requests.put, key, padding=padding)
+
+    async def cas(self, node: Node, key: str, old: str) -> Exchange:
+        """Write a new value if the key has `old`, which is the `value` of an exchange, or ""."""
+        assert self.requests.cas is not None
+        return await self._write(node, self.requests.cas, key, old=old and f"v{old[1:]}")
+
+    async def delete(self, node: Node, key: str, value: str = "") -> Exchange:
+        """Delete a key that has this value."""
+        assert self.requests.delete is not None
+        return await self._send(node, self.requests.delete, key=key, expected=value)
+
+    async def _write(
+        self, node: Node, code: Request, key: str, *, old: str = "", padding: str = ""
+    ) -> Exchange:
         value = trial_value(next(_numbers)) + padding
         sent = value.replace("v", "1") if self.requests.has_integer_values else value
-        return await self._send(node, self.requests.put, key=key, value=value, expected=sent)
+        return await self._send(node, code, key=key, value=value, old=old, expected=sent)
 
     async def get(self, node: Node, key: str, expected: str = "") -> Exchange:
         """Read a key."""
-        return await self._send(node, self.requests.get, key=key, value="", expected=expected)
+        return await self._send(node, self.requests.get, key=key, expected=expected)
+
+    async def read_back(
+        self, node: Node, writes: Sequence[Exchange], after_s: float
+    ) -> list[Exchange]:
+        """Give the node this time to apply the writes, and read the key of each."""
+        await trio.sleep(after_s)
+        return [await self.get(node, each.key, each.value) for each in writes]
 
     def _client(self, node: Node) -> Any:  # noqa: ANN401 - its type decides that of a request
         client = CLIENTS[self.requests.api](node)
@@ -176,10 +211,10 @@ class Probe:
         return client
 
     async def _send(
-        self, node: Node, code: Request, *, key: str, value: str, expected: str
+        self, node: Node, code: Request, *, key: str, expected: str, **values: str
     ) -> Exchange:
         client = self._client(node)
-        request = code.evaluate(self=client, key=key, value=value)
+        request = code.evaluate(self=client, key=key, **values)
         began = trio.current_time()
         reply, problem = None, "no reply in time"
         with trio.move_on_after(System.operation_timeout_s):
@@ -202,6 +237,13 @@ class Probe:
 def new_key() -> str:
     """Return a key that has never been written."""
     return f"k{next(_numbers)}"
+
+
+def matching(pattern: str | None, exchanges: Iterable[Exchange]) -> list[Exchange]:
+    """Return the exchanges whose whole reply matches the pattern, if there is one."""
+    if pattern is None:
+        return []
+    return [each for each in exchanges if matches_any(pattern, replies_of([each]))]
 
 
 def replies_of(exchanges: Iterable[Exchange]) -> list[str]:

@@ -28,6 +28,8 @@ _CODE: Final = {
     "key.int": Code("key[1:]"),
     "value": Code("value"),
     "value.int": Code("value[1:]"),
+    "old": Code("old"),
+    "old.int": Code("old[1:]"),
     "nonce": Code("self.nonce()"),
 }
 
@@ -48,12 +50,16 @@ class Request(NamedTuple):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Requests:
-    """How to write and read a key, and how to add a node."""
+    """How to read and change a key, and how to add a node."""
 
     api: str
     put: Request
     get: Request
+    delete: Request | None
+    cas: Request | None
     join: Request | None
+    written: str | None
+    """The user's pattern for the replies that acknowledge a write."""
     attributes: dict[str, object]
     """The attributes of the client that the options set."""
     has_integer_values: bool
@@ -62,7 +68,7 @@ class Requests:
     @property
     def assumes_localhost(self) -> bool:
         """Whether a request names a node by its port alone."""
-        requests = filter(None, (self.put, self.get, self.join))
+        requests = filter(None, (self.put, self.get, self.delete, self.cas, self.join))
         sources = (" ".join([*each.lines, each.expression]) for each in requests)
         return any(
             ".port(" in each and not re.search(r"\.(host|address)", each) for each in sources
@@ -70,7 +76,16 @@ class Requests:
 
     @classmethod
     def parse(
-        cls, api: str, *, put: str, get: str, headers: Sequence[str] = (), join: str | None = None
+        cls,
+        api: str,
+        *,
+        put: str,
+        get: str,
+        delete: str | None = None,
+        cas: str | None = None,
+        headers: Sequence[str] = (),
+        join: str | None = None,
+        written: str | None = None,
     ) -> Self:
         """Validate the options of `gong init`. Raises InputError."""
         if headers and api != "http":
@@ -78,15 +93,28 @@ class Requests:
         attributes: dict[str, object] = {}
         if headers:
             attributes["headers"] = dict(map(_header, headers))
-        if api == "resp" and any(re.search(r"\s[\"']", text) for text in (put, get, join or "")):
+        templates = filter(None, (put, get, delete, cas, join))
+        if api == "resp" and any(re.search(r"\s[\"']", text) for text in templates):
             attributes["has_quoted_words"] = True
+        has_integer_values = "{value.int}" in put
+        if cas and any(
+            (f"{{{name}.int}}" in cas) != has_integer_values for name in ("old", "value")
+        ):
+            raise InputError(
+                "--cas: use {old.int} and {value.int} if --put has {value.int}, and otherwise {old} and {value}"
+            )
         return cls(
             api=api,
             put=_about_key(api, "--put", put, needed=["key", "value"]),
             get=_about_key(api, "--get", get, needed=["key"]),
+            delete=None if delete is None else _about_key(api, "--delete", delete, needed=["key"]),
+            cas=None
+            if cas is None
+            else _about_key(api, "--cas", cas, needed=["key", "old", "value"]),
+            written=written,
             join=None if join is None else _joining(api, join),
             attributes=attributes,
-            has_integer_values="{value.int}" in put,
+            has_integer_values=has_integer_values,
         )
 
 
@@ -102,7 +130,7 @@ def _about_key(api: str, flag: str, template: str, *, needed: list[str]) -> Requ
             f"{flag}: the request needs {wanted}; {others}; "
             "for integers, write {key.int} or {value.int}"
         )
-    template = _checked(api, flag, template).replace("{value.int}", "1{value.int}")
+    template = re.sub(r"\{(value|old)\.int\}", r"1\g<0>", _checked(api, flag, template))
     if api == "command":
         translator = Translator(flag, node="self.node", own=_CODE)
         words = translator.words(template)

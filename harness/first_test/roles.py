@@ -27,14 +27,15 @@ class Roles(NamedTuple):
     """What a node logs when it begins to lead, and when it ceases to."""
 
     gain: str
-    loss: str
+    loss: str | None
+    """It is None if a node logs only its wins."""
     term: str | None = None
     """See `term_in`."""
 
     @property
     def pattern(self) -> str:
         """A regular expression for both phrases."""
-        return f"{escaped(self.gain)}|{escaped(self.loss)}"
+        return "|".join(escaped(each) for each in (self.gain, self.loss) if each)
 
 
 def term_in(line: str) -> str | None:
@@ -49,17 +50,17 @@ def may_log_roles(nodes: Sequence[Node]) -> bool:
 
 
 async def find_roles(
-    cluster: SystemCluster, *, writer: Node | None, failover_s: float
+    cluster: SystemCluster, *, leader: Node | None, failover_s: float
 ) -> Roles | None:
     """Watch a failover in a cluster that has served a write, and that is unusable afterwards.
 
-    `writer` is the only node that acknowledges writes, if there is one. gong sends no request
+    `leader` is the only node that serves writes or reads, if there is one. gong sends no request
     meanwhile, so the new leader's phrase does not depend on a client's write.
     """
     nodes = cluster.places
     first = [_logged(node) for node in nodes]
     own = [[each for each in _phrases(_GAIN, log) if len(_in(each, first)) == 1] for log in first]
-    old = writer.number - 1 if writer else own.index(max(own, key=len))
+    old = leader.number - 1 if leader else own.index(max(own, key=len))
     if not own[old]:
         return None
 
@@ -86,6 +87,8 @@ async def find_roles(
         if loss not in first[old].partition(gain)[2] and loss not in third[new].partition(gain)[2]
         if _claimants(Roles(gain, loss), third) == [new]
     ]
+    # Without a phrase for the loss, the deposed leader must at least have stopped logging its own.
+    pairs += [Roles(gain, None) for gain in successors if _is_over(gain, second[old], third[old])]
     if not pairs:
         return None
 
@@ -102,6 +105,11 @@ async def find_roles(
     last = _logged(alone)
     found = (each._replace(term=term_in(won[each.gain])) for each in pairs if each.gain not in last)
     return next(found, None)
+
+
+def _is_over(phrase: str, paused: str, resumed: str) -> bool:
+    """Return whether a node has not logged the phrase since it resumed."""
+    return phrase not in resumed[len(paused) :]
 
 
 def _logged(node: Node) -> str:

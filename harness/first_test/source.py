@@ -1,39 +1,26 @@
 """Put together the source of a test. Text from the user or a server enters it only as a literal."""
 
 import re
+from collections.abc import Iterator
 from textwrap import indent
 from typing import Final
 
 from gong.harness.first_test.command import Command
+from gong.harness.first_test.lessons import Lessons
 from gong.harness.first_test.literals import raw_string, string
 from gong.harness.first_test.requests import CLIENTS, Request, Requests
-from gong.harness.first_test.trial import Lessons
 
 _CLIENT: Final = """\
 from gong.harness.adapters.text_clients import {base}, UnexpectedReply, Unreachable
 
 # The server gave these replies. After any other, the outcome of a request is unknown.
 # gong writes keys such as k3, and values such as v17.{integers}
-WRITTEN = {written}
-FOUND = {found}
-ABSENT = {absent}
-
+{patterns}
 
 class Client({base}):
 {attributes}\
-    def put(self, key, value):
-{put}\
-        if not re.fullmatch(WRITTEN, reply):
-            raise UnexpectedReply(reply)
-
-    def get(self, key):
-{get}\
-        if found := re.fullmatch(FOUND, reply):
-            return {prefix}found[{group}]
-        if {guard}re.fullmatch(ABSENT, reply):
-            return None
-        raise UnexpectedReply(reply)
-"""
+{methods}"""
+_UNKNOWN: Final = "raise UnexpectedReply(reply)"
 _SKELETON: Final = '''\
 
 
@@ -75,11 +62,16 @@ def client(self, node):
 """
 _LEADS_BY_WRITE: Final = """\
 def leads(self, node):
-    # Only the leader acknowledges writes. An exception means no. No workload uses this key.
+    # Only the leader serves {served}. An exception means no. No workload uses this key.
     # The log would show a new leader earlier, before its first commit.
-    Client(node{redirects}).put("k2000000000", "v0")
+    client = Client(node{redirects})
+    client.put("k2000000000", "v0")
+{read}\
     return True
 """
+_CONFIRM_TERM: Final = (
+    "# If this number is the term, delete `is_guess`. Two leaders of one term then fail a run."
+)
 _NO_LEADS: Final = """\
 # To aim faults at the leader, ask the node for its role, or read its log:
 # def leads(self, node):
@@ -106,29 +98,68 @@ def complete_test(command: Command, nodes: int, requests: Requests, lessons: Les
     if requests.api == "command":
         modules.append("pathlib")
         attributes.append("directory = pathlib.Path(__file__).absolute().parent")
-    absent = "None  # an error has the same reply"
     client = _CLIENT.format(
         base=CLIENTS[requests.api].__name__,
-        written=raw_string(lessons.written),
-        found=raw_string(lessons.found),
-        absent=absent if lessons.absent is None else raw_string(lessons.absent),
         integers=" The server gets that as 117." if requests.has_integer_values else "",
-        prefix='"v" + ' if requests.has_integer_values else "",
-        guard="ABSENT and " if lessons.absent is None else "",
-        group=1 if re.compile(lessons.found).groups == 1 else "found.lastindex",
+        patterns=_indented(_patterns(requests, lessons), 0),
         attributes=_indented(attributes, 1) + "\n" if attributes else "",
-        put=_indented(_sending("reply = self.send", requests.put), 2),
-        get=_indented(_sending("reply = self.send", requests.get), 2),
+        methods=indent("\n".join(_operations(requests, lessons)), "    "),
     )
     declarations = [f"nodes = {nodes}", "definite = (Unreachable,)  # nothing was sent"]
     if (limit := lessons.value_bytes_max) is not None:
         declarations.append(f"value_bytes_max = {limit}  # longer values would not come back whole")
+    if requests.cas and not lessons.cas_creates_keys:
+        declarations.append("cas_creates_keys = False  # no old value stands for an absent key")
     methods = [_leads(requests, lessons)]
     if requests.join:
         joining = _indented(_sending("client.send_until_accepted", requests.join), 2)
         methods.insert(0, _JOIN + joining)
     test = _TEST_ON_LOCALHOST if command.assumes_localhost or requests.assumes_localhost else _TEST
     return _file(command, modules, client, declarations, methods) + test
+
+
+def _patterns(requests: Requests, lessons: Lessons) -> list[str]:
+    patterns = {"WRITTEN": lessons.written, "FOUND": lessons.found, "ABSENT": lessons.absent}
+    if lessons.refused is not None:
+        patterns["REFUSED"] = lessons.refused
+    if requests.delete:
+        patterns["DELETED"] = lessons.deleted
+    if requests.cas:
+        patterns |= {"SWAPPED": lessons.swapped, "MISMATCH": lessons.mismatch}
+    unknown = "None  # an error has the same reply"
+    return [f"{name} = {unknown if p is None else raw_string(p)}" for name, p in patterns.items()]
+
+
+def _operations(requests: Requests, lessons: Lessons) -> Iterator[str]:
+    """Yield the methods of the client."""
+
+    def method(name: str, parameters: str, request: Request, lines: list[str]) -> str:
+        return _method(name, [*_sending("reply = self.send", request), *lines], parameters)
+
+    def expecting(name: str) -> list[str]:
+        return [f"if not re.fullmatch({name}, reply):", f"    {_UNKNOWN}"]
+
+    yield method("put", "key, value", requests.put, expecting("WRITTEN"))
+    prefix = '"v" + ' if requests.has_integer_values else ""
+    group = 1 if re.compile(lessons.found).groups == 1 else "found.lastindex"
+    lines = ["if found := re.fullmatch(FOUND, reply):", f"    return {prefix}found[{group}]"]
+    lines += _if_matches("ABSENT", lessons.absent, "return None")
+    if lessons.refused is not None:
+        lines += _if_matches("REFUSED", lessons.refused, "raise OSError(reply)")
+    yield method("get", "key", requests.get, [*lines, _UNKNOWN])
+    if requests.delete:
+        yield method("delete", "key", requests.delete, expecting("DELETED"))
+    if requests.cas:
+        lines = _if_matches("SWAPPED", lessons.swapped, "return True")
+        lines += _if_matches("MISMATCH", lessons.mismatch, "return False")
+        before = ['old = old or ""  # for an absent key'] if lessons.cas_creates_keys else []
+        request = requests.cas._replace(lines=[*before, *requests.cas.lines])
+        yield method("cas", "key, old, value", request, [*lines, _UNKNOWN])
+
+
+def _if_matches(name: str, pattern: str | None, *lines: str) -> list[str]:
+    guard = f"{name} and " if pattern is None else ""
+    return [f"if {guard}re.fullmatch({name}, reply):", *(f"    {line}" for line in lines)]
 
 
 def _sending(call: str, request: Request) -> list[str]:
@@ -139,18 +170,23 @@ def _leads(requests: Requests, lessons: Lessons) -> str:
     if lessons.leader is not None:
         return _leads_by_pattern(lessons.leader, lessons.term)
     if (roles := lessons.roles) is not None:
+        if roles.loss is None:
+            return _leads_by_wins(roles.pattern, roles.term)
         remark = "# During a failover, the nodes logged this when they gained and lost the lead."
-        condition = f"node.last_logged(roles) == {string(roles.gain)}"
-        return _leads_by_log(
-            [remark, f"roles = {raw_string(roles.pattern)}"], condition, roles.term
-        )
-    if not lessons.has_sole_writer:
+        lines = [remark, f"roles = {raw_string(roles.pattern)}"]
+        return _leads_by_log(lines, f"node.last_logged(roles) == {string(roles.gain)}", roles.term)
+    if lessons.leader_serves is None:
         return _NO_LEADS
-    redirects = "" if requests.api == "command" else ", follows_redirects=False"
-    return _LEADS_BY_WRITE.format(redirects=redirects)
+    return _LEADS_BY_WRITE.format(
+        served=lessons.leader_serves,
+        redirects="" if requests.api == "command" else ", follows_redirects=False",
+        read='    client.get("k2000000000")\n' if lessons.leader_serves == "reads" else "",
+    )
 
 
 def _leads_by_pattern(pattern: str, term: str | None = None) -> str:
+    if "leader" in pattern.lower() and "|" not in pattern:  # no other role can match
+        return _leads_by_wins(pattern, term)
     condition = '"leader" in node.last_logged(roles).lower()'
     return _leads_by_log([f"roles = {raw_string(pattern)}"], condition, term)
 
@@ -162,8 +198,25 @@ def _leads_by_log(lines: list[str], condition: str, term: str | None) -> str:
     ending = [
         f"is_leader = {condition}",
         f"term = re.search({raw_string(term)}, node.last_logged(roles, whole_line=True))",
-        "# If this number is the term, delete `is_guess`. Two leaders of one term then fail a run.",
+        _CONFIRM_TERM,
         "return gong.Term(int(term[1]), is_guess=True) if is_leader and term else is_leader",
+    ]
+    return _method("leads", [*lines, *ending])
+
+
+def _leads_by_wins(pattern: str, term: str | None) -> str:
+    lines = [
+        "# A node logs this when it wins, but nothing when it is deposed. The last winner leads.",
+        f"won = {raw_string(pattern)}",
+        "winner = node.last_to_log(won)",
+    ]
+    if term is None:
+        return _method("leads", [*lines, "return winner is node and bool(node.last_logged(won))"])
+    ending = [
+        "lines = (each.last_logged(won, whole_line=True) for each in (node, winner))",
+        f"own, last = (re.findall({raw_string(term)}, line)[:1] for line in lines)",
+        _CONFIRM_TERM,
+        "return own and own == last and gong.Term(int(own[0]), is_guess=True)",
     ]
     return _method("leads", [*lines, *ending])
 
@@ -190,8 +243,8 @@ def _file(
     return text.lstrip()
 
 
-def _method(name: str, lines: list[str]) -> str:
-    return f"def {name}(self, node):\n{_indented(lines, 1)}"
+def _method(name: str, lines: list[str], parameters: str = "node") -> str:
+    return f"def {name}(self, {parameters}):\n{_indented(lines, 1)}"
 
 
 def _indented(lines: list[str], levels: int) -> str:

@@ -1,6 +1,6 @@
 """A store with a leader, for `gong init`.
 
-It is correct unless its style is "late", "lagging", "corrupt", "one-term" or "stale…".
+It is correct unless its style is "late", "lagging", "corrupt", "one-term", "fragile" or "stale…".
 The nodes share a directory in place of a replicated log, and the one that holds its lock leads.
 """
 
@@ -54,7 +54,8 @@ def hold_elections():
         if new_role != role:
             role = new_role
             (leads.set if role == "leader" else leads.clear)()
-            print(f"n{OPTIONS.id} is now {role}", flush=True)  # noqa: T201
+            if role == "leader" or OPTIONS.style != "elects-tersely":
+                print(f"n{OPTIONS.id} is now {role}", flush=True)  # noqa: T201
         time.sleep(0.05)
 
 
@@ -66,8 +67,8 @@ def read_console():
 def access(key, value=None):
     path = SHARED / f"{key}.value"
     if value:
-        path.with_suffix(".new").write_text(value)
-        path.with_suffix(".new").replace(path)
+        path.with_suffix(f".new{OPTIONS.id}").write_text(value)
+        path.with_suffix(f".new{OPTIONS.id}").replace(path)
     return path.read_text() if path.exists() else None
 
 
@@ -85,6 +86,9 @@ class Http(BaseHTTPRequestHandler):
         self.wfile.write(text.encode())
 
     def do_GET(self):
+        self.do_PUT()
+
+    def do_DELETE(self):
         self.do_PUT()
 
     def do_POST(self):
@@ -108,17 +112,37 @@ class Http(BaseHTTPRequestHandler):
             return 404, "no such key"  # it never wins
         if OPTIONS.style == "candidate-reads" and leads.is_set() and has_followed.is_set():
             return (503, "no leader") if body else (404, "no such key")
-        if not leads.is_set():
+        if not leads.is_set() and not (OPTIONS.style == "forwards-writes" and body):
             has_followed.set()
             misses = {"stale": "no such key", "stale-copy": "not in this copy"}
             if OPTIONS.style in misses and not body:
                 return 404, misses[OPTIONS.style]
-            refusals = {"json": (307, ""), "vague": (404, "no such key")}
+            refusals = {"json": (307, ""), "vague": (404, "no such key"), "mute": (200, "OK")}
+            if "?" in key:
+                refusals["vague-cas"] = 409, "conflict"
             return refusals.get(OPTIONS.style, (503, "not the leader"))
         if OPTIONS.style == "lagging" and len(body) >= 100:
             threading.Timer(0.25, access, (key, body)).start()
             return 200, "OK"
+        if self.command == "DELETE" or "?" in key:
+            return self.change(key, body)
         return self.execute_as_leader(key, body)
+
+    def change(self, path, body):
+        """Delete a key, or compare and set it."""
+        key, _, old = path.partition("?old=")
+        value = access(key)
+        if value is None and (old or not body or OPTIONS.style == "strict"):
+            if OPTIONS.style == "fragile" and not body:
+                threading.Event().wait()
+            return 404, "no such key"
+        if not body:
+            (SHARED / f"{key}.value").unlink()
+        elif (value or "") == old:
+            access(key, body)
+        else:
+            return 409, "conflict"
+        return 200, "done"
 
     def execute_as_leader(self, key, body):
         if OPTIONS.style == "integers":
@@ -176,7 +200,7 @@ class Server(socketserver.TCPServer):
 
 
 threading.Thread(
-    target=hold_elections if OPTIONS.style == "elects" else campaign, daemon=True
+    target=hold_elections if "elects" in str(OPTIONS.style) else campaign, daemon=True
 ).start()
 host, port = OPTIONS.listen.split(":")
 handler = {"lines": Lines, "greets": Lines, "unended": Lines, "resp": Resp}.get(OPTIONS.style, Http)

@@ -12,6 +12,7 @@ import pytest
 import gong
 from gong.harness.cli import main
 from gong.harness.first_test import trial
+from gong.harness.first_test.probe import Probe
 from gong.harness.virtual import supervisor
 
 pytestmark = pytest.mark.process
@@ -28,14 +29,15 @@ PROGRAM = (
     "--get",
     "./kvctl {address} GET {key}",
 )
+CHANGES = (*HTTP, "--delete", "DELETE /kv/{key}", "--cas", "PUT /kv/{key}?old={old} {value}")
 KILLS = ("--faults", "kill-leader", "--rate", "100", "--time-limit", "6")
 
 
 @pytest.fixture
 def init(tmp_path, monkeypatch, capsys, request):
     monkeypatch.chdir(tmp_path)
-    monkeypatch.setattr(trial, "_REPLICATION_S", 0)
-    monkeypatch.setattr(trial, "_CANDIDACY_S", 0)
+    monkeypatch.setattr(Probe, "replication_s", 0)
+    monkeypatch.setattr(Probe, "candidacy_s", 0)
     if "elects" not in request.node.name:  # the other servers log no failover
         monkeypatch.setattr(trial, "may_log_roles", lambda _: False)
     shutil.copy(SERVER, tmp_path)
@@ -112,7 +114,7 @@ def test_a_stale_follower_does_not_pass_a_test_that_knows_no_reply_for_an_absent
     source = re.sub(r"(?m)^ABSENT = .*", "ABSENT = None", test.read_text())
     test.write_text(source.replace("if re.fullmatch(ABSENT", "if ABSENT and re.fullmatch(ABSENT"))
     result = run("--rate", "100", "--time-limit", "2", "--keys", "3", status=2)
-    assert "replied '404 no such key'" in result["reason"]
+    assert "404 no such key" in result["reason"]
 
 
 @pytest.mark.parametrize(("style", "longest"), [("plain", 16_000), ("short", 100)])
@@ -129,10 +131,63 @@ def test_a_server_that_applies_long_values_late_still_gets_them(init):
 
 
 def test_the_roles_of_a_server_that_elects_are_learned_from_its_log(init, monkeypatch):
-    monkeypatch.setattr(trial, "_CANDIDACY_S", 2)
+    monkeypatch.setattr(Probe, "candidacy_s", 2)
     assert "first commit" not in init("elects", *HTTP)
     assert 'r"is now leader|is now follower"' in Path("t.py").read_text()
     assert run("--faults", "pause-leader", "--rate", "30", "--time-limit", "8")["leader_changes"]
+
+
+def test_a_server_that_elects_may_log_only_its_wins(init, monkeypatch):
+    monkeypatch.setattr(Probe, "candidacy_s", 2)
+    init("elects-tersely", *HTTP)
+    assert 'won = r"is now leader"' in Path("t.py").read_text()
+    result = run("--faults", "pause-leader", "--rate", "30", "--time-limit", "8")
+    assert result["leader_changes"]
+
+
+def test_the_only_node_that_serves_reads_leads(init):
+    init("forwards-writes", *HTTP)
+    assert 'REFUSED = r"503 not the leader"' in Path("t.py").read_text()
+    assert run(*KILLS)["leader_changes"]
+
+
+def test_a_refusal_that_looks_like_a_success_must_be_declared(init):
+    assert "pass --written '200 OK'" in init("mute", *HTTP, status=2)
+    assert not Path("t.py").exists()
+    init("mute", *HTTP, "--written", "200 OK")
+    run("--rate", "100", "--time-limit", "2", status=1)
+
+
+def test_a_test_says_that_no_refusal_was_seen(init):
+    assert "could provoke no refusal" in init("plain", *HTTP, "--nodes", "1")
+
+
+@pytest.mark.parametrize("style", ["plain", "strict"])
+def test_deletes_and_cas_also_meet_absent_keys(init, style):
+    init(style, *CHANGES)
+    source = Path("t.py").read_text()
+    assert 'DELETED = r"200 done|404 no such key"' in source
+    assert ("cas_creates_keys = False" in source) == (style != "plain")
+    result = run("--rate", "150", "--time-limit", "4", "--seed", "1")
+    operations = gong.load(Path("elsewhere", result["run"], "history.jsonl")).operations
+    done = [each for each in operations if each.outcome is gong.Outcome.OK]
+    assert {each.f for each in done} == {"get", "put", "delete", "cas"}
+    assert style != "plain" or any(each.f == "cas" and each.value[0] is None for each in done)
+
+
+def test_a_refusal_of_a_cas_is_not_taken_for_a_mismatch(init):
+    assert "told apart from an error" in init("vague-cas", *CHANGES, status=2)
+
+
+def test_a_server_that_hangs_at_the_delete_of_an_absent_key_gets_a_test(init):
+    printed = init("fragile", *CHANGES, "--nodes", "1")
+    assert "n1 stopped replying after a --delete of an absent key" in printed
+    assert "def delete" in Path("t.py").read_text()
+
+
+def test_a_wrong_delete_is_shown_with_its_reply(init):
+    printed = init("plain", *HTTP, "--nodes", "1", "--delete", "DELETE /{key}", status=2)
+    assert re.search(r"(?s)→ 400 no such path.*No --delete", printed)
 
 
 def test_a_pattern_for_the_leader_must_find_the_writer(init):
@@ -183,7 +238,7 @@ def test_the_projects_own_client_works_in_both_times(init, time):
     if time and (why := supervisor.why_not()):
         pytest.skip(why)
     save_client(when_down="exit 7")
-    assert "cannot see a stale read" not in init("lines", *PROGRAM)
+    assert "cannot be told apart" not in init("lines", *PROGRAM)
     # At this rate, a kill needs a few seconds to gather its requests.
     result = run("--faults", "kill-leader", "--rate", "40", "--time-limit", "12", *time)
     assert result["leader_changes"]
@@ -193,7 +248,7 @@ def test_a_program_must_not_report_a_dead_server_as_a_result(init):
     save_client(when_down="echo ${4:-NONE}; exit")
     assert "got the reply of a success" in init("lines", *PROGRAM, status=2)
     save_client(when_down="echo NONE; exit")
-    assert "gave the reply for an absent key" in init("lines", *PROGRAM)
+    assert "cannot be told apart" in init("lines", *PROGRAM)
     assert "ABSENT = None" in Path("t.py").read_text()
 
 
@@ -214,7 +269,7 @@ def test_an_empty_body_without_a_length_does_not_prove_that_a_key_is_absent(init
 def test_a_refusal_that_only_a_candidate_gives_is_not_taken_for_an_absent_key(
     init, monkeypatch, style
 ):
-    monkeypatch.setattr(trial, "_CANDIDACY_S", 2)
+    monkeypatch.setattr(Probe, "candidacy_s", 2)
     assert "cannot be told apart" in init(style, *HTTP)
 
 

@@ -10,10 +10,10 @@ from hypothesis import given, strategies
 
 from gong import InputError, Node
 from gong.harness.first_test.command import Command
+from gong.harness.first_test.lessons import Lessons
 from gong.harness.first_test.literals import Code, raw_string, string
 from gong.harness.first_test.requests import Requests
 from gong.harness.first_test.source import complete_test, skeleton
-from gong.harness.first_test.trial import Lessons
 
 
 def nodes_of(count=3, data=Path("/a b")):
@@ -126,7 +126,7 @@ def test_a_client_command_is_split_before_it_is_filled_in(template, expected):
 @pytest.mark.parametrize(("place", "is_local"), [("{port}", True), ("{host} {port}", False)])
 def test_a_client_that_takes_only_a_port_keeps_the_nodes_on_localhost(place, is_local):
     requests = Requests.parse("command", put=f"kv {place} {{key}} {{value}}", get="kv {key}")
-    lessons = Lessons(written="0", found="0 (.*)", has_sole_writer=False, attributes={})
+    lessons = Lessons(written="0", found="0 (.*)", attributes={})
     source = complete_test(Command("kv {address}"), 3, requests, lessons)
     assert ('network="proxies"' in source) == is_local
 
