@@ -82,7 +82,9 @@ def test_a_correct_server_passes(init, style, options):
     assert "\x1b" not in printed
     assert sorted(path.name for path in Path().iterdir()) == ["one_writer.py", "t.py"]
     # Without a pattern for an absent key, the final reads need most keys to have been written.
-    assert run("--rate", "100", "--time-limit", "2", "--keys", "3")["warnings"] == []
+    status = 2 if style == "vague" else 0
+    result = run("--rate", "100", "--time-limit", "2", "--keys", "3", status=status)
+    assert "404 no such key" in result["reason"] if status else result["warnings"] == []
 
 
 def test_a_load_that_writes_its_key_before_any_read_gets_no_advice_about_absent_keys(init):
