@@ -459,7 +459,7 @@ def _hint(value: Any, written: set[Hashable]) -> str:  # noqa: ANN401 - any JSON
         return f": the number {value} was written, not the string"
     if value is False or value == "":
         return ": if this means that there was no value, record null"
-    return ": is it the initial value (--initial), or is a write missing from the history?"
+    return ": is it the initial value (--initial), or is its write in another file (--together)?"
 
 
 def _more(count: int, shown: int = _EXAMPLES_MAX) -> str:

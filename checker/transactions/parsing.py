@@ -125,10 +125,12 @@ def parse_all(operations: Iterable[Operation], model: str) -> Transactions:
         for is_write, key, values in found[-1].micros:
             of_key = writers.setdefault(key, {})
             if is_write and values[0] in of_key:
+                first = found[of_key[values[0]]].operation
+                again = "twice" if first is operation else f"again, after {place(first)}"
                 raise OperationError(
                     f"{place(operation)}: {show(values[0])} is written to the key {show(key)} "
-                    f"again, after {place(found[of_key[values[0]]].operation)}. Every write to a "
-                    "key needs a new value, even when a failed transaction is retried"
+                    f"{again}. Every write to a key needs a new value, even when a failed "
+                    "transaction is retried, or a read cannot show which write it saw"
                 )
             if is_write:
                 of_key[values[0]] = number
