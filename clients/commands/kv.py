@@ -27,6 +27,11 @@ from gong.node.wire.messages import COMMAND_BYTES_MAX
 _EXIT_CODES: Final = {"ok": ExitCode.VALID, "unknown": ExitCode.UNDECIDED}
 """Exit codes by outcome. The outcomes `absent`, `mismatch` and `failed` exit with 1."""
 
+_CONTROLS: Final = {
+    code: f"\\x{code:02x}" for code in (*range(0x20), *range(0x7F, 0xA0)) if chr(code) not in "\t\n"
+}
+"""How a terminal is shown the control characters, with which a stored value could send it commands."""
+
 
 @dataclass(frozen=True, slots=True)
 class _Result:
@@ -44,13 +49,15 @@ class _Output:
 
     def __init__(self, *, as_json: bool) -> None:
         self.as_json = as_json
+        self._is_terminal = sys.stdout.isatty()
         self.count = 0
         """How many keys have been listed."""
 
     def line(self, text: str) -> None:
-        """Write a key or a value unchanged. `click.echo` would remove escape sequences from it."""
+        """Write a key or a value. A pipe gets it unchanged, which `click.echo` would not ensure."""
         if not self.as_json:
-            sys.stdout.buffer.write(f"{text}\n".encode())
+            shown = text.translate(_CONTROLS) if self._is_terminal else text
+            sys.stdout.buffer.write(f"{shown}\n".encode())
 
     def item(self, **fields: str) -> None:
         """Write one key of a listing, with or without its value."""
@@ -70,7 +77,7 @@ class _Output:
             sys.stdout.write(f"{text}\n")
         sys.stdout.flush()
         if result.message and (not self.as_json or "error" in result.fields):
-            click.echo(result.message, err=True)
+            click.echo(result.message.translate(_CONTROLS), err=True)
 
 
 def _check_utf8(
@@ -137,7 +144,8 @@ def get(
 ) -> ExitCode:
     """Print the value of KEY, followed by a newline.
 
-    The exit status is 1 if the key is absent.
+    A terminal shows control characters as escapes, and a pipe gets the exact bytes. The exit status
+    is 1 if the key is absent.
     """
     if prefix:
         return _list(key, limit=limit, after=after, with_values=not keys_only)

@@ -150,6 +150,15 @@ def test_a_value_from_standard_input_is_stored_and_printed_unchanged(cluster: Fa
     assert cluster.store.capture() == {"k": ""}
 
 
+def test_a_terminal_gets_no_stored_control_character(cluster: FakeCluster) -> None:
+    stored, shown = "\x1b]0;é\a\x9b2J\r\t\n", "\\x1b]0;é\\x07\\x9b2J\\x0d\t\n"
+    assert cluster.run("kv", "put", stored, stored)[0] == 0
+    cluster.monkeypatch.setattr(sys.stdout, "isatty", lambda: True)
+    assert cluster.run("kv", "get", stored)[1] == f"{shown}\n"
+    assert cluster.run("kv", "get", "", "--prefix")[1] == f"{shown}\n{shown}\n"
+    assert cluster.run("kv", "put", stored, "", "--if-absent")[2] == f"{shown} exists already\n"
+
+
 def test_json_reports_every_outcome_and_keeps_the_exit_status(cluster: FakeCluster) -> None:
     run = cluster.run_json
     assert run("get", "k") == (1, {"key": "k", "outcome": "absent", "value": None})
