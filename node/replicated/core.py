@@ -22,6 +22,7 @@ from gong.node.core.multipaxos.replica import MultiPaxos, Parts
 from gong.node.protocols import Protocol
 from gong.node.protocols.multipaxos import MULTIPAXOS
 from gong.node.replicated.machine import ObjectMachine
+from gong.node.settings import Snapshots
 from gong.node.types import ClientId, Command, Query, ReplicaId, RequestNumber
 
 
@@ -216,9 +217,10 @@ class ObjectCore(MultiPaxos):
 class MemberCore(ObjectCore):
     """Adds what a change of the application's release needs: see `releases`."""
 
-    def __init__(self, *, machine: ObjectMachine, **named: Any) -> None:  # noqa: ANN401 - as above
+    def __init__(self, *, machine: ObjectMachine, limits: Snapshots, **named: Any) -> None:  # noqa: ANN401 - as above
         super().__init__(**named)
         self._machine = machine
+        self._limits = limits
         self._source = self.replica
         """The peer from which a snapshot is being downloaded."""
         self.is_stopping = False
@@ -232,19 +234,30 @@ class MemberCore(ObjectCore):
     def _on_tick(self) -> None:
         super()._on_tick()
         catch_up = self.catch_up
-        catch_up.unusable_from = self._machine.releases.behind_at
+        catch_up.unusable_from = self._snapshot_needed_from()
         if not catch_up.unusable_from or catch_up.is_saving or not self._heartbeat_due():
             return
         is_downloading = catch_up.downloader.download is not None
         if is_downloading:
             catch_up.fetch(self._source)
         peers = self.membership.peers
-        if not self.membership.is_member and self.leader is not None:
-            peers = (self.leader,)  # a process that joins has no other link
+        # A process that joins has no other link, and another outdated member has no newer snapshot.
+        needs_leader = not self.membership.is_member or self._machine.releases.is_outdated
+        if needs_leader and self.leader not in (None, self.replica):
+            assert self.leader is not None
+            peers = (self.leader,)
         if peers and (not is_downloading or catch_up.downloader.is_stalled(self.clock.now)):
             turn = self.clock.now // self.settings.heartbeat_ticks
             request: Any = Behind(catch_up.unusable_from)
             self.outbox.send(peers[turn % len(peers)], request)
+
+    def _snapshot_needed_from(self) -> int:
+        """Return a slot that this member cannot execute, and now needs a peer's snapshot for, or 0."""
+        machine = self._machine
+        if not machine.is_log_long(self._limits):
+            return machine.releases.behind_at
+        slot = max(machine.executed_upto, self.catch_up.snapshot_slot) + 1
+        return slot if slot <= self.log.chosen_upto else 0
 
     def _on_message(self, sender: ReplicaId, message: Any) -> None:  # noqa: ANN401 - of any kind
         kind = type(message)
@@ -268,7 +281,11 @@ class MemberCore(ObjectCore):
         if slot <= self.catch_up.snapshot_slot:
             super()._on_snapshot_saved(saved)
             return
-        has_skipped_calls = 0 < self._machine.releases.behind_at <= slot <= self.log.chosen_upto
+        releases = self._machine.releases
+        skipped_from = releases.behind_at
+        if releases.is_outdated:
+            skipped_from = skipped_from or self._machine.executed_upto + 1
+        has_skipped_calls = 0 < skipped_from <= slot <= self.log.chosen_upto
         super()._on_snapshot_saved(saved)
         if has_skipped_calls:
             self.outbox.restored = saved

@@ -1,4 +1,4 @@
-"""Send the calls of an outdated member to the leader's client port, because it executes none itself.
+"""Send a member's calls to the leader's client port, while it is outdated or its disk is full.
 
     member ── probe, then batches of Request | Query ──▶ the leader, which treats it like any client
 
@@ -72,6 +72,11 @@ class Forwarder:
         self._last = OPEN_SESSION
         self.problem = _NO_LEADER
         """Why calls cannot be forwarded at present, or an empty string."""
+
+    @property
+    def has_calls(self) -> bool:
+        """Whether a call is in progress."""
+        return bool(self._calls)
 
     def submit(self, call: Call) -> None:
         """Start a call that has not been executed. Its `on_done` is called unless it is withdrawn."""

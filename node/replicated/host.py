@@ -68,6 +68,7 @@ class Host:
         self.calls: Final = calls
         self.initial: Final = initial
         self._timeout_s = timeout_s
+        self._snapshots = config.snapshots
         timing = config.timing
         self._heartbeat_s = timing.heartbeat_ticks * timing.tick_ms / 1000
         self._election_s = timing.election_timeout_ticks * timing.tick_ms / 1000
@@ -161,6 +162,7 @@ class Host:
             raise WrongRelease(releases.obstacle())
         self._core = MemberCore(
             machine=self.machine,
+            limits=self._snapshots,
             on_leader=self._on_leader,
             may_add=self.state.offers.may_add,
             **named,
@@ -264,7 +266,7 @@ class Host:
         """Start a call without waiting for it. Raises Rejected or Diverged."""
         self.check_is_usable()
         call.deadline = trio.current_time() + self._timeout_s
-        if call.body and self.state.releases.is_outdated:
+        if call.body and self._must_forward():
             self.forwarder.submit(call)
         else:
             self._caller.submit(call)
@@ -337,15 +339,23 @@ class Host:
             replica.send_to_shard(Serving())
 
     def _forward(self, replica: Replica) -> None:
-        """Let the leader execute this member's calls, once a newer release is in force."""
-        if not self.state.releases.is_outdated:
-            return
-        for call in self._caller.take_unexecuted():
-            self.forwarder.submit(call)
-        if self.leader is None or self.token is not None:
+        """Let the leader execute this member's calls, while this member cannot."""
+        must_forward = self._must_forward()
+        if must_forward:
+            for call in self._caller.take_unexecuted():
+                self.forwarder.submit(call)
+        leads_in_vain = self.token is not None and self.state.releases.is_outdated
+        if self.leader is None or leads_in_vain or not (must_forward or self.forwarder.has_calls):
             self.forwarder.route(None)
         else:
             self.forwarder.route(replica.replies.address(ReplicaId(self.leader)))
+
+    def _must_forward(self) -> bool:
+        """Whether this member is outdated, or cannot follow the log because its disk is full."""
+        releases = self.state.releases
+        if releases.own != releases.in_force:
+            return releases.is_outdated  # the calls of a newer release wait until it has begun
+        return self.token is None and not self._has_space()
 
     def _has_changed(self) -> bool:
         """Whether another checkpoint could find anything new."""

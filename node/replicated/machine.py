@@ -16,6 +16,7 @@ from gong.node.replicated.allowance import Allowance
 from gong.node.replicated.releases import RELEASE, Releases
 from gong.node.replicated.shortage import POLL
 from gong.node.replicated.state import ObjectState
+from gong.node.settings import Snapshots
 from gong.node.state_machine.sessions import PLACES_PER_SLOT, SessionedStateMachine, Told
 from gong.node.state_machine.snapshot import Capture, State
 from gong.node.types import OPEN_SESSION, ClientId, Command, Configuration, Query, RequestNumber
@@ -39,6 +40,9 @@ DIGEST_FREE_S: Final = 0.0001
 """An object that is encoded within this time has its digest recorded after every slot, at any load.
 That is less than a slot waits for the disk.
 """
+
+_RECORD_BYTES: Final = 32
+"""About what a command takes in the journal, in addition to its body."""
 
 SESSIONS_MAX: Final = 256
 """Each start of a member or a client opens a session. The members must agree on this limit."""
@@ -104,6 +108,8 @@ class ObjectMachine(SessionedStateMachine):
         """The last version whose object a snapshot has supplied, or whose digest is on the disk."""
         self._captured_upto = 0
         self._sealed_upto = 0
+        self._skipped_slots = self._skipped_bytes = 0
+        """How much log an outdated member has after `executed_upto`."""
         self.has_peer_snapshot = False
         """Whether a snapshot has replaced the state while the member was behind."""
 
@@ -166,6 +172,7 @@ class ObjectMachine(SessionedStateMachine):
             for command in commands:
                 if command.number != OPEN_SESSION and command.client < first_session:
                     tell_both(Expired(command.client, command.number))
+            self._skip(commands)
             return
         releases.note_sessions(slot, commands)
         special = [command for command in commands if command.client == CHECKPOINT.client]
@@ -192,6 +199,22 @@ class ObjectMachine(SessionedStateMachine):
                 self._checkpoint = slot
                 self.record_digest()
         self._on_executed()
+
+    def _skip(self, commands: tuple[Command, ...]) -> None:
+        """Count a slot that an outdated member only stores."""
+        self._skipped_slots += 1
+        for command in commands:
+            self._skipped_bytes += len(command.body) + _RECORD_BYTES
+            if command.client == CHECKPOINT.client and command.body.startswith(RELEASE):
+                self._state.releases.skip(command.body)
+
+    def is_log_long(self, limits: Snapshots) -> bool:
+        """Whether an outdated member should replace its log with the leader's snapshot.
+
+        At twice the usual length, the leader has taken a newer snapshot for its own sake.
+        """
+        bytes_max = max(limits.journal_bytes, self._state.size)
+        return self._skipped_slots >= 2 * limits.slots or self._skipped_bytes >= 2 * bytes_max
 
     def _check_effect(self, slot: int, has_calls: bool) -> None:
         """Compare a slot's effect with that before the restart, or record it before a caller resumes."""
@@ -337,6 +360,7 @@ class ObjectMachine(SessionedStateMachine):
         super().restore(state)
         self._recorded_version = self._state.version
         self._captured_upto = state.slot
+        self._skipped_slots = self._skipped_bytes = 0
         self._replay_s = 0.0
         self._observer.on_restored()
         self._on_executed()

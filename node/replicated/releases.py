@@ -4,8 +4,9 @@ The log says which release is in force. The first member with a newer release pr
 it has shown that it can load the object. That also ends all sessions, so a call that was made for the
 old release, and is logged later, has no effect. A member whose release is not in force still votes:
 
-    outdated   Its release is older. It executes nothing after `_Begin`, and saves a snapshot, from
-               which it goes on when it has been upgraded. Meanwhile it forwards its calls.
+    outdated   Its release is older. It executes nothing after `_Begin`, and forwards its calls. To
+               bound its log, it stores the leader's snapshots without decoding their objects. It
+               goes on from its last snapshot when it has been upgraded.
     behind     Its release is newer, and it has met a call of the older one. It skips all calls until
                it has the snapshot of a member that has executed that call.
 
@@ -77,6 +78,8 @@ class Releases:
         """The first slot whose calls this member has skipped, or 0."""
         self.needed = 0
         """The release that can execute that slot."""
+        self._proposed = 0
+        """The highest release that an outdated member has seen in the slots that it skips."""
         self.cleanly_stopped = 0
         """A release that has saved all that it ever executed on this member, or 0."""
 
@@ -114,9 +117,12 @@ class Releases:
         if not self.is_outdated:
             return f"release {self.own} has not begun yet"
         own = f"release={self.own}" if self.own else "no release"
+        newest = max(self.in_force, self._proposed)
         return (
-            f"the object has moved to release {self.in_force}, but this member has {own}. Upgrade"
-            f" it, or roll all members back by giving the older class release={self.in_force + 1}"
+            f"the object has moved to release {newest}, but this member has {own}. Upgrade it. To"
+            f" roll back instead, first run a member with release {newest}, because no other can"
+            " save its calls in a snapshot. While that member runs, restart the others one at a"
+            f" time with the older class and release={newest + 1}, and restart that member last"
         )
 
     # ── Executing ────────────────────────────────────────────────────────────────────────────
@@ -153,6 +159,10 @@ class Releases:
             else:  # this member has not skipped exactly the calls that were dropped
                 self._fall_behind(slot)
         return True
+
+    def skip(self, body: bytes) -> None:
+        """Look at a command that an outdated member skips. Its advice must name an unused release."""
+        self._proposed = max(self._proposed, _decode(body.removeprefix(RELEASE)).release)
 
     def _is_unanimous(self, statement: _Unexecuted) -> bool:
         if statement.opened_in != self._record.opened_in:
@@ -197,7 +207,15 @@ class Releases:
         """Return what a snapshot must keep, which may be nothing."""
         return msgspec.json.encode(self._record) if self.in_force else b""
 
+    def is_newer(self, data: bytes) -> bool:
+        """Whether a newer release than this member's was in force when `save` returned `data`."""
+        return _record_of(data).release > self.own
+
     def restore(self, data: bytes) -> None:
         """Take what `save` has returned. A member that is behind takes no snapshot."""
-        self._record = msgspec.json.decode(data or b"{}", type=_Record)
+        self._record = _record_of(data)
         self.behind_at = 0
+
+
+def _record_of(data: bytes) -> _Record:
+    return msgspec.json.decode(data or b"{}", type=_Record)

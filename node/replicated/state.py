@@ -104,6 +104,8 @@ class ObjectState:
         self.emptied_caches: Final[dict[str, None]] = {}
         """The methods whose `lru_cache` has had to be emptied."""
         self._object: object = None
+        self._is_stale = False
+        """Whether the object is older than the last snapshot, which is that of a newer release."""
         self._initialized: list[str] = []
         """The attributes that have had their initial value, even if a method has deleted them."""
         self.outcomes = 0
@@ -129,9 +131,14 @@ class ObjectState:
         return Point(self.version, self.outcomes)
 
     @property
+    def size(self) -> int:
+        """An estimate of the bytes of a snapshot."""
+        return self._size
+
+    @property
     def is_trusted(self) -> bool:
         """Whether the object is known to be right, as far as the outcomes of its calls can show."""
-        is_replayed = self.version >= self.before_restart[0]
+        is_replayed = self.version >= self.before_restart[0] and not self._is_stale
         return is_replayed and not self.shortage.obstacle() and not self.releases.behind_at
 
     def why_unusable(self) -> str:
@@ -472,16 +479,23 @@ class ObjectState:
         if (found := next(pieces, b"")) != FORMAT:
             raise MalformedFrame(f"expected the format {FORMAT!r}, found {found!r:.40}")
         data = b"".join(pieces)
+        notes = notes_of(data)
+        self._size = len(data)
+        # A backup, which no member loads, may be restored with any release.
+        if self.offers.me and self.releases.is_newer(notes.get(_RELEASES, b"")):
+            yield None, notes  # this class may lack what the object holds, and will not use it
+            return
         began = time.thread_time()
         part = decode(self._calls.classes, data)
-        self._size = len(data)
         self.encoding_s = time.thread_time() - began
-        yield part, notes_of(data)
+        yield part, notes
 
     def restore(self, parts: Iterable[Any]) -> None:
         """Replace the state with the part that `decode` has produced."""
         [(values, notes)] = parts
-        self.version, self.outcomes, *self._initialized, self._object = values
+        self._is_stale = values is None
+        if values is not None:
+            self.version, self.outcomes, *self._initialized, self._object = values
         self.offers.restore(notes.get(_OFFERS, b""))
         self.shortage.restore(notes.get(_SHORTAGE, b""))
         self.releases.restore(notes.get(_RELEASES, b""))

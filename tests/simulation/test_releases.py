@@ -13,7 +13,7 @@ from gong.harness.store.simulation.replicas.releases.ledger import (
     NOT_DROPPED,
     RIGHT_RELEASE,
 )
-from gong.harness.store.simulation.replicas.releases.run import ENDS
+from gong.harness.store.simulation.replicas.releases.run import BOUNDED, ENDS, FORWARDS
 from gong.harness.store.simulation.worlds.world import Fault, Kind, Size
 from gong.node.replicated.offers import Offers
 
@@ -26,6 +26,10 @@ FOUND_BY = {
     "ignore-back": (53, NOT_DROPPED),
     "forward-in-flight-again": (13, AT_MOST_ONCE),
     "never-ready": (1, ENDS),
+    "outdated-keeps-log": (3, BOUNDED),
+    "use-stale-object": (11, NOT_DROPPED),
+    "advise-plain-rollback": (3, ENDS),
+    "full-disk-rejects": (3, FORWARDS),
 }
 
 

@@ -7,12 +7,16 @@ from typing import Any, Final
 from gong.harness.store.mutants.mutant import Mutant
 from gong.node.replicated.caller import Call, Caller
 from gong.node.replicated.host import Host
+from gong.node.replicated.machine import ObjectMachine
 from gong.node.replicated.releases import Releases
 from gong.node.replicated.shortage import Shortage
+from gong.node.replicated.state import ObjectState
 from gong.node.types import OPEN_SESSION
 
 _take = Shortage.take
 _take_unexecuted = Caller.take_unexecuted
+_obstacle = Releases.obstacle
+_restore = ObjectState.restore
 
 
 def _has_majority(releases: Any, statement: Any) -> bool:
@@ -45,6 +49,20 @@ def _take_sent_too(caller: Any) -> list[Call]:
         caller.withdraw(call)
         call.number = OPEN_SESSION
     return [*sent, *_take_unexecuted(caller)]
+
+
+def _advise_plain_rollback(releases: Releases) -> str:
+    if releases.is_outdated and not releases.behind_at:
+        newest = releases.in_force
+        return f"the object has moved to release {newest}; roll back with release={newest + 1}"
+    return _obstacle(releases)
+
+
+def _keep_own_release(state: Any, parts: Any) -> None:
+    before = state.releases.save()
+    _restore(state, parts)
+    if state._is_stale:
+        state.releases.restore(before)
 
 
 def _bug(number: str, name: str, removes: str, seen_as: str, *replaced: Any) -> Mutant:
@@ -98,5 +116,29 @@ RELEASES: Final = (
         "An outdated member is ready while it can forward its calls.",
         "a rolling deployment that waits for all members never ends",
         (Host, "obstacle", Host.why_not_current),
+    ),
+    _bug(
+        "B13", "outdated-keeps-log",
+        "An outdated member replaces its log with the leader's snapshots.",
+        "the log grows for as long as a canary runs",
+        (ObjectMachine, "is_log_long", lambda _machine, _limits: False),
+    ),
+    _bug(
+        "B14", "use-stale-object",
+        "A member that stores a snapshot without its object learns that it is outdated.",
+        "a member serves an object that lacks acknowledged calls",
+        (ObjectState, "restore", _keep_own_release),
+    ),
+    _bug(
+        "B15", "advise-plain-rollback",
+        "The advice for a rollback says that the newer release must run first.",
+        "all members refuse every call after the rollback of a canary that has crashed",
+        (Releases, "obstacle", _advise_plain_rollback),
+    ),
+    _bug(
+        "B16", "full-disk-rejects",
+        "A member with a full disk forwards its calls.",
+        "that member rejects its calls while the others serve",
+        (Host, "_must_forward", lambda host: host.state.releases.is_outdated),
     ),
 )  # fmt: skip

@@ -35,8 +35,11 @@ _T = TypeVar("_T")
 
 _log = logger("snapshots")
 
-_AGAIN_S: Final = 10.0
-"""The pause before retrying a snapshot that did not fit. Each attempt briefly fills the disk."""
+_FIRST_PAUSE_S: Final = 0.5
+_PAUSE_S_MAX: Final = 10.0
+"""The pause before retrying a snapshot that did not fit doubles up to this. Each attempt briefly fills
+the disk, but a deployment may be waiting for the snapshot.
+"""
 
 _WRITE_BYTES: Final = 1024 * 1024
 """Bytes per write. Each handoff to a thread costs as much as encoding a few hundred keys."""
@@ -153,6 +156,7 @@ class Snapshotter:
 
     async def _carry_out(self, job: _Take | _Install) -> SnapshotSaved:
         """Carry out a job, retrying while the disk is full."""
+        pause_s = _FIRST_PAUSE_S
         while True:
             try:
                 if isinstance(job, _Install):
@@ -161,8 +165,9 @@ class Snapshotter:
                 return SnapshotSaved(await self._save(job.capture.slot, parts))
             except NoSpace as error:
                 self.lacks_space = True
-                self._shortages.log(_log, "%s; retrying every %g s", error, _AGAIN_S)
-            await trio.sleep(_AGAIN_S)
+                self._shortages.log(_log, "%s; retrying until there is space", error)
+            await trio.sleep(pause_s)
+            pause_s = min(2 * pause_s, _PAUSE_S_MAX)
 
     def _post(self, job: _Take | _Install) -> None:
         self._outstanding += 1

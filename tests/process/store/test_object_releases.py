@@ -19,7 +19,7 @@ from gong.node.replicated import Tls
 from gong.node.replicated.replay import PairFile
 from gong.node.runtime.persistence.disk import OsDisk
 from tests.support.node.certificates import issue
-from tests.support.node.objects import open_group, until
+from tests.support.node.objects import OFTEN, open_group, until
 from tests.support.paths import ROOT
 from tests.support.processes import TIMEOUT_S, started
 
@@ -281,6 +281,35 @@ async def test_clients_are_served_while_only_one_member_has_the_new_release(tmp_
         group[old]._host._timeout_s = 0.2
         with pytest.raises(gong.Rejected):
             await group[old].object.order("e", 10)
+
+
+async def test_an_outdated_member_truncates_its_log_and_keeps_an_object_that_it_cannot_decode(
+    tmp_path,
+):
+    class Tag:
+        pass
+
+    class Tagged(shop(2)):
+        def tag(self):
+            self.last_tag = Tag()
+
+    upgraded = {"kind": Tagged, "release": 2, "types": [Tag]}
+    async with open_group(shop(1), tmp_path, release=1, snapshots=OFTEN) as group:
+        await group[1].object.order("a", 10)
+        await group.stop(1)
+        await group.start(1, **upgraded)
+        await group[1].object.tag()
+        tagged_in = group[1]._host.machine.executed_upto
+        cores = [group[me]._host.replica.core for me in (2, 3)]
+        count = 1
+        while min(core.log.truncated_upto for core in cores) < tagged_in:
+            await group[2].object.order("b", 10)
+            count += 1
+        await group.stop(1, 2, 3)
+        assert "has moved to release 2" in await refusal(group, 2, shop(1), release=1)
+        for me in (2, 3):
+            await group.start(me, **upgraded)
+        assert len(await group[2].object.all()) == count
 
 
 async def test_an_outdated_member_forwards_under_tls_to_a_member_that_joins_later(tmp_path):

@@ -9,6 +9,7 @@ from gong.harness.store.simulation.worlds.world import ALL_SHARDS, Fault, Kind, 
 
 _SENTENCES: Final = {
     Kind.DEPLOY: "an operator restarts one member at a time with the next release{spared}",
+    Kind.CANARY: "an operator upgrades only {target}",
     Kind.DEPLOY_TOGETHER: (
         "an operator stops the members {amount} apart, and starts the next release{spared}"
     ),

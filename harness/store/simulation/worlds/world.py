@@ -172,6 +172,10 @@ class Kind(Enum):
     """
     DEPLOY_TOGETHER = "deploy-together"
     """An operator stops the members cleanly, `amount` ns apart, and starts the next release."""
+    CANARY = "canary"
+    """An operator restarts only `target` with the next release. After the faults of such a scenario,
+    another canary fails, and the operator rolls it back.
+    """
     REVERT = "revert"
     """`target` runs its previous release under the old number until `until`."""
     STOP = "stop"
@@ -203,6 +207,7 @@ cannot wait for free space.
 OF_RELEASES: Final = (
     Kind.DEPLOY,
     Kind.DEPLOY_TOGETHER,
+    Kind.CANARY,
     Kind.REVERT,
     Kind.STOP,
     Kind.CRASH_AT_RESULT,

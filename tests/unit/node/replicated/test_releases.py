@@ -81,3 +81,11 @@ async def test_a_member_that_has_loaded_a_snapshot_serves_only_after_a_later_ses
     assert caller._session is None
     caller.on_answer(Opened(later.client, 8))
     assert caller._session == 8
+
+
+def test_an_outdated_member_advises_a_release_that_was_never_used():
+    releases = ObjectState(Calls(Notes), 1).releases
+    releases.take(1, ObjectState(Calls(Notes), 2).releases.beginning())
+    releases.skip(ObjectState(Calls(Notes), 5).releases.beginning())
+    assert "first run a member with release 5" in releases.obstacle()
+    assert "release=6" in releases.obstacle()

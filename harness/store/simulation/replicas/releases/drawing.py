@@ -24,6 +24,15 @@ _NEARBY: Final = (
 )
 """The faults that occur at random around a deployment."""
 
+_CANARY_EVERY: Final = 4
+"""One seed in this many has a canary and disk faults, which is every other seed with releases."""
+
+MAJORITY_WITHOUT_ONE: Final = 3
+"""The smallest cluster that survives the loss of a disk."""
+
+_CANARY_SLOTS: Final = 8
+"""The slots between snapshots, so that outdated members truncate during a short canary."""
+
 
 def draw_deployments(seed: int, size: Size) -> World:
     """Generate the scenario of a seed."""
@@ -31,11 +40,15 @@ def draw_deployments(seed: int, size: Size) -> World:
     replicas = draw.weighted(((3, 80), (5, 10), (2, 5), (1, 5)))
     replicas = size.replicas or replicas
     periods = draw.weighted(((1, 70), (2, 25), (3, 5)))
+    snapshot_slots = draw.choice((0, 0, 30))
     faults = [
         fault
         for period in range(periods)
         for fault in _period(Draws(seed).stream("period", period), replicas, period * _PERIOD)
     ]
+    if seed % _CANARY_EVERY == _CANARY_EVERY - 1:
+        faults += _canary(Draws(seed).stream("canary"), replicas)
+        snapshot_slots = _CANARY_SLOTS
     numbered = [structs.replace(fault, number=number) for number, fault in enumerate(faults)]
     return World(
         seed=seed,
@@ -47,7 +60,7 @@ def draw_deployments(seed: int, size: Size) -> World:
         keys=1,
         think_mean=15 * MS,
         horizon=periods * _PERIOD + 1000 * MS,
-        snapshot_slots=draw.choice((0, 0, 30)),
+        snapshot_slots=snapshot_slots,
         # A long delay separates the moments at which the members execute a call.
         rates=Rates(delay_min=draw.choice((100 * US, 5 * MS)), delay_mean=2 * MS, sync_mean=MS),
         faults=tuple(sorted(numbered, key=lambda fault: fault.at)),
@@ -83,6 +96,26 @@ def _period(draw: Stream, replicas: int, start: int) -> Iterator[Fault]:
         yield fault(
             kind=draw.choice(_NEARBY), at=begin, until=end, target=draw.between(1, replicas)
         )
+
+
+def _canary(draw: Stream, replicas: int) -> Iterator[Fault]:
+    """A canary precedes the first deployment, and disks fill up or are lost around that."""
+    at = 1000 * MS
+    canary = draw.between(1, replicas)
+    members = range(1, replicas + 1)
+
+    def nearby(kind: Kind, target: int) -> Fault:
+        begin = at + draw.between(-300 * MS, 400 * MS)
+        end = begin + draw.between(50 * MS, 900 * MS)
+        return Fault(number=0, kind=kind, at=begin, until=end, target=target)
+
+    yield Fault(number=0, kind=Kind.CANARY, at=draw.between(300 * MS, at), target=canary)
+    yield nearby(draw.choice((Kind.CRASH, Kind.STOP, Kind.ISOLATE)), canary)
+    if replicas >= MAJORITY_WITHOUT_ONE and draw.below(2):
+        yield nearby(Kind.LOSE_DISK, draw.choice((canary, draw.choice(members))))
+    full = nearby(Kind.FILL_DISK, 0)
+    for member in draw.choice(((), (draw.choice(members),), members)):
+        yield structs.replace(full, target=member)
 
 
 def _return(draw: Stream, absence: Fault, replicas: int, at: int) -> Iterator[Fault]:

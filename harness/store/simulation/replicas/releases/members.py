@@ -1,5 +1,7 @@
 """Run `open_replicated` and `connect_replicated` on simulated hosts, with callers in their blocks."""
 
+import errno
+import os
 import re
 from collections import Counter
 from collections.abc import Callable
@@ -23,7 +25,7 @@ from gong.harness.store.simulation.replicas.releases.ledger import (
     ledger_of,
 )
 from gong.harness.store.simulation.worlds.world import FIRST_CLIENT, World
-from gong.node.errors import ClassMismatch
+from gong.node.errors import ClassMismatch, StorageError
 from gong.node.outcomes import Indeterminate, Rejected
 from gong.node.replicated import host, open_replicated, opening
 from gong.node.replicated.member import Callee, Member
@@ -123,6 +125,14 @@ class Members:
         advice = re.search(r"run release (\d+) on one member", problem)
         return int(advice[1]) if advice else 0
 
+    def log_length(self, me: int) -> int:
+        """Return the number of slots that a member keeps in memory and in its journal."""
+        inside = self.inside(me)
+        if inside is None or inside.replica is None:
+            return 0
+        found = inside.replica.core.status()
+        return found.accepted_upto - found.truncated_upto
+
     def start(self, me: int) -> None:
         """Start a member with its installed release, unless it is up."""
         if self.hosts[me].is_up:
@@ -172,6 +182,8 @@ class Members:
             # A refused release leaves the member down, until the operator starts another.
             if isinstance(error, ClassMismatch) and re.search("(moved to|run) release", str(error)):
                 self._refusals[me] = str(error)
+            elif isinstance(error, StorageError) and os.strerror(errno.ENOSPC) in str(error):
+                self.simulation.effects["stopped-by-disk"] += 1
             elif not life.is_over:
                 self.fail(f"{type(error).__name__} in the code", f"{life.name}: {error!r}")
         finally:

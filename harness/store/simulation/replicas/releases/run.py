@@ -2,8 +2,12 @@
 
 After the faults, the operator repairs the cluster as the manual says. It then deploys once more, one
 member at a time. After each restart, every member must become ready and serve a call.
+
+In a scenario with a canary, the operator then upgrades one member, which fails under load. The operator
+rolls it back by doing what another member's `/ready` says, and nothing else.
 """
 
+import re
 from collections import Counter
 from collections.abc import Callable
 from contextlib import ExitStack
@@ -21,6 +25,7 @@ from gong.harness.store.simulation.judging.outcome import FailureKind, Outcome
 from gong.harness.store.simulation.protocols import mutant_of
 from gong.harness.store.simulation.replicas.decode_traffic import describe
 from gong.harness.store.simulation.replicas.patches import log_in_trace, with_mutant
+from gong.harness.store.simulation.replicas.releases.drawing import MAJORITY_WITHOUT_ONE
 from gong.harness.store.simulation.replicas.releases.members import Members, on_simulated_hosts
 from gong.harness.store.simulation.worlds.world import Fault, Kind, World
 from gong.node import marks
@@ -29,6 +34,11 @@ from gong.node.replicated.shortage import absence_of
 from gong.node.types import ReplicaId
 
 ENDS: Final = "a deployment ends"
+BOUNDED: Final = "each member's log is bounded"
+FORWARDS: Final = "a member with a full disk forwards its calls"
+
+_LOG_SNAPSHOTS_MAX: Final = 3
+"""The bound on a log, in intervals between snapshots. An outdated member truncates after two."""
 
 _PATIENCE_S: Final = 3.0
 """How long the operator waits for a healthy member. That is 25 election timeouts."""
@@ -98,12 +108,17 @@ class _Operator:
         simulation.heal()
         self._members.on_result.clear()
         self._held.clear()
+        for host in self._members.hosts.values():
+            host.stored.is_full = False
         await self._repair()
         await self._require_service()
         self._newest += 1
         for me in self._ids:
             await self._restart(me, self._newest)
             await self._require_service()
+        if any(fault.kind is Kind.CANARY for fault in world.faults) and len(self._ids) > 1:
+            await self._require_forwarding()
+            await self._fail_canary()
 
     # ── Faults ───────────────────────────────────────────────────────────────────────────────
 
@@ -116,6 +131,16 @@ class _Operator:
                 await self._deploy(fault)
             case Kind.DEPLOY_TOGETHER:
                 await self._deploy_together(fault)
+            case Kind.CANARY:
+                self._newest += 1
+                await self._restart(me, self._newest)
+            case Kind.FILL_DISK:
+                members.hosts[me].stored.is_full = True
+                await trio.sleep_until(fault.until / SECOND)
+                members.hosts[me].stored.is_full = False
+            case Kind.LOSE_DISK:
+                self._lose_disk(me)
+                await self._keep_down(me, fault.until, is_clean=False)
             case Kind.CRASH | Kind.STOP:
                 await self._keep_down(me, fault.until, is_clean=fault.kind is Kind.STOP)
             case Kind.CRASH_AT_RESULT:
@@ -131,6 +156,11 @@ class _Operator:
                 await self._cut(fault)
             case _:
                 self._ask_leader(fault)
+
+    def _lose_disk(self, me: int) -> None:
+        self._members.crash(me)
+        self._members.hosts[me].stored.wipe()
+        self._simulation.effects[Kind.LOSE_DISK.value] += 1
 
     async def _cut(self, fault: Fault) -> None:
         name = f"fault {fault.number}"
@@ -239,3 +269,54 @@ class _Operator:
                 problem = problem or await members.call(members.running[me], me, is_read=is_read)
                 if problem:
                     members.fail(ENDS, f"member {me}: {problem}", FailureKind.LIVENESS)
+        bound = _LOG_SNAPSHOTS_MAX * self._world.snapshot_slots
+        for me in self._ids if bound else ():
+            if not await self._wait(lambda me=me: members.log_length(me) <= bound):  # type: ignore[misc]
+                members.fail(BOUNDED, f"member {me} keeps {members.log_length(me)} slots")
+        await trio.lowlevel.checkpoint()  # the run ends here after a failure
+
+    async def _require_forwarding(self) -> None:
+        """Fill the disk of a follower, whose calls must go on."""
+        members = self._members
+        me = next(me for me in self._ids if members.running[me].leader != me)
+        members.hosts[me].stored.is_full = True
+        for is_read in (False, False, True, False):
+            if problem := await members.call(members.running[me], me, is_read=is_read):
+                members.fail(FORWARDS, f"member {me}: {problem}", FailureKind.LIVENESS)
+        members.hosts[me].stored.is_full = False
+        await self._require_service()
+
+    async def _fail_canary(self) -> None:
+        """Let one upgraded member execute many calls and fail, and then roll it back."""
+        members, draw = self._members, self._simulation.stream("last canary")
+        canary, *others = draw.shuffled(self._ids)
+        await self._restart(canary, self._newest + 1)
+        await self._require_service()
+        for _ in range((_LOG_SNAPSHOTS_MAX + 1) * self._world.snapshot_slots):
+            await members.call(members.running[canary], canary, is_read=False)
+        await self._require_service()
+        ending = draw.choice((Kind.CRASH, Kind.STOP, Kind.FILL_DISK, Kind.LOSE_DISK))
+        if ending is Kind.LOSE_DISK and len(self._ids) >= MAJORITY_WITHOUT_ONE:
+            self._lose_disk(canary)
+        elif ending is Kind.CRASH:
+            members.crash(canary)
+        members.hosts[canary].stored.is_full = ending is Kind.FILL_DISK
+        await members.stop(canary)
+        members.hosts[canary].stored.is_full = False
+        # Without a majority, the member reports only that it has no leader.
+        if not await self._wait(lambda: "release=" in members.obstacle(others[0])):
+            members.start(canary)
+        else:
+            await self._roll_back(members.obstacle(others[0]), draw.shuffled(self._ids))
+        await self._require_service()
+
+    async def _roll_back(self, advice: str, order: list[int]) -> None:
+        """Do what the advice says."""
+        members = self._members
+        release = int(re.findall(r"release=(\d+)", advice)[-1])
+        if needed := re.search(r"first run a member with release (\d+)", advice):
+            await self._restart(order[-1], int(needed[1]))
+            await self._wait(lambda: not members.obstacle(order[-1]))
+        for me in order:
+            await self._restart(me, release)
+            await self._wait(lambda me=me: not members.obstacle(me))  # type: ignore[misc]
