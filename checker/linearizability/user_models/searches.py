@@ -117,6 +117,10 @@ class Searches:
         self._greedy: GreedySearch | None = None
         self._stuck: int | None = None
         """The response that the greedy search has been stuck at for a while."""
+        self._began = self._advanced = current_meter().spent
+        """The work at the first turn, and when the greedy search last got past a response."""
+        self._is_exhausted = False
+        """Whether the greedy search has no repair left to try."""
         self._missing: dict[str, list[str]] | None = None
         self._suspected: tuple[int, Suspicion] | None = None
         self._obstacle: str | None = None
@@ -145,8 +149,8 @@ class Searches:
     def stopped(self, why: str) -> SearchStopped:
         """Return what is known without a verdict."""
         event, suspicion = self._reached(), None
-        if self._suspected is not None and self._is_suspect(self._suspected[0]):
-            event, suspicion = self._suspected
+        if (named := self._named()) is not None:
+            event, suspicion = named
             suspicion = replace(suspicion, obstacle=self._obstacle)
         return SearchStopped(why, event, missing_declarations=self._missing, suspicion=suspicion)
 
@@ -163,10 +167,22 @@ class Searches:
             return False
         return event >= self._reached() - len(self._greedy.path[-1].pending)
 
+    def _named(self) -> tuple[int, Suspicion] | None:
+        """Return the suspect if there is a reason to show it to the user.
+
+        A hard but correct history has many slow repairs, and a limit usually falls into one of them. A violation
+        stops the search permanently, and so soon takes most of its time.
+        """
+        if self._suspected is None or not self._is_suspect(self._suspected[0]):
+            return None
+        is_lasting = current_meter().spent - self._advanced >= self._advanced - self._began
+        is_probable = self._suspected[1].assumption is not None
+        return self._suspected if is_lasting or is_probable or self._is_exhausted else None
+
     def _reporting(self) -> Iterator[None]:
         while True:
-            if self._suspected is not None and self._is_suspect(self._suspected[0]):
-                suspect(self._suspected[1].operation, self._suspected[1].details)
+            if (named := self._named()) is not None:
+                suspect(named[1].operation, named[1].details)
             yield None
 
     def _proving(self) -> Iterator[None]:
@@ -185,11 +201,13 @@ class Searches:
             patience -= meter.spent - before
             if greedy.event != event:
                 event, patience, self._stuck = greedy.event, _STUCK_WORK, None
+                self._advanced = meter.spent
             elif patience <= 0 and found is None:
                 self._note_stuck(greedy)
                 patience = 2 * _STUCK_WORK  # the other searches may have learned more by then
             yield found
             before = meter.spent
+        self._is_exhausted = True
         self._note_stuck(greedy)
 
     def _note_stuck(self, greedy: GreedySearch) -> None:
