@@ -63,6 +63,8 @@ class Explanation:
     """The operations, in the order in which they started."""
     reason: str = ""
     """Why no correct system can have behaved in this way."""
+    culprit: int | None = None
+    """The index of the operation that the headline is about, if it is about one."""
 
     def __str__(self) -> str:
         """Return the whole text, with one line for each step."""

@@ -17,10 +17,10 @@ from gong.harness.cli.timeline_options import Declarations, timeline_options
 from gong.harness.errors import as_input_error
 from gong.harness.formatting.terminal import echo
 from gong.harness.formatting.text import visible
-from gong.harness.overview.page import render_overview
+from gong.harness.overview.page import write_overview
 from gong.harness.overview.scan import scan
 from gong.harness.report import ReportError, write_run_report
-from gong.harness.report.assembly import is_foreign_page, own_page, write_page
+from gong.harness.report.assembly import own_page
 from gong.harness.report.excerpt import Excerpt
 from gong.harness.report.history_page import write_report
 from gong.harness.timeline.timeline import Timeline
@@ -87,9 +87,7 @@ def command(
                 raise click.UsageError(
                     f"{run} holds many runs, but the options are for one history"
                 )
-            report = run / "index.html"
-            _refuse_to_overwrite(report)
-            write_page(report, render_overview(run).decode())
+            report = write_overview(run)
         elif not run.exists() or (is_run and is_plain):
             report = write_run_report(run, excerpt=excerpt)
         elif is_store(str(run)):
@@ -187,8 +185,3 @@ def _has_runs(directory: Path) -> bool:
     return bool(overview.suites or overview.searches) or any(
         run.path != "." for run in overview.runs
     )
-
-
-def _refuse_to_overwrite(page: Path) -> None:
-    if is_foreign_page(page):
-        raise InputError(f"{page} exists and was not written by gong; move it aside")

@@ -20,7 +20,9 @@ from gong.harness.concurrency.futures import result_of
 from gong.harness.errors import WorkLost, as_input_error
 from gong.harness.formatting.plurals import count_of
 from gong.harness.formatting.terminal import echo
+from gong.harness.overview.page import write_overview
 from gong.harness.planning.options import flags_of
+from gong.harness.report import ReportError
 from gong.harness.run.job import Job
 from gong.harness.run.preparation import prepare_job
 from gong.harness.run.result import CODES
@@ -177,6 +179,8 @@ def command(
         perform, jobs = place_runs(workers, jobs, shares_servers=shares_servers)
         suite = stack.enter_context(open_suite(out, definition, resumes=resume))
         _announce(suite, jobs)
+        _write_index(suite.path)  # the report of a run links to it only if it exists by then
+        stack.callback(_write_index, suite.path)
         run = partial(execute, jobs=jobs, on_run=partial(_show, suite), keep_passed=keep_passed)
         try:
             trio.run(run, suite, cells, perform)
@@ -195,6 +199,14 @@ def command(
     if not result.is_complete:
         echo("Run the same command again to resume the suite.", err=True)
     return CODES[result.outcome]
+
+
+def _write_index(suite: Path) -> None:
+    """Write the page that lists the runs. A failure to do so does not change the suite's outcome."""
+    try:
+        write_overview(suite)
+    except ReportError as error:
+        echo(f"gong: {error}", err=True)
 
 
 def _show_stats(suite: Path, *, is_on_stderr: bool) -> None:

@@ -27,3 +27,14 @@ def rate_text(per_second: float) -> str:
 def milliseconds_text(value: float) -> str:
     """Return `1,200`, `35.4` or `0.25`, without a unit."""
     return f"{value:,.0f}" if value >= 100 else f"{value:.1f}" if value >= 10 else f"{value:.2g}"
+
+
+def violated_keys_text(count: int, total: int, *, unchecked: int) -> str:
+    """Say how many of a history's keys have a violation."""
+    have = "has a violation" if count == 1 else "have violations"
+    if not unchecked:
+        return f"{count} of {total} keys {have}."
+    return (
+        f"At least {count} of {total} keys {have}; {unchecked} could not be checked in the time "
+        "available."
+    )

@@ -17,7 +17,15 @@ def explanation_json(found: Counterexample) -> dict[str, Any]:
     """Return the fields of a counterexample that explain it: the name, the steps, the text and the damage."""
     steps = _steps_json(found.timeline)
     lost = {"lost_writes": _lost_json(found.lost_writes)} if found.lost_writes else {}
-    return {"anomaly": str(found.anomaly), "steps": steps, "explanation": found.explanation, **lost}
+    fields: dict[str, Any] = {
+        "anomaly": str(found.anomaly),
+        "steps": steps,
+        "explanation": found.explanation,
+    }
+    # The shortest explanation may be about a later read than the first that no order can place.
+    if found.details and found.details.culprit not in (None, found.operation):
+        fields["culprit"] = found.details.culprit
+    return fields | lost
 
 
 def _steps_json(steps: Iterable[TimelineStep]) -> list[dict[str, Any]]:

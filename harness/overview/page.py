@@ -9,7 +9,16 @@ from urllib.parse import quote
 from markupsafe import Markup
 
 from gong.harness.overview.scan import scan
-from gong.harness.report.assembly import asset, content_hash, script_of, template
+from gong.harness.report.assembly import (
+    ReportError,
+    asset,
+    content_hash,
+    is_foreign_page,
+    script_of,
+    template,
+    write_page,
+)
+from gong.harness.report.lists import INDEX, way_back
 from gong.harness.suite.formats import headline
 from gong.harness.suite.results import CellResult, SuiteResult
 
@@ -38,12 +47,21 @@ def render_overview(root: Path) -> bytes:
         counts={outcome: counts[outcome] for outcome in _OUTCOMES if counts[outcome]},
         matrices=[_matrix(path, suite) for path, suite in overview.suites.items()],
         link=lambda path: quote(os.fsencode(path)),
+        way_back=lambda path: way_back(root / path, root / INDEX),
         style=Markup(style),  # noqa: S704 - our own files
         style_hash=content_hash(style),
         script=script,
         script_hash=content_hash(script),
     )
     return page.encode(errors="backslashreplace")
+
+
+def write_overview(root: Path) -> Path:
+    """Write the page into `root`, and return its path. Raises ReportError."""
+    if is_foreign_page(page := root / INDEX):
+        raise ReportError(f"{page} exists and was not written by gong; move it aside")
+    write_page(page, render_overview(root).decode())
+    return page
 
 
 def _matrix(path: str, suite: SuiteResult) -> _Matrix:

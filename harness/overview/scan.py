@@ -209,6 +209,7 @@ def _read_search(path: Path, relative: str, files: set[str]) -> Search:
 
 
 def _caveats(result: RunResult) -> str:
+    """Only releases up to 0.10.0 have stored warnings with a pass."""
     caveats = [count_of(len(result.warnings), "warning")] if result.warnings else []
     if result.faults_skipped:
         caveats.append(f"{count_of(len(result.faults_skipped), 'kind')} of fault not tested")

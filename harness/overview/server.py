@@ -15,13 +15,14 @@ from urllib.parse import unquote_to_bytes
 from gong.harness.overview.page import render_overview
 from gong.harness.overview.scan import SEARCH_FILES, is_run_or_suite
 from gong.harness.report.assembly import is_foreign_page
+from gong.harness.report.lists import INDEX
 from gong.harness.search.record.contents import PAGE_FILE
 
 HOST: Final = "127.0.0.1"
 _OWN_NAMES: Final = re.compile(r"(127\.0\.0\.1|localhost|\[::1\])(:\d+)?", re.IGNORECASE)
 """Any other Host means that a foreign site has pointed its name at this address (DNS rebinding).
 The port is not compared, because an SSH tunnel may change it."""
-_PAGES: Final = ("/report.html", f"/{PAGE_FILE}")
+_PAGES: Final = ("/report.html", f"/{INDEX}", f"/{PAGE_FILE}")
 _HTML: Final = "text/html; charset=utf-8"
 _TEXT: Final = "text/plain; charset=utf-8"
 _SANDBOX: Final = "sandbox allow-scripts; frame-ancestors 'none'"
@@ -50,7 +51,7 @@ class _Handler(BaseHTTPRequestHandler):
         assert isinstance(self.server, OverviewServer)
         if len(hosts) != 1 or not _OWN_NAMES.fullmatch(hosts[0]):
             self.send_error(HTTPStatus.FORBIDDEN, explain=f"Open this page at {HOST} or localhost")
-        elif path == "/":
+        elif path in ("/", f"/{INDEX}"):
             self._send(BytesIO(render_overview(self.server.root)), _HTML, "frame-ancestors 'none'")
         elif (file := _open_inside(self.server.root, path)) is None:
             self.send_error(HTTPStatus.NOT_FOUND)

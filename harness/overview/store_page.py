@@ -10,7 +10,8 @@ from markupsafe import Markup
 from msgspec import Struct
 
 from gong.harness.formatting.text import visible
-from gong.harness.report.assembly import asset, content_hash, script_of, template
+from gong.harness.report.assembly import asset, content_hash, own_page, script_of, template
+from gong.harness.report.lists import INDEX, way_back
 
 
 class StoredVerdict(Struct, kw_only=True):
@@ -37,6 +38,7 @@ def render_store(title: str, rows: Sequence[StoredVerdict], directory: Path) -> 
         counts=Counter(row.outcome for row in rows),
         name=lambda run: visible(os.path.relpath(run, common)),
         link=lambda path: quote(os.fsencode(os.path.relpath(path, directory))),
+        way_back=lambda report: way_back(Path(report).parent, own_page(directory / INDEX)),
         style=Markup(style),  # noqa: S704 - our own files
         style_hash=content_hash(style),
         script=script,

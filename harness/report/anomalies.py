@@ -2,6 +2,7 @@
 
 The transactions stand in a column, in the order of the cycle. An arrow leads from each transaction
 to the next, with its reason beside it, and the last arrow returns to the top along the left margin.
+The other transactions of the explanation follow below, such as a read that shows the order of two writes.
 No arrows cross, whatever the length of the cycle, so no graph layout program is needed. The drawing
 is static SVG, and is laid out a second time for narrow screens.
 """
@@ -163,16 +164,19 @@ def drawings(result: Mapping[str, Any]) -> list[Drawing]:
 def _drawing(anomaly: _Anomaly, found: int | None, width_max: int) -> Drawing:
     by_index = {each.operation: each for each in anomaly.transactions}
     edges = anomaly.cycle if all(edge.source in by_index for edge in anomaly.cycle) else []
-    order = [by_index[edge.source] for edge in edges] or anomaly.transactions
+    cycle = [by_index[edge.source] for edge in edges]
+    order = cycle + [each for each in anomaly.transactions if each not in cycle]
     boxes: list[Box] = []
     arrows: list[Arrow] = []
     y = _TOP if edges else _PADDING
     for place, transaction in enumerate(order):
         boxes.append(_box(transaction, edges, y, width_max))
         y += boxes[-1].height
-        if edges:
-            arrow, y = _arrow(edges[place], y, width_max, is_last=place == len(edges) - 1)
+        if place < len(edges):
+            is_last = place == len(edges) - 1
+            arrow, y = _arrow(edges[place], y, width_max, is_last=is_last)
             arrows.append(arrow)
+            y += 2 * _PADDING if is_last and order[len(edges) :] else 0
         else:
             y += _PADDING
     rights = [box.x + box.width for box in boxes] + [

@@ -5,7 +5,12 @@ from collections.abc import Mapping
 from dataclasses import dataclass, replace
 from typing import Any, Final
 
-from gong.harness.formatting.plurals import duration, milliseconds_text, rate_text
+from gong.harness.formatting.plurals import (
+    duration,
+    milliseconds_text,
+    rate_text,
+    violated_keys_text,
+)
 from gong.harness.formatting.text import detail_text, visible, visible_lines
 from gong.harness.timeline.figures import Figures
 from gong.history.analysis import Latency
@@ -25,6 +30,8 @@ class Verdict:
     reason: str = ""
     summary: tuple[str, ...] = ()
     """What a model with a guarantee of its own found in addition to the verdict."""
+    keys_text: str = ""
+    """How many keys have a violation, if the check has counted them."""
     is_about_order: bool = True
     """Whether the guarantee is linearizability or one of its relatives."""
     is_suspected: bool = False
@@ -40,6 +47,8 @@ class Figure:
     note: str = ""
 
 
+UNFINISHED: Final = "unfinished"
+"""Stands for the outcome of a run that has stored no result."""
 UNNAMED: Final = "<unnamed>"
 """The stored name of a model that a command line cannot refer to, or of a test's invariants."""
 OWN_MODEL: Final = "defined by the test"
@@ -77,6 +86,15 @@ def is_suspected(judged: Mapping[str, Any]) -> bool:
 
 def read_verdict(judged: Mapping[str, Any], model: str) -> Verdict:
     """Describe the verdict in an object that `gong check --json` or `gong run --json` printed."""
+    if judged.get("outcome") == UNFINISHED:
+        sentence = visible(str(judged.get("reason")))
+        return Verdict(
+            name=UNFINISHED,
+            word="Unfinished",
+            mood="unsure",
+            sentence=sentence,
+            is_about_order=False,
+        )
     if judged.get("outcome") == "passed" and judged.get("known_failures"):
         verdict = read_verdict({**judged, "known_failures": None}, model)
         return replace(verdict, word=f"{verdict.word}, with a known failure", mood="unsure")
@@ -117,7 +135,11 @@ def _read_verdict(judged: Mapping[str, Any], model: str, word: str, moment: str)
             or f"No order of the operations explains their results with {thing}.",
             steps=steps,
             reason=closing,
+            keys_text=_keys_text(judged),
         )
+    if name != "undecided" and judged.get("outcome") == "undecided":
+        sentence = f"The history has no violation, but that does not make a pass: {reason}"
+        return Verdict(name="undecided", word="Undecided", mood="unsure", sentence=sentence)
     if name == "undecided" and judged.get("outcome") != "failed":
         why, steps, closing = _explanation(evidence_of(judged))
         sentence = f"Neither proved nor refuted: {reason or 'no reason was recorded'}"
@@ -131,6 +153,17 @@ def _read_verdict(judged: Mapping[str, Any], model: str, word: str, moment: str)
             is_suspected=is_suspected(judged),
         )
     return Verdict(name=name, word="Failed", mood="bad", sentence=reason or "The run did not pass.")
+
+
+def _keys_text(judged: Mapping[str, Any]) -> str:
+    match judged:
+        case {
+            "violated_keys": {"count": int(count), "unchecked": int(unchecked)},
+            "partitions": int(total),
+        }:
+            return violated_keys_text(count, total, unchecked=unchecked)
+        case _:
+            return ""
 
 
 def read_figures(measured: Figures, judged: Mapping[str, Any]) -> list[Figure]:

@@ -54,10 +54,13 @@ from gong.history.analysis import NS_PER_S, Outage, Timings, Unavailability
 from gong.history.history import History
 
 _STYLES: Final = ("page.css", "anomalies.css", "sequence.css")
-SCRIPTS: Final = (
-    *("data", "view", "ink", "summary", "faults", "rows", "timeline", "charts", "details"),
-    *("order", "panels", "address", "tables", "main"),
+_SCRIPTS: Final = ("back", "copy", "tables")
+_TIMELINE_SCRIPTS: Final = (
+    *("data", "view", "ink", "summary", "faults", "rows", "timeline", "charts", "latency"),
+    *("details", "order", "frame", "row_focus", "panels", "filters", "selection", "commands"),
+    *("pointer", "address", "main"),
 )
+"""The scripts of the timeline, which a page without operations leaves out."""
 _BLOCK_ROWS_MAX: Final = 1_000
 _SHOWN_AS: Final = {"nemesis": "faults", "nemesis_interval_s": "fault_interval_s"}
 """The fields whose stored names differ from the terms of the manual."""
@@ -84,6 +87,8 @@ class Subject:
     """Tables of names and values at the foot of the page."""
     files: Sequence[str] = ()
     """The relative paths of the other files that the report links to."""
+    back: str | None = None
+    """The relative address of the page that lists the run."""
     logs: Sequence[Path] = ()
     """The directories that hold the logs of the servers."""
     time_limit_s: float | None = None
@@ -110,7 +115,7 @@ class Shown:
     suspects: Sequence[int]
     """Indices of the operations of the counterexample, starting with the most important."""
     culprit: int | None = None
-    """The index of the operation that cannot be placed in any order."""
+    """The index of the operation whose result is wrong."""
     steps: Mapping[int, str] = field(default_factory=dict)
     """The numbers of the explanation's steps, by the index of their operation."""
     series: Sequence[Series] = ()
@@ -169,7 +174,8 @@ def render(history: History, judged: Mapping[str, Any], subject: Subject) -> str
         culprit=_culprit(judged),
         steps=_steps(judged),
     )
-    script, style = script_of(SCRIPTS), "".join(map(asset, _STYLES))
+    script = script_of(_SCRIPTS + _TIMELINE_SCRIPTS if operations else _SCRIPTS)
+    style = "".join(map(asset, _STYLES))
     suspects = [operations[i] for i in shown.suspects[:SUSPECTS_MAX]]
     return template("report.html").render(
         title=visible(subject.title),
@@ -178,6 +184,7 @@ def render(history: History, judged: Mapping[str, Any], subject: Subject) -> str
         replay=visible(str(judged.get("replay_command") or judged.get("replay") or "")),
         blocks=subject.blocks,
         files=subject.files,
+        back=subject.back,
         verdict=read_verdict(judged, subject.model),
         figures=read_figures(figures, judged),
         remarks=_remarks(judged, timeline),
@@ -241,6 +248,7 @@ def _timeline(shown: Shown, figures: Figures, subject: Subject) -> dict[str, Any
     orders = subject.orders({*selection.indices}) if subject.orders else Linearization()
     data = {
         **_data(shown, figures.timeline, selection, subject.excerpt),
+        "loadEnd": shown.since(figures.load.end) if figures.load.is_of_run else None,
         "linearization": encoded(orders, selection.indices),
         "log": _log_data(shown, subject, moments),
     }
@@ -250,6 +258,7 @@ def _timeline(shown: Shown, figures: Figures, subject: Subject) -> dict[str, Any
         "excerpt": str(subject.excerpt),
         "dead_end": dead_end(orders, history, shown.suspects),
         "linearization": data["linearization"],
+        "has_load_end": figures.load.is_of_run,
         "has_log": bool(data["log"]),
         "data": Markup(data_block(data)),  # noqa: S704 - `data_block` escapes it
     }
@@ -433,7 +442,9 @@ def _counterexample(judged: Mapping[str, Any], count: int) -> list[int]:
 
 
 def _culprit(judged: Mapping[str, Any]) -> int | None:
-    index = evidence_of(judged).get("operation")
+    """Return the operation that the explanation blames, or else the first that no order can place."""
+    evidence = evidence_of(judged)
+    index = evidence.get("culprit", evidence.get("operation"))
     return index if isinstance(index, int) else None
 
 
@@ -473,9 +484,19 @@ def _flat(values: Mapping[str, Any], prefix: str = "") -> Iterator[tuple[str, st
 
 def _remarks(judged: Mapping[str, Any], timeline: Timeline) -> list[Remark]:
     """Return the remarks of the result, and as notes those of the history that it lacks."""
-    minor = judged.get("minor_warnings", ())
-    warnings = [each for each in judged.get("warnings", ()) if each not in minor]
-    notes = (*judged.get("notes", ()), *minor, *timeline.history.warnings, *doubts_about(timeline))
+    warnings, notes = judged.get("warnings", ()), [*judged.get("notes", ())]
+    if "doubts" in judged and "findings" not in judged:  # a check also has hints in `warnings`
+        notes += (
+            *warnings,
+            *(f"known failure: {each['text']}" for each in judged["known_failures"]),
+        )
+        warnings = [each["text"] for each in judged["doubts"]]
+    notes += (*timeline.history.warnings, *doubts_about(timeline))
+    reason = judged.get("reason") or ""
     return remarks_of(
-        {**judged, "warnings": warnings, "notes": [note for note in notes if note not in warnings]}
+        {
+            **judged,
+            "warnings": [each for each in warnings if each not in reason],
+            "notes": [note for note in notes if note not in warnings],
+        }
     )

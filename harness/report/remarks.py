@@ -7,7 +7,7 @@ from typing import Any, Final, Literal, NamedTuple, TypeAlias
 
 from gong.harness.formatting.text import quoting, visible_lines
 
-Label: TypeAlias = Literal["also failed", "doubt", "to accept", "not tested", "note"]
+Label: TypeAlias = Literal["also failed", "doubt", "warning", "to accept", "not tested", "note"]
 """In the order in which they are shown."""
 _DOUBTS: Final = ("suspect", "inconclusive")
 """The levels of the findings that leave a run undecided, although its evidence is valid."""
@@ -41,9 +41,11 @@ def remarks_of(result: Mapping[str, Any], *, is_brief: bool = False) -> list[Rem
     skipped: dict[str, list[str]] = {}
     for kind, why in result.get("faults_skipped", {}).items():
         skipped.setdefault(why, []).append(kind)
+    # Releases up to 0.10.0 have stored warnings with a pass.
+    doubt: Label = "warning" if result.get("outcome") == "passed" else "doubt"
     found = [
         *(Remark("also failed", each) for each in _other_failures(result)),
-        *(Remark("doubt", each) for each in result.get("warnings", ())),
+        *(Remark(doubt, each) for each in result.get("warnings", ())),
         *(Remark("to accept", each) for each in _how_to_accept(result)),
         *(Remark("not tested", f"{listed(kinds)}: {why}") for why, kinds in skipped.items()),
         *(Remark("note", each) for each in result.get("notes", ())),

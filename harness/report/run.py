@@ -12,8 +12,9 @@ from gong.harness.files.stored_json import read_json
 from gong.harness.report.assembly import ReportError, own_page, write_page
 from gong.harness.report.excerpt import Excerpt
 from gong.harness.report.explained import read_explained
-from gong.harness.report.figures import UNNAMED
+from gong.harness.report.figures import UNFINISHED, UNNAMED
 from gong.harness.report.linearization import source_of_run
+from gong.harness.report.lists import list_above
 from gong.harness.report.page import Subject, render, table_block
 from gong.harness.report.stored import check_command
 from gong.harness.timeline.client_errors import TRACEBACKS_FILE
@@ -33,6 +34,11 @@ _SHOWN_ELSEWHERE: Final = frozenset(
     | {"failures", "faults_skipped", "warnings", "notes", "suspected"}
     | {"layout", "faults_postponed", "failovers"}
 )
+_UNFINISHED: Final = {
+    "outcome": UNFINISHED,
+    "reason": "The run was killed, or is still going on. This page shows what it has recorded, and "
+    "nothing has been checked. A run masks secrets when it ends, so this page may contain some.",
+}
 
 
 class _Limits(msgspec.Struct, frozen=True):
@@ -94,7 +100,8 @@ def write_run_report(run_dir: Path, *, excerpt: Excerpt | None = None) -> Path:
 
     `result.json` is the object that `gong run --json` printed. A `counterexample`, in that object
     or in its field `check`, has the same form as in `gong check --json`. `excerpt` chooses the
-    operations of the timeline, and its page is `report-part.html`.
+    operations of the timeline, and its page is `report-part.html`. A run without a result is shown
+    as far as it got.
 
     Raises:
         ReportError: a file is missing or invalid, the excerpt is empty, or the report cannot be written.
@@ -104,20 +111,17 @@ def write_run_report(run_dir: Path, *, excerpt: Excerpt | None = None) -> Path:
     place = run_dir.resolve()  # `runs/latest` is a link; the page says which run it is
     options = _read_object(run_dir / "run.json", "the options of the run")
     name = (history_in(run_dir) or run_dir / HISTORY_NAMES[0]).name
-    history = _read_history(run_dir / name)
+    is_finished = (run_dir / "result.json").exists()
+    has_begun = (run_dir / name).is_file() and (run_dir / name).stat().st_size
+    history = _read_history(run_dir / name) if is_finished or has_begun else History(operations=[])
     model = _model(history, options)
     command = check_command(_from_here(place / name), model)
-    result = _read_object(
-        run_dir / "result.json", f"the verdict; to check the history, run: {command}"
-    )
-    check = result.get("check")
-    judged = {**check, **result} if isinstance(check, Mapping) else result
-    _validated(judged, _Result, run_dir / "result.json")
+    judged = _read_result(run_dir / "result.json", command) if is_finished else _UNFINISHED
     limits = _validated(options, _Description, run_dir / "run.json").options
     said = {name: value for name, value in judged.items() if name not in _SHOWN_ELSEWHERE}
     try:
         explained = read_explained(run_dir, history, judged)
-        orders = source_of_run(run_dir, history, judged)
+        orders = source_of_run(run_dir, history, judged) if is_finished else None
     except InputError as error:
         raise ReportError(str(error)) from error
     subject = Subject(
@@ -129,9 +133,10 @@ def write_run_report(run_dir: Path, *, excerpt: Excerpt | None = None) -> Path:
         else check_command(_from_here(place / name), model, judged.get("consistency")),
         blocks=[
             table_block("Options, versions and machine (run.json)", _applicable(options)),
-            table_block("Result (result.json)", said),
+            *([table_block("Result (result.json)", said)] if is_finished else []),
         ],
         files=_files(run_dir),
+        back=list_above(run_dir),
         logs=[run_dir / "logs"],
         time_limit_s=limits.time_limit_s,
         max_unavailable_s=limits.max_unavailable_s,
@@ -143,6 +148,14 @@ def write_run_report(run_dir: Path, *, excerpt: Excerpt | None = None) -> Path:
     report = own_page(subject.excerpt.page_for(run_dir / "report.html"))
     write_page(report, render(history, judged, subject))
     return report
+
+
+def _read_result(path: Path, command: str) -> Mapping[str, Any]:
+    result = _read_object(path, f"the verdict; to check the history, run: {command}")
+    check = result.get("check")
+    judged = {**check, **result} if isinstance(check, Mapping) else result
+    _validated(judged, _Result, path)
+    return judged
 
 
 def _read_object(path: Path, what: str) -> dict[str, Any]:
@@ -223,4 +236,5 @@ def _files(run_dir: Path) -> list[str]:
         *(TRACEBACKS_FILE, "messages.html", "messages.jsonl", "calls.json"),
     )
     found = [name for name in names if (run_dir / name).is_file()]
-    return found + sorted(f"logs/{log.name}" for log in run_dir.glob("logs/*.log"))
+    logs = filter(Path.is_file, (*run_dir.glob("*.log"), *run_dir.glob("logs/*")))
+    return found + sorted(log.relative_to(run_dir).as_posix() for log in logs)

@@ -12,7 +12,7 @@ from markupsafe import Markup
 from gong.harness.formatting.text import name_text, visible
 from gong.harness.report.assembly import asset, content_hash, template, write_page
 from gong.harness.report.stats_plots import WIDTH, Plot, colour, dot_plot, latency_plot, rate_plot
-from gong.harness.stats.comparison import Group
+from gong.harness.stats.comparison import RUNS_SHOWN_MAX, Group, with_single_runs
 from gong.harness.stats.summary import Measured
 from gong.harness.stats.table import Table, seconds_text
 from gong.harness.stats.tables import (
@@ -24,8 +24,6 @@ from gong.harness.stats.tables import (
 )
 from gong.harness.timeline.availability import KINDS
 
-_RUNS_MAX: Final = 12
-"""The number of runs of each group whose own plots and tables the page has."""
 _DOT_PLOTS: Final = {
     "throughput": "Successful operations per second",
     "p50_ms": "p50 latency, ms",
@@ -48,7 +46,8 @@ class _Card(NamedTuple):
 def write_stats_page(path: Path, groups: Sequence[Group], caveats: Sequence[str]) -> None:
     """Write the page. The histories must have been measured with their plots. Raises ReportError."""
     histories = [member for group in groups for member in group.members]
-    shown = [group.members[:_RUNS_MAX] for group in groups]
+    rows = with_single_runs(groups)
+    shown = [[] if group.is_total else group.members[:RUNS_SHOWN_MAX] for group in rows]
     timed = [each for members in shown for each in members if each.plots and each.summary.seconds]
     seconds = max((each.summary.seconds or 0 for each in timed), default=0)
     rates = (max(r) for each in timed if each.plots for r in each.plots.rates.values())
@@ -58,14 +57,14 @@ def write_stats_page(path: Path, groups: Sequence[Group], caveats: Sequence[str]
     page = template("stats.html").render(
         title=groups[0].name if len(groups) == 1 else f"{len(histories):,} histories",
         is_single=is_single,
-        difference=difference_of(groups) if groups[1:] else "",
+        difference=difference_of(groups),
         caveats=caveats,
         notes=[
             visible(f"{each.summary.name}: {note}")
             for each in histories
             for note in each.summary.warnings
         ],
-        plots=[*filter(None, [*([] if is_single else _dot_plots(groups)), latency_plot(groups)])],
+        plots=[*filter(None, [*([] if is_single else _dot_plots(rows)), latency_plot(rows)])],
         tables=[] if is_single else tables_of_groups(groups),
         groups=[
             (
@@ -73,7 +72,7 @@ def write_stats_page(path: Path, groups: Sequence[Group], caveats: Sequence[str]
                 colour(number),
                 [_card(each, draw(each) if each in timed else None, path) for each in members],
             )
-            for number, (group, members) in enumerate(zip(groups, shown, strict=True))
+            for number, (group, members) in enumerate(zip(rows, shown, strict=True))
         ],
         width=WIDTH,
         style=Markup(style),  # noqa: S704 - our own files

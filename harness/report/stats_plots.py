@@ -123,7 +123,7 @@ def latency_plot(groups: Sequence[Group]) -> Plot | None:
         (number, member.summary.name, member.plots.latencies_ms)
         for number, group in enumerate(groups)
         for member in group.members
-        if member.plots and member.plots.latencies_ms
+        if member.plots and member.plots.latencies_ms and not group.is_total
     ]
     positive = [ms for _, _, curve in curves for ms in curve if ms > 0]
     if not positive:

@@ -2,7 +2,7 @@
 
 from collections import Counter
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from itertools import takewhile
 from pathlib import Path
 from statistics import median
@@ -32,6 +32,8 @@ _NAMING_NUMBERS: Final = ("replicas", "shards", "clients", "keys", "rate")
 _MIX_TOLERANCE: Final = 0.1
 """Random choices change the share of an operation by less than this, except in tiny histories."""
 _LISTED_MAX: Final = 6
+RUNS_SHOWN_MAX: Final = 12
+"""The number of runs of a group that get their own rows, plots and tables."""
 
 
 class Spread(NamedTuple):
@@ -86,6 +88,8 @@ class Group:
     name: str = ""
     places: list[int] = field(default_factory=list)
     """The positions of the members among all histories."""
+    is_total: bool = False
+    """Whether each member is also shown as a group of its own."""
 
     def values(self, measure: str) -> list[float]:
         """Return one of `MEASURES` for each member that has it."""
@@ -151,6 +155,27 @@ def groups_of(histories: Sequence[Measured], *, joins_seeds: bool = True) -> lis
     for group, name in zip(groups, _names(groups), strict=True):
         group.name = visible(name)
     return groups
+
+
+def with_single_runs(groups: Sequence[Group]) -> list[Group]:
+    """Add a group for each run that the user wants to compare with the others of its group.
+
+    Those are the runs that were named one by one, and those of the only group.
+    """
+    shown = []
+    for group in groups:
+        is_named = not any(each.source.is_found for each in group.members)
+        if (is_named or len(groups) == 1) and 1 < len(group.members) <= RUNS_SHOWN_MAX:
+            prefix = "" if len(groups) == 1 else f"{group.name} "
+            shown += [Group([each], prefix + _seed_of(each)) for each in group.members]
+            shown.append(replace(group, name=f"{prefix}all seeds", is_total=True))
+        else:
+            shown.append(group)
+    return shown
+
+
+def _seed_of(history: Measured) -> str:
+    return f"seed {name_text(history.settings.get('seed'))}"
 
 
 def _folder(history: Measured) -> Path:

@@ -11,6 +11,15 @@ from gong.harness.timeline.failovers import Failover
 FAILOVERS: Final = "Failovers"
 BRIEF_ROWS: Final = 6
 """The number of failovers for which a summary or the top of a page has room."""
+_RANKS: Final = {"missing": 0, "not measured": 1, "served": 2}
+_MEANINGS: Final = (
+    ("at", "When the fault began, counted from the first request."),
+    ("successor", "The node that took the lead."),
+    ("election", "The time from the fault's start until gong saw the new leader."),
+    ("service", "The time from the fault's start until another node served a write."),
+    ("rejoin", "The time from the healing until the old leader was a working follower."),
+    (UNKNOWN, "The history does not show this."),
+)
 
 
 def tally_of(failovers: Sequence[Failover]) -> str:
@@ -27,10 +36,9 @@ def tally_of(failovers: Sequence[Failover]) -> str:
 
 
 def failover_table(failovers: Sequence[Failover], rows_max: int | None = None) -> Table:
-    """Return a row for each failover, or only for the worst, in the order of their faults."""
-    ranks = {"missing": 0, "served": 1, "not measured": 2}
-    worst = sorted(failovers, key=lambda each: (ranks[each.outcome], -each.seconds))[:rows_max]
-    shown = sorted(worst, key=lambda each: (each.number, each.shard or ""))
+    """Return a row for each failover, or only for the worst. Those that did not serve come first."""
+    worst = sorted(failovers, key=lambda each: (_RANKS[each.outcome], -each.seconds))[:rows_max]
+    shown = sorted(worst, key=lambda each: (_RANKS[each.outcome], each.number, each.shard or ""))
     has_shards = any(each.shard_name for each in shown)
     rows = [
         [
@@ -52,7 +60,8 @@ def failover_table(failovers: Sequence[Failover], rows_max: int | None = None) -
             notes.append(f"A shard has only the time of its election, because {each.reason}.")
     shard = ["shard"] if has_shards else []
     headings = ("fault", "target", *shard, "at", "successor", "election", "service", "rejoin")
-    return Table(FAILOVERS, headings, rows, labels=2, note=" ".join(dict.fromkeys(notes)))
+    note = " ".join(dict.fromkeys(notes))
+    return Table(FAILOVERS, headings, rows, labels=2, note=note, meanings=_MEANINGS)
 
 
 def _results(failover: Failover) -> list[str]:

@@ -21,6 +21,8 @@ class Table(NamedTuple):
     note: str = ""
     ends_with_text: bool = False
     """Whether the last column holds long text instead."""
+    meanings: Sequence[tuple[str, str]] = ()
+    """Headings with their explanations, for which only a page has room."""
 
 
 def seconds_text(seconds: float) -> str:

@@ -9,7 +9,7 @@ from typing import Final
 
 from gong.harness.formatting.plurals import count_of, duration, milliseconds_text, rate_text, times
 from gong.harness.formatting.text import log_text, name_text
-from gong.harness.stats.comparison import Group, Recoveries, Spread
+from gong.harness.stats.comparison import Group, Recoveries, Spread, with_single_runs
 from gong.harness.stats.failovers import FAILOVERS, failover_table, tally_of
 from gong.harness.stats.summary import ANY, FaultSummary, Operations, Outages, Summary
 from gong.harness.stats.table import UNKNOWN, Table, seconds_text
@@ -255,6 +255,10 @@ def _outages_without_fault(summary: Summary, kind: str) -> str:
 
 def difference_of(groups: Sequence[Group]) -> str:
     """Say how many failovers succeeded, and which of the other figures differ between the groups."""
+    if len(groups) == 1:
+        groups = [each for each in with_single_runs(groups) if not each.is_total]
+    if len(groups) == 1:
+        return ""
     tested = sorted((g for g in groups if g.failovers()), key=_rank_by_failovers)
     if not tested:
         return _difference_in_figures(groups)
@@ -290,6 +294,7 @@ def _difference_in_figures(groups: Sequence[Group]) -> str:
 
 def tables_of_groups(groups: Sequence[Group]) -> list[Table]:
     """Return the tables that put groups side by side."""
+    groups = with_single_runs(groups)
 
     def table(title: str, measures: Sequence[str]) -> Table:
         rows = [

@@ -20,7 +20,7 @@ def lines_of(groups: Sequence[Group], caveats: Sequence[str], width: int) -> Ite
         tables = tables_of_history(first.members[0].summary)
     else:
         title = f"{sum(len(group.members) for group in groups):,} histories"
-        title = f"{title}. {difference_of(groups)}" if groups[1:] else title
+        title = ". ".join(filter(None, (title, difference_of(groups))))
         tables = tables_of_groups(groups)
     yield from wrapped(title, width, indent="")
     for table in tables:

@@ -1,10 +1,8 @@
-"""Open a page in a real browser, without a driver: Chromium prints the document it made."""
+"""Find Chromium, and read the document that it has made of a page."""
 
 import shutil
-import subprocess
 from dataclasses import dataclass, field
 from html.parser import HTMLParser
-from pathlib import Path
 
 FLAGS = [
     "--headless",
@@ -64,20 +62,6 @@ class _Reader(HTMLParser):
         for _, identity in self._open:
             if identity is not None:
                 self.document.text[identity] += data
-
-
-def open_page(page: Path, profile: Path, *, fragment: str = "") -> Document:
-    """Load a page, let its scripts run, read what became of it. `profile` must be new."""
-    browser = find_chromium()
-    assert browser is not None
-    done = subprocess.run(
-        [browser, *FLAGS, f"--user-data-dir={profile}", "--dump-dom", page.as_uri() + fragment],
-        capture_output=True,
-        check=True,
-        timeout=TIMEOUT_S,
-        text=True,
-    )
-    return read(done.stdout)
 
 
 def read(markup: str) -> Document:

@@ -16,7 +16,7 @@ from tests.browser.chromium import FLAGS, TIMEOUT_S, Document, find_chromium, re
 
 
 class Hands:
-    """One page in one browser."""
+    """A browser that shows one page at a time."""
 
     def __init__(self, to_browser: int, from_browser: int) -> None:
         self._to = to_browser
@@ -24,6 +24,8 @@ class Hands:
         self._received = b""
         self._count = 0
         self._session: str | None = None
+        self._tab: str | None = None
+        self._has_loaded = False
 
     def call(self, method: str, **params: Any) -> dict[str, Any]:  # noqa: ANN401
         """Ask the browser; events on the way are dropped."""
@@ -33,7 +35,7 @@ class Hands:
             message["sessionId"] = self._session
         os.write(self._to, json.dumps(message).encode() + b"\0")
         while True:
-            answer = json.loads(self._receive())
+            answer = self._next_message()
             if answer.get("id") == self._count:
                 assert "error" not in answer, answer
                 result: dict[str, Any] = answer["result"]
@@ -49,18 +51,42 @@ class Hands:
         message, _, self._received = self._received.partition(b"\0")
         return message
 
-    def open(self, page: Path) -> None:
-        """Show a page and wait until it is drawn."""
-        target = self.call("Target.createTarget", url="about:blank")["targetId"]
-        self._session = self.call("Target.attachToTarget", targetId=target, flatten=True)[
-            "sessionId"
-        ]
+    def open(self, page: Path, fragment: str = "") -> "Hands":
+        """Show a page in a new tab, in place of the last one, and wait until it is drawn."""
+        self._session, last = None, self._tab
+        self._tab = self.call("Target.createTarget", url="about:blank")["targetId"]
+        if last:
+            self.call("Target.closeTarget", targetId=last)
+        attached = self.call("Target.attachToTarget", targetId=self._tab, flatten=True)
+        self._session = attached["sessionId"]
         self.call("Performance.enable", timeDomain="threadTicks")
         self.call("Page.enable")
-        self.call("Page.navigate", url=page.as_uri())
-        while json.loads(self._receive()).get("method") != "Page.loadEventFired":
-            pass
-        assert self.look("document.documentElement.dataset.rendered"), "the page did not draw"
+        self.call("Runtime.enable")
+        self.load("Page.navigate", url=page.as_uri() + fragment)
+        return self
+
+    def load(self, method: str, **params: Any) -> None:  # noqa: ANN401
+        """Ask for something that loads a page, and wait for that."""
+        self._has_loaded = False
+        self.call(method, **params)
+        while not self._has_loaded:
+            self._next_message()
+        self.look("null")
+
+    def follow(self, selector: str) -> None:
+        """Click a link to another page."""
+        click = f"document.querySelector({json.dumps(selector)}).click()"
+        self.load("Runtime.evaluate", expression=click)
+
+    def _next_message(self) -> dict[str, Any]:
+        """An error in a script of the page fails the test."""
+        message: dict[str, Any] = json.loads(self._receive())
+        if message.get("sessionId") == self._session:
+            assert message.get("method") != "Runtime.exceptionThrown", message["params"][
+                "exceptionDetails"
+            ]["exception"]
+            self._has_loaded |= message.get("method") == "Page.loadEventFired"
+        return message
 
     def worked_ms(self) -> float:
         """Processor time of the page's thread so far: a busy machine takes longer for it, and not more."""
@@ -111,13 +137,14 @@ class Hands:
     def press(self, key: str) -> None:
         """One key; a single character is typed."""
         typed = {"text": key} if len(key) == 1 else {}
-        self.call("Input.dispatchKeyEvent", type="keyDown", key=key, **typed)
+        code = {"windowsVirtualKeyCode": 9} if key == "Tab" else {}
+        self.call("Input.dispatchKeyEvent", type="keyDown", key=key, **typed, **code)
         self.call("Input.dispatchKeyEvent", type="keyUp", key=key)
 
 
 @contextmanager
-def open_hands(page: Path, profile: Path) -> Iterator[Hands]:
-    """A browser that shows `page`; it is stopped, and waited for, at the end."""
+def open_hands(profile: Path) -> Iterator[Hands]:
+    """A browser; it is stopped, and waited for, at the end."""
     browser = find_chromium()
     assert browser is not None
     browser_reads, we_write = os.pipe()
@@ -134,9 +161,7 @@ def open_hands(page: Path, profile: Path) -> Iterator[Hands]:
     os.close(browser_reads)
     os.close(browser_writes)
     try:
-        hands = Hands(we_write, we_read)
-        hands.open(page)
-        yield hands
+        yield Hands(we_write, we_read)
     finally:
         os.close(we_write)  # the browser ends with its pipe
         os.close(we_read)

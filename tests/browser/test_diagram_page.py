@@ -1,6 +1,5 @@
 """Can a person read the diagram of a simulated run, and does it answer to their hands?"""
 
-from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
@@ -10,14 +9,10 @@ from gong.harness.simulation.programs.rates import MS
 from gong.harness.store.simulation.showing.diagram import write_diagram
 from gong.harness.store.simulation.showing.story import Story, story_of
 from gong.harness.store.simulation.worlds.world import Size
-from tests.browser.chromium import find_chromium, open_page
-from tests.browser.hands import Hands, open_hands
+from tests.browser.hands import Hands
 from tests.support.harness.toy_simulator import draw_world
 
-pytestmark = [
-    pytest.mark.browser,
-    pytest.mark.skipif(find_chromium() is None, reason="chromium is not installed"),
-]
+pytestmark = pytest.mark.browser
 
 TOY = "tests.support.harness.toy_simulator"
 FAILING = 3
@@ -36,33 +31,32 @@ def toy_story(operations: int = 0) -> Story:
 
 
 @pytest.fixture
-def hands(tmp_path: Path) -> Iterator[Hands]:
+def hands(chromium, tmp_path: Path) -> Hands:
     write_diagram(tmp_path / "run.html", toy_story(400))
-    with open_hands(tmp_path / "run.html", tmp_path / "profile") as hands:
-        yield hands
+    return chromium.open(tmp_path / "run.html")
 
 
 def number(hands: Hands, name: str) -> int:
     return int(hands.look(f"{ROOT}.{name}"))
 
 
-def test_tens_of_thousands_of_events_are_drawn_at_once(tmp_path: Path) -> None:
+def test_tens_of_thousands_of_events_are_drawn_at_once(chromium, tmp_path: Path) -> None:
     story = toy_story(6_000)
     assert len(story.events) > 30_000
     write_diagram(tmp_path / "run.html", story)
-    with open_hands(tmp_path / "run.html", tmp_path / "profile") as hands:
-        assert hands.worked_ms() < WORK_MS_MAX
-        document = hands.document()
+    hands = chromium.open(tmp_path / "run.html")
+    assert hands.worked_ms() < WORK_MS_MAX
+    document = hands.document()
     assert document.root["data-rendered"] == str(len(story.events))
     assert 0 < int(document.root["data-drawn"] or "0") < 300
     assert document.text["verdict"] == "invariant: two values in a slot"
 
 
-def test_an_event_can_be_linked_to(tmp_path: Path) -> None:
+def test_an_event_can_be_linked_to(chromium, tmp_path: Path) -> None:
     story = toy_story()
     write_diagram(tmp_path / "run.html", story)
     place = next(i for i, event in enumerate(story.events) if event.kind == "deliver")
-    document = open_page(tmp_path / "run.html", tmp_path / "profile", fragment=f"#event={place}")
+    document = chromium.open(tmp_path / "run.html", f"#event={place}").document()
     assert document.root["data-selected"] == str(place)
     assert "Accept" in document.text["facts"]
     assert "sent" in document.text["facts"]

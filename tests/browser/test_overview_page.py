@@ -3,20 +3,16 @@
 import pytest
 
 from gong.harness.overview.page import render_overview
-from tests.browser.chromium import find_chromium, open_page
 from tests.support.harness.many_runs import HOSTILE, write_runs
 
-pytestmark = [
-    pytest.mark.browser,
-    pytest.mark.skipif(find_chromium() is None, reason="chromium is not installed"),
-]
+pytestmark = pytest.mark.browser
 
 
-def test_the_overview_filters_and_sorts_as_its_address_says(tmp_path):
+def test_the_overview_filters_and_sorts_as_its_address_says(chromium, tmp_path):
     page = tmp_path / "index.html"
     page.write_bytes(render_overview(write_runs(tmp_path / "runs")))
     fragment = "#filter=PARTITION+etcd&outcome=passed&sort=-6"
-    document = open_page(page, tmp_path / "profile", fragment=fragment)
+    document = chromium.open(page, fragment).document()
     assert document.text["shown"] == "3 of 16 shown"
     rows = document.text["runs"]
     assert rows.index(HOSTILE) < rows.index("redis"), "70 operations sort before 14"

@@ -10,16 +10,11 @@ from gong.harness.report.history_page import write_report
 from gong.harness.report.run import write_run_report
 from gong.harness.timeline.declared import FAMILIES
 from gong.history import load
-from tests.browser.chromium import find_chromium
-from tests.browser.hands import open_hands
 from tests.browser.sample import write_sample
 from tests.support.harness.jepsen_histories import history_of, nemesis, operation
 from tests.support.harness.scripted_run import ScriptedRun
 
-pytestmark = [
-    pytest.mark.browser,
-    pytest.mark.skipif(find_chromium() is None, reason="chromium is not installed"),
-]
+pytestmark = pytest.mark.browser
 
 
 ROWS_TOP_MAX = 768 - 10 * 18  # ten rows
@@ -29,34 +24,35 @@ def edge(hands, selector, side):
     return hands.look(f"document.querySelector('{selector}').getBoundingClientRect().{side}")
 
 
-def test_the_rows_begin_on_the_first_screen(tmp_path):
+def test_the_rows_begin_on_the_first_screen(chromium, tmp_path):
     adds = [operation(10 * n, "add", n, process=n % 3) for n in range(30)]
     kills = [nemesis(n, "kill", f'{{"n{n}" :killed}}') for n in range(1, 9)]
     restarts = [nemesis(n + 0.5, "start", f'{{"n{n}" :started}}') for n in range(1, 9)]
     history = history_of(*adds, *kills, *restarts, operation(10_000, "read", result="[0]"))
     write_report(tmp_path / "page.html", history, "set-full")
-    with open_hands(tmp_path / "page.html", tmp_path / "profile") as hands:
-        hands.resize(1366, 768)
-        assert edge(hands, "#scroller", "top") < ROWS_TOP_MAX
+    hands = chromium.open(tmp_path / "page.html")
+    hands.resize(1366, 768)
+    assert edge(hands, "#scroller", "top") < ROWS_TOP_MAX
 
 
-def test_notices_fold_into_one_line(tmp_path):
+def test_notices_fold_into_one_line(chromium, tmp_path):
     run = write_sample(tmp_path / "run", 100, violated=False)
     result = json.loads((run / "result.json").read_text())
     result["warnings"] = [f"doubt {n}, " * 40 for n in range(5)]
+    result["outcome"] = "passed"  # as releases up to 0.10.0 have stored it
     result["failures"] = ["n2 exited"]
     (run / "result.json").write_text(json.dumps(result))
-    with open_hands(write_run_report(run), tmp_path / "profile") as hands:
-        hands.resize(1366, 768)
-        shown = "document.getElementById('remarks').innerText"
-        assert hands.look(shown) == "1 other failure, 5 warnings: n2 exited"
-        assert edge(hands, "#remarks", "height") < 40
-        assert edge(hands, "#scroller", "top") < ROWS_TOP_MAX
-        hands.click(100, edge(hands, "#remarks", "top") + 15)
-        assert "doubt 4" in hands.look(shown)
+    hands = chromium.open(write_run_report(run))
+    hands.resize(1366, 768)
+    shown = "document.getElementById('remarks').innerText"
+    assert hands.look(shown) == "1 other failure, 5 warnings: n2 exited"
+    assert edge(hands, "#remarks", "height") < 40
+    assert edge(hands, "#scroller", "top") < ROWS_TOP_MAX
+    hands.click(100, edge(hands, "#remarks", "top") + 15)
+    assert "doubt 4" in hands.look(shown)
 
 
-def test_log_lines_with_the_values_and_many_faults_leave_room_for_the_rows(tmp_path):
+def test_log_lines_with_the_values_and_many_faults_leave_room_for_the_rows(chromium, tmp_path):
     with ScriptedRun(tmp_path) as run:
         run.put("v1")
         run.put("v2")
@@ -67,22 +63,22 @@ def test_log_lines_with_the_values_and_many_faults_leave_room_for_the_rows(tmp_p
     times_file(tmp_path / "logs").touch()
     (tmp_path / "logs/n2.log").write_text("<i>dropped v2\n" + "heartbeat\nserved v1\n" * 500)
     write_report(tmp_path / "page.html", load(run.history), "kv")
-    with open_hands(tmp_path / "page.html", tmp_path / "profile") as hands:
-        hands.resize(1366, 768)
-        lines = hands.document().text["mentions"]
-        assert "<i>dropped v2" in lines
-        assert "heartbeat" not in lines
-        assert edge(hands, "#mentions", "bottom") < edge(hands, "#scroller", "top") < ROWS_TOP_MAX
+    hands = chromium.open(tmp_path / "page.html")
+    hands.resize(1366, 768)
+    lines = hands.document().text["mentions"]
+    assert "<i>dropped v2" in lines
+    assert "heartbeat" not in lines
+    assert edge(hands, "#mentions", "bottom") < edge(hands, "#scroller", "top") < ROWS_TOP_MAX
 
 
-def test_a_cycle_shows_what_its_transactions_did(tmp_path):
+def test_a_cycle_shows_what_its_transactions_did(chromium, tmp_path):
     steps = [f"[[:r {n} []] [:append {(n + 1) % 3} 1]]" for n in range(3)]
     history = history_of(*(operation(0, "txn", each, process=n) for n, each in enumerate(steps)))
     write_report(tmp_path / "page.html", history, "txn-list-append")
-    with open_hands(tmp_path / "page.html", tmp_path / "profile") as hands:
-        hands.resize(1366, 768)
-        assert "append 1 to key 2" in hands.look("document.querySelector('.anomaly').textContent")
-        assert 0 < edge(hands, ".anomaly svg", "bottom") < 768
+    hands = chromium.open(tmp_path / "page.html")
+    hands.resize(1366, 768)
+    assert "append 1 to key 2" in hands.look("document.querySelector('.anomaly').textContent")
+    assert 0 < edge(hands, ".anomaly svg", "bottom") < 768
 
 
 def hue_of(hands, name):
@@ -90,28 +86,28 @@ def hue_of(hands, name):
     return 360 * colorsys.rgb_to_hsv(*bytes.fromhex(colour.removeprefix("#")))[0]
 
 
-def test_no_fault_resembles_an_unknown_outcome(tmp_path):
+def test_no_fault_resembles_an_unknown_outcome(chromium, tmp_path):
     write_report(tmp_path / "page.html", history_of(operation(0, "write", 1)), "register")
-    with open_hands(tmp_path / "page.html", tmp_path / "profile") as hands:
-        for scheme in ("light", "dark"):
-            feature = {"name": "prefers-color-scheme", "value": scheme}
-            hands.call("Emulation.setEmulatedMedia", features=[feature])
-            for family in FAMILIES:
-                degrees = (hue_of(hands, f"fault-{family}") - hue_of(hands, "unknown")) % 360
-                assert 60 < degrees < 300, (scheme, family)
+    hands = chromium.open(tmp_path / "page.html")
+    for scheme in ("light", "dark"):
+        feature = {"name": "prefers-color-scheme", "value": scheme}
+        hands.call("Emulation.setEmulatedMedia", features=[feature])
+        for family in FAMILIES:
+            degrees = (hue_of(hands, f"fault-{family}") - hue_of(hands, "unknown")) % 360
+            assert 60 < degrees < 300, (scheme, family)
 
 
-def test_a_page_opens_on_its_violation_and_keeps_the_verdict_in_view(tmp_path):
+def test_a_page_opens_on_its_violation_and_keeps_the_verdict_in_view(chromium, tmp_path):
     with ScriptedRun(tmp_path) as run:
         for number in range(100):
             run.put(f"v{number}")
         run.get("v98")
     write_report(tmp_path / "page.html", load(run.history), "kv")
-    with open_hands(tmp_path / "page.html", tmp_path / "profile") as hands:
-        hands.resize(1366, 768)
-        assert hands.look("document.documentElement.dataset.selected") == "100"
-        assert int(hands.look("document.documentElement.dataset.drawn")) < 20
-        assert hands.look("scrollY") == 0
-        assert edge(hands, "#facts", "top") < ROWS_TOP_MAX
-        assert hands.look("document.querySelectorAll('[data-command=counterexample]').length") == 1
-        assert "Shift" not in hands.look("document.getElementById('details').innerText")
+    hands = chromium.open(tmp_path / "page.html")
+    hands.resize(1366, 768)
+    assert hands.look("document.documentElement.dataset.selected") == "100"
+    assert int(hands.look("document.documentElement.dataset.drawn")) < 20
+    assert hands.look("scrollY") == 0
+    assert edge(hands, "#facts", "top") < ROWS_TOP_MAX
+    assert hands.look("document.querySelectorAll('[data-command=counterexample]').length") == 1
+    assert "Shift" not in hands.look("document.getElementById('details').innerText")

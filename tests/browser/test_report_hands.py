@@ -1,31 +1,26 @@
 """The report responds to real pointer, wheel and key events."""
 
-from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
 
 from gong.harness.report import write_run_report
-from tests.browser.chromium import find_chromium
-from tests.browser.hands import Hands, open_hands
+from tests.browser.hands import Hands
 from tests.browser.sample import write_sample
 
-pytestmark = [
-    pytest.mark.browser,
-    pytest.mark.skipif(find_chromium() is None, reason="chromium is not installed"),
-]
+pytestmark = pytest.mark.browser
 
 CTRL, SHIFT = 2, 8
 ROOT = "document.documentElement.dataset"
 
 
 @pytest.fixture
-def hands(tmp_path: Path) -> Iterator[Hands]:
+def hands(chromium, tmp_path: Path) -> Hands:
     page = write_run_report(write_sample(tmp_path / "run", 2000))
-    with open_hands(page, tmp_path / "profile") as hands:
-        hands.look("location.hash = 'rows=process'")  # the whole history, instead of its violation
-        hands.look("null")
-        yield hands
+    hands = chromium.open(page)
+    hands.look("location.hash = 'rows=process'")  # the whole history, instead of its violation
+    hands.look("null")
+    return hands
 
 
 def drawn(hands: Hands) -> int:

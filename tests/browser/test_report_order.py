@@ -7,21 +7,16 @@ import pytest
 from gong.harness.files.log_times import times_file
 from gong.harness.report.history_page import write_report
 from gong.history import load
-from tests.browser.chromium import find_chromium
-from tests.browser.hands import open_hands
 from tests.support.harness.scripted_run import ScriptedRun
 
-pytestmark = [
-    pytest.mark.browser,
-    pytest.mark.skipif(find_chromium() is None, reason="chromium is not installed"),
-]
+pytestmark = pytest.mark.browser
 
 HOSTILE = "</script><img src=x onerror=alert(1)>"
 ROOT = "document.documentElement.dataset"
 
 
 @pytest.fixture(scope="module")
-def browser(tmp_path_factory):
+def page(tmp_path_factory):
     """The key x has a stale read, which is operation 303. The other key is valid."""
     folder = tmp_path_factory.mktemp("order")
     with ScriptedRun(folder) as run:
@@ -43,9 +38,14 @@ def browser(tmp_path_factory):
             arrival = {"log": "n1.log", "time": number * 10**6, "size": log.tell()}
             print(json.dumps(arrival), file=times)
     write_report(folder / "page.html", load(run.history), "kv")
-    with open_hands(folder / "page.html", folder / "profile") as hands:
-        hands.resize(1366, 768)
-        yield hands
+    return folder / "page.html"
+
+
+@pytest.fixture
+def browser(chromium, page):
+    hands = chromium.open(page)
+    hands.resize(1366, 768)
+    return hands
 
 
 def visit(hands, fragment):

@@ -1,47 +1,28 @@
 """Can a person read the report? Opened in headless Chromium, asserted on what it shows."""
 
 import json
-from collections.abc import Callable
 from pathlib import Path
 
 import pytest
 
 from gong.harness.report import write_run_report
-from tests.browser.chromium import Document, find_chromium, open_page
-from tests.browser.hands import open_hands
 from tests.browser.sample import write_sample
 
-pytestmark = [
-    pytest.mark.browser,
-    pytest.mark.skipif(find_chromium() is None, reason="chromium is not installed"),
-]
+pytestmark = pytest.mark.browser
 
 WORK_MS_MAX = 1500
 """Five times the work that 20,000 operations are: a change of order is caught, a slow machine is not."""
 
 BYTES_PER_OPERATION_MAX = 100
 
-Open = Callable[..., Document]
 
-
-@pytest.fixture
-def browse(tmp_path: Path) -> Open:
-    """Opens a page with a profile of its own; pytest removes it with the rest."""
-
-    def browse(page: Path, fragment: str = "") -> Document:
-        profile = tmp_path / f"profile{len(list(tmp_path.glob('profile*')))}"
-        return open_page(page, profile, fragment=fragment)
-
-    return browse
-
-
-def test_twenty_thousand_operations_are_shown_at_once(tmp_path: Path) -> None:
+def test_twenty_thousand_operations_are_shown_at_once(chromium, tmp_path: Path) -> None:
     page = write_run_report(write_sample(tmp_path / "run", 20_000))
-    with open_hands(page, tmp_path / "profile") as hands:
-        assert hands.worked_ms() < WORK_MS_MAX
-        hands.press("a")  # the page has opened on its violation
-        hands.press("0")
-        document = hands.document()
+    hands = chromium.open(page)
+    assert hands.worked_ms() < WORK_MS_MAX
+    hands.press("a")  # the page has opened on its violation
+    hands.press("0")
+    document = hands.document()
     assert document.text["verdict"] == "Not linearizable"
     assert document.root["data-rendered"] == "20000"
     assert document.root["data-drawn"] == "20000"
@@ -50,9 +31,9 @@ def test_twenty_thousand_operations_are_shown_at_once(tmp_path: Path) -> None:
     assert page.stat().st_size < 20_000 * BYTES_PER_OPERATION_MAX
 
 
-def test_a_link_to_an_operation_opens_its_details(tmp_path: Path, browse: Open) -> None:
+def test_a_link_to_an_operation_opens_its_details(chromium, tmp_path: Path) -> None:
     page = write_run_report(write_sample(tmp_path / "run", 200, duration_s=5))
-    document = browse(page, "#op=17")
+    document = chromium.open(page, "#op=17").document()
     assert document.root["data-selected"] == "17"
     assert "operation#17" in document.text["facts"]
     assert "history.jsonl" in document.text["facts"]
@@ -60,10 +41,10 @@ def test_a_link_to_an_operation_opens_its_details(tmp_path: Path, browse: Open) 
     assert 0 < int(document.root["data-drawn"] or "0") < 200
 
 
-def test_the_counterexample_is_shown_with_its_key_only(tmp_path: Path, browse: Open) -> None:
+def test_the_counterexample_is_shown_with_its_key_only(chromium, tmp_path: Path) -> None:
     run = write_sample(tmp_path / "run", 2000)
     evidence = json.loads((run / "result.json").read_text())["counterexample"]
-    document = browse(write_run_report(run), "#counterexample")
+    document = chromium.open(write_run_report(run), "#counterexample").document()
     assert document.root["data-selected"] == str(evidence["operation"])
     assert f"key{evidence['key']}" in document.text["facts"]
     assert "no order explains its result" in document.text["facts"]
@@ -71,11 +52,12 @@ def test_the_counterexample_is_shown_with_its_key_only(tmp_path: Path, browse: O
     assert len(evidence["operations"]) <= drawn < shown < 2000
 
 
-def test_an_empty_history_has_a_report(tmp_path: Path, browse: Open) -> None:
-    document = browse(write_run_report(write_sample(tmp_path / "run", 0, violated=False)))
+def test_an_empty_history_has_a_report(chromium, tmp_path: Path) -> None:
+    document = chromium.open(
+        write_run_report(write_sample(tmp_path / "run", 0, violated=False))
+    ).document()
     assert document.text["verdict"] == "Linearizable"
-    assert document.root["data-rendered"] == "0"
-    assert "hidden" in document.attributes["charts"]
+    assert "canvas" not in document.tags
 
 
 HOSTILE = (
@@ -86,7 +68,7 @@ HOSTILE = (
 )
 
 
-def test_hostile_values_stay_text(tmp_path: Path, browse: Open) -> None:
+def test_hostile_values_stay_text(chromium, tmp_path: Path) -> None:
     run = tmp_path / "<b>run"
     run.mkdir()
     events = [{"history": 1, "model": "kv", "system": HOSTILE[0]}]
@@ -113,7 +95,7 @@ def test_hostile_values_stay_text(tmp_path: Path, browse: Open) -> None:
         "faults": {HOSTILE[0]: 1}, "engines": {HOSTILE[1]: 1}, "seed": HOSTILE[1],
         "counterexample": {"operations": [0, 1, 2, 3], "explanation": "\n".join(HOSTILE)},
     }))  # fmt: skip
-    document = browse(write_run_report(run), "#op=1")
+    document = chromium.open(write_run_report(run), "#op=1").document()
     assert document.root["data-rendered"] == "4"
     assert "data-hacked" not in document.root
     assert "img" not in document.tags
@@ -121,43 +103,43 @@ def test_hostile_values_stay_text(tmp_path: Path, browse: Open) -> None:
     assert HOSTILE[1] in document.text["details-title"]
 
 
-def test_a_script_that_got_into_the_page_does_not_run(tmp_path: Path, browse: Open) -> None:
+def test_a_script_that_got_into_the_page_does_not_run(chromium, tmp_path: Path) -> None:
     page = write_run_report(write_sample(tmp_path / "run", 5, duration_s=4))
     broken = "<script>document.documentElement.dataset.hacked=1</script><img src=x onerror=hack()>"
     page.write_text(page.read_text().replace("<main>", f"<main>{broken}"))
-    document = browse(page)
+    document = chromium.open(page).document()
     assert document.root["data-rendered"] == "5"
     assert "data-hacked" not in document.root
 
 
-def test_the_picture_of_the_counterexample_fits_a_phone(tmp_path: Path) -> None:
+def test_the_picture_of_the_counterexample_fits_a_phone(chromium, tmp_path: Path) -> None:
     page = write_run_report(write_sample(tmp_path / "run", 200))
-    with open_hands(page, tmp_path / "profile") as hands:
-        hands.resize(360, 740)
-        bars = hands.look(
-            "[...document.querySelectorAll('figure.why .bar')]"
-            ".map(bar => bar.getBoundingClientRect()).filter(box => box.width)"
-            ".map(box => [box.left, box.right])"
-        )
-        rows = hands.look("document.querySelectorAll('tr[data-op]').length")
-        assert hands.look("document.documentElement.scrollWidth") == 360
+    hands = chromium.open(page)
+    hands.resize(360, 740)
+    bars = hands.look(
+        "[...document.querySelectorAll('figure.why .bar')]"
+        ".map(bar => bar.getBoundingClientRect()).filter(box => box.width)"
+        ".map(box => [box.left, box.right])"
+    )
+    rows = hands.look("document.querySelectorAll('tr[data-op]').length")
+    assert hands.look("document.documentElement.scrollWidth") == 360
     assert len(bars) == rows > 1
     assert all(0 < left < right < 360 for left, right in bars)
 
 
 @pytest.mark.parametrize("width", [390, 800])
-def test_no_table_is_cut_off_on_a_narrow_screen(tmp_path: Path, width: int) -> None:
+def test_no_table_is_cut_off_on_a_narrow_screen(chromium, tmp_path: Path, width: int) -> None:
     page = write_run_report(write_sample(tmp_path / "run", 200))
     boxes = "[...document.querySelectorAll('.tablebox')]"
-    with open_hands(page, tmp_path / "profile") as hands:
-        hands.resize(width, 740)
-        hidden = hands.look(f"{boxes}.map(box => box.scrollWidth - box.clientWidth)")
-        labels = hands.look(
-            "[...document.querySelector('tr[data-op]').cells]"
-            ".map(cell => getComputedStyle(cell, '::before').content)"
-        )
-        hands.resize(1400, 740)
-        assert hands.look("document.querySelectorAll('.tablebox.stacked').length") == 0
+    hands = chromium.open(page)
+    hands.resize(width, 740)
+    hidden = hands.look(f"{boxes}.map(box => box.scrollWidth - box.clientWidth)")
+    labels = hands.look(
+        "[...document.querySelector('tr[data-op]').cells]"
+        ".map(cell => getComputedStyle(cell, '::before').content)"
+    )
+    hands.resize(1400, 740)
+    assert hands.look("document.querySelectorAll('.tablebox.stacked').length") == 0
     assert len(hidden) >= 4
     assert not any(hidden)
     assert "operation" in labels[0]

@@ -3,19 +3,15 @@
 import pytest
 
 from gong.harness.report import selection, write_run_report
-from tests.browser.chromium import find_chromium, open_page
 from tests.browser.sample import write_sample
 
-pytestmark = [
-    pytest.mark.browser,
-    pytest.mark.skipif(find_chromium() is None, reason="chromium is not installed"),
-]
+pytestmark = pytest.mark.browser
 
 
-def test_a_summarised_report_says_so_and_shows_the_counterexample(tmp_path, monkeypatch):
+def test_a_summarised_report_says_so_and_shows_the_counterexample(chromium, tmp_path, monkeypatch):
     monkeypatch.setattr(selection, "OPERATIONS_MAX", 200)
     page = write_run_report(write_sample(tmp_path / "run", 2_000))
-    document = open_page(page, tmp_path / "profile", fragment="#counterexample")
+    document = chromium.open(page, "#counterexample").document()
     assert 0 < int(document.root["data-rendered"]) <= 200
     assert document.root["data-selected"]
     assert "of 2,000 operations" in document.text["count"]

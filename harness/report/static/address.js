@@ -15,11 +15,15 @@ function viewAsQuery() {
     const digits = Math.max(Math.ceil(Math.log10((1e4 * TIME_UNIT) / (view.to - view.from))), 0);
     for (const end of ["from", "to"]) query.set(end, Number((view[end] / TIME_UNIT).toFixed(digits)));
   }
-  if (filter.key >= 0 || data.excerpt.key) query.set("key", text(filter.key));
+  if (data.excerpt.key) query.set("key", "");
+  for (const [field, { names }] of Object.entries(CHOICES)) {
+    if (filter[field] >= 0) query.set(field, names[filter[field]]);
+  }
   if (focus.selected >= 0) query.set("op", operations.index[focus.selected]);
   if (grouping.value !== "process") query.set("rows", grouping.value);
   const hidden = OUTCOME_WORDS.filter((_, outcome) => !filter.outcomes[outcome]);
   if (hidden.length) query.set("hide", hidden.join(" "));
+  for (const name of data.series.filter((_, series) => !showsSeries[series])) query.append("hide-latency", name);
   if (orders.length && panel.name !== "order") query.set("show", panel.name);
   else if (element("changes")?.checked) query.set("show", "changes");
   return query.toString();
@@ -47,9 +51,13 @@ function followAddress() {
 function showQuery(query) {
   const rows = [...grouping.options].find((option) => option.value === query.get("rows"));
   grouping.value = rows?.value ?? "process";
-  setOutcomes(OUTCOME_WORDS.map((word) => !(query.get("hide") ?? "").split(" ").includes(word)));
-  const key = query.get("key") ?? data.excerpt.key;
-  setKey(keyIds.get(key) ?? -1);
+  const fields = Object.keys(CHOICES);
+  const idOf = (field) => CHOICES[field].ids.get(query.get(field) ?? data.excerpt[field]) ?? -1;
+  setFilters({
+    ...Object.fromEntries(fields.map((field) => [field, idOf(field)])),
+    outcomes: OUTCOME_WORDS.map((word) => !(query.get("hide") ?? "").split(" ").includes(word)),
+  });
+  hideSeries(query.getAll("hide-latency"));
   panel.name = (query.get("show") === "logs" && data.log.length) || !orders.length ? "logs" : "order";
   if (orders.length) element("changes").checked = query.get("show") === "changes";
 
@@ -61,11 +69,21 @@ function showQuery(query) {
   const i = query.has("op") ? (positionOfIndex.get(Number(query.get("op"))) ?? -1) : -1;
   if (i >= 0 && !hasPeriod) zoomTo([i], 20);
   select(i, { reveal: !hasPeriod });
+  const unknown = fields.find((field) => query.get(field) && idOf(field) < 0);
   if (query.has("op") && i < 0) reportMissing(`operation #${query.get("op")}`);
-  else if (query.get("key") && !keyIds.has(key)) reportMissing(`key ${key}`);
+  else if (unknown) reportMissing(`${unknown} ${query.get(unknown)}`);
   else if (i >= 0) scrollToLane(i);
-  else if (query.has("key") || query.has("show")) scrollToRows();
+  else if ([...fields, "show"].some((field) => query.has(field))) scrollToRows();
   else if (hasPeriod) element("timeline").scrollIntoView();
+}
+
+/** Show the excerpt, or only the load if the final reads came after a wait that would dwarf it. */
+function showAtFirst() {
+  if (data.excerpt.period) return view.set(...data.excerpt.period);
+  let load = 0;
+  for (const call of operations.call) if (call < EXTENT.to * 0.9) load = Math.max(load, call);
+  const isDwarfed = hasClock && !summary && EXTENT.to >= 30e9 && load > 0 && load < EXTENT.to / 3;
+  return isDwarfed ? view.set(0, load * 1.1) : view.fit();
 }
 
 function reportMissing(what) {

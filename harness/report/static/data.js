@@ -60,6 +60,11 @@ const culprit = positionOfIndex.get(data.culprit) ?? counterexample[counterexamp
 const isSuspected = document.getElementById("suspected") !== null;
 for (const position of counterexample) operations.suspect[position] = 1;
 
+/** A client continues as another process after an unknown outcome. */
+const clientNames = [...new Set(data.clients)];
+const clientIds = new Map(clientNames.map((name, id) => [name, id]));
+const clientOfProcess = data.clients.map((name) => clientIds.get(name));
+
 const isReader = strings.map((text) => data.reads.includes(text.toLowerCase()));
 
 /** The latency series of each name. Rare operations share the last one. */

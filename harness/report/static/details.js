@@ -15,6 +15,8 @@ function facts(i) {
     ["f", text(o.f[i])],
   ];
   const add = (name, id) => id >= 0 && found.push([name, strings[id]]);
+  const client = data.clients[o.process[i]];
+  if (client !== String(data.processes[o.process[i]])) found.splice(2, 0, ["client", client]);
   add("key", o.key[i]);
   add("value", o.value[i]);
   add("output", o.output[i]);

@@ -131,15 +131,22 @@ function drawOrder(pen, order, scrollTop) {
   for (const i of visible) pen.fillRect(view.x(ordered.point[i]) - 1.5, middle(i) - 1.5, 3, 3);
 }
 
-/** Lead a dashed line from the last point to a cross on each operation that cannot follow. */
+/** The operations to cross out. If the order ends at another violation, it is that of the explanation. */
+function crossedOut(order) {
+  const endsElsewhere = orderOf(culprit) === order && !order.blocked.includes(culprit);
+  const isExplained = endsElsewhere && order.blocked.length && !order.blocked.includes(focus.selected);
+  return isExplained ? [culprit] : order.blocked;
+}
+
+/** Draw the crosses, with a dashed line from the last point to each operation that cannot follow it. */
 function drawBlocked(pen, order, middle) {
   const last = order.members.at(-1);
   const since = ordered.point[last] ?? -Infinity;
-  for (const i of order.blocked.filter((each) => shown.laneOf[each] >= 0)) {
+  for (const i of crossedOut(order).filter((each) => shown.laneOf[each] >= 0)) {
     const x = view.x((Math.max(since, operations.call[i]) + operations.end[i]) / 2);
     pen.strokeStyle = ink.suspect;
     pen.lineWidth = 1.5;
-    if (shown.laneOf[last] >= 0 && ordered.position[last] === order.length - 1) {
+    if (order.blocked.includes(i) && shown.laneOf[last] >= 0 && ordered.position[last] === order.length - 1) {
       pen.setLineDash([4, 3]);
       pen.beginPath();
       pen.moveTo(view.x(since), middle(last));

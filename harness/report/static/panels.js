@@ -21,13 +21,6 @@ function tableRow(cells, className = "") {
   return row;
 }
 
-function onActivate(row, action) {
-  row.tabIndex = 0;
-  row.addEventListener("click", action);
-  row.addEventListener("keydown", (event) => event.key === "Enter" && action());
-  return row;
-}
-
 /** Fill a table with the items around `anchor`, and scroll to that one. */
 function fillWindow(box, items, anchor, rowsOf) {
   const around = Math.min(panel.around ?? anchor, items.length - 1);
@@ -39,13 +32,12 @@ function fillWindow(box, items, anchor, rowsOf) {
       fillPanel();
     });
   const rows = items.slice(begin, end).map((item, at) => rowsOf(item, items[begin + at - 1]));
-  box.querySelector("tbody").replaceChildren(
+  const listed = [
     ...(begin > 0 ? [more(`↑ ${begin.toLocaleString("en")} earlier`, begin)] : []),
     ...rows.flat(),
     ...(end < items.length ? [more(`↓ ${(items.length - end).toLocaleString("en")} later`, end)] : []),
-  );
-  const target = rows[around - begin]?.at(-1);
-  if (target) box.scrollTop = target.offsetTop - box.clientHeight / 2;
+  ];
+  replaceRows(box, listed, rows[around - begin]?.at(-1));
 }
 
 function spanningRow(words, className) {
@@ -91,6 +83,7 @@ function orderRow(i) {
     isPlaced ? stateText(ordered.before[i]) : orderOf(i).last,
     isPlaced ? stateText(ordered.after[i]) : "impossible",
   ]);
+  row.dataset.item = i;
   row.classList.toggle("blocked", !isPlaced);
   row.classList.toggle("unchanged", isPlaced && ordered.before[i] === ordered.after[i]);
   row.classList.toggle("selected", i === focus.selected);
@@ -119,6 +112,7 @@ function fillLogs() {
   element("log-summary").textContent = `The lines around ${formatTime(time)}.`;
   fillWindow(element("log"), items, anchor, ([at, source, words, followsGap, isSelection]) => {
     const row = tableRow([formatTime(at), source, words], isSelection ? "selected" : followsGap ? "gap" : "");
+    row.dataset.item = [at, source, words].join();
     return [onActivate(row, () => showTime(at))];
   });
 }
@@ -146,6 +140,7 @@ function followWithPanel() {
 }
 
 function listenToPanels() {
+  for (const box of document.querySelectorAll("#panels .window")) oneTabStop(box);
   for (const tab of document.querySelectorAll("button[data-panel]")) {
     tab.addEventListener("click", () => {
       panel.name = tab.dataset.panel;
@@ -154,13 +149,13 @@ function listenToPanels() {
   }
   if (!orders.length) return;
   const byName = (a, b) => a.key.localeCompare(b.key, undefined, { numeric: true });
-  element("order-key").append(...orders.slice(0, KEYS_MAX).sort(byName).map(orderOption));
+  element("order-key").append(...orders.slice(0, SUGGESTIONS_MAX).sort(byName).map(orderOption));
   element("order-key").parentElement.hidden = orders.length < 2;
   element("order-key").addEventListener("change", (event) => {
     panel.order = orders[event.target.value];
     const keys = new Set([...panel.order.members, ...panel.order.blocked].map((i) => operations.key[i]));
     select(-1);
-    setKey(keys.size === 1 ? [...keys][0] : -1);
+    setFilters({ key: keys.size === 1 ? [...keys][0] : -1 });
   });
   element("order").classList.toggle("timeless", !(hasClock && linearization.hasPoints));
   element("changes").addEventListener("change", redraw);

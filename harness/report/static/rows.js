@@ -3,7 +3,8 @@
 // Operations in one lane never overlap, so a lane is sorted by both call time and end time, and
 // binary search finds the visible operations.
 
-const filter = { key: -1, outcomes: [true, true, true], version: 0 };
+const NO_FILTERS = { key: -1, client: -1, node: -1, outcomes: [true, true, true] };
+const filter = { ...NO_FILTERS, isKeyAutomatic: false, version: 0 };
 const shown = { rows: [], lanes: 0, order: [], times: [[], [], []], count: 0, laneOf: [], arrangement: "" };
 
 const GROUPINGS = {
@@ -25,14 +26,19 @@ function rowLabel(row) {
   return first === last ? `process ${first}` : `process ${first} → ${last}`;
 }
 
-function matches(i) {
-  if (!filter.outcomes[operations.outcome[i]]) return false;
-  return filter.key < 0 || operations.key[i] === filter.key;
-}
+/** For each filter, whether it lets an operation through. */
+const TESTS = {
+  key: (i) => filter.key < 0 || operations.key[i] === filter.key,
+  client: (i) => filter.client < 0 || clientOfProcess[operations.process[i]] === filter.client,
+  node: (i) => filter.node < 0 || operations.node[i] === filter.node,
+  outcomes: (i) => filter.outcomes[operations.outcome[i]],
+};
+const ALL_TESTS = Object.values(TESTS);
+const matches = (i) => ALL_TESTS.every((test) => test(i));
 
 /** Apply the filters, group into rows, and give each operation a lane. */
 function arrange(grouping) {
-  const arrangement = [grouping, filter.key, ...filter.outcomes].join();
+  const arrangement = [grouping, ...Object.keys(TESTS).map((field) => filter[field])].join();
   if (arrangement === shown.arrangement) return;
   shown.arrangement = arrangement;
   const nameOf = GROUPINGS[grouping];

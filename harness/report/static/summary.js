@@ -5,7 +5,7 @@
 
 const summary = data.summary;
 
-/** Whether a chart of [from, to] must be drawn from the totals. They cannot be filtered by key. */
+/** Whether a chart of [from, to] must be drawn from the totals. They cannot be filtered by key, client or node. */
 const usesSummary = (from, to) =>
   summary !== null && !summary.stretches.some(([begin, end]) => begin <= from && to <= end);
 
@@ -22,7 +22,7 @@ function summarisedLatency(series) {
   const first = Math.max(Math.floor(view.from / summary.width) - 1, 0);
   return summary.latency[series].slice(first, view.to / summary.width + 2).map((each, number) => {
     const middle = (first + number + 0.5) * summary.width;
-    return each && { middle, p50: each[0], p99: each[1], max: each[2] };
+    return each && { p50: [middle, each[0]], p99: [middle, each[1]], max: [middle, each[2]] };
   });
 }
 

@@ -57,7 +57,7 @@ def test_other_processes_share_rows_if_they_have_retired_or_are_many(end, count,
 )
 def test_the_title_names_the_run(gong, path, title):
     page, _ = page_of(gong, path, text_of(operation(0, "write", 1)))
-    assert f"<title>Linearizable · {title}</title>" in page
+    assert f" · {title}</title>" in page
 
 
 def test_steps_have_numbers_and_faults_without_times_are_drawn_in_order(gong):

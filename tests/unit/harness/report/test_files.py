@@ -41,7 +41,7 @@ def test_a_report_can_be_rebuilt_through_the_link(run: Path) -> None:
     assert "<h1>kv-1</h1>" in (run / "report.html").read_text()
 
 
-@pytest.mark.parametrize("name", ["history.jsonl", "run.json", "result.json"])
+@pytest.mark.parametrize("name", ["history.jsonl", "run.json"])
 def test_a_missing_file_is_named(run: Path, name: str) -> None:
     (run / name).unlink()
     with pytest.raises(ReportError, match=re.escape(str(run / name))):

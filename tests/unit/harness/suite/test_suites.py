@@ -105,6 +105,12 @@ def test_an_interrupted_suite_is_undecided_and_resumes_with_the_same_seeds(runs,
     assert len(list(Path("runs").iterdir())) == 2, "a finished suite starts anew"
 
 
+def test_a_suite_lists_its_runs_in_a_page(runs, gong):
+    gong("suite", "--system", GOOD, "--repeat=1", "--jobs=1")
+    (page,) = Path("runs").glob("suite-*/index.html")
+    assert "1 passed" in page.read_text()
+
+
 def test_a_budget_ends_the_suite(runs, gong):
     assert gong("suite", "--system", GOOD, "--budget=0.05").code == 0
     assert runs.calls

@@ -1,0 +1,53 @@
+// Size and draw all parts of the timeline, at most once per frame.
+
+const element = (id) => document.getElementById(id);
+const page = document.documentElement;
+const scroller = element("scroller");
+const grouping = element("grouping");
+const STACK_MARGINS = 40;
+const ROWS_HEIGHT_MIN = 144;
+const ROWS_HEIGHT_MAX = 560;
+
+/** Give the rows the height that leaves room on the screen for the table below them, and return it. */
+function resizeRows() {
+  const charts = element("charts").offsetHeight + OVERVIEW_HEIGHT + STACK_MARGINS;
+  const others = element("toolbar").offsetHeight + charts + FAULTS_HEIGHT + AXIS_HEIGHT;
+  const room = window.innerHeight - others - (element("panels")?.offsetHeight ?? 0);
+  const most = Math.min(Math.max(room, ROWS_HEIGHT_MIN), ROWS_HEIGHT_MAX);
+  const height = Math.min(Math.max(shown.lanes * PITCH, PITCH) + 2, most);
+  scroller.style.height = height + "px";
+  element("spacer").style.height = Math.max(shown.lanes * PITCH - height, 0) + "px";
+  element("rows").style.height = height + "px";
+  return height;
+}
+
+function draw() {
+  followWithPanel();
+  rememberView();
+  const height = resizeRows();
+  view.width = Math.max(scroller.clientWidth, 240);
+  drawOverview(element("overview"));
+  if (FAULT_ROWS.length) drawFaults(element("faults"));
+  if (hasClock && operations.count) {
+    drawLatency(element("latency"));
+    drawRate(element("rate"));
+  }
+  drawAxis(element("axis"));
+  const drawn = drawTimeline(element("rows"), scroller.scrollTop, height);
+  page.dataset.drawn = drawn;
+  page.dataset.shown = shown.count;
+  const total = summary?.count ?? operations.count;
+  element("count").textContent =
+    `${shown.count.toLocaleString("en")} of ${total.toLocaleString("en")} operations, ` +
+    `${shown.rows.length} row${shown.rows.length === 1 ? "" : "s"}`;
+}
+
+let scheduled = false;
+function redraw() {
+  if (scheduled) return;
+  scheduled = true;
+  requestAnimationFrame(() => {
+    scheduled = false;
+    draw();
+  });
+}

@@ -1,0 +1,84 @@
+"""Links between the pages, the keyboard, and a narrow window."""
+
+import pytest
+
+from gong.harness.overview.page import write_overview
+from gong.harness.report import write_run_report
+from tests.browser.stored_runs import stored_run
+
+pytestmark = pytest.mark.browser
+
+FOCUSED = "document.activeElement"
+
+
+@pytest.fixture(scope="module")
+def page(tmp_path_factory):
+    return stored_run("etcd-stale-read", tmp_path_factory.mktemp("run"))
+
+
+def test_a_report_links_back_to_the_list_that_opened_it(chromium, tmp_path):
+    report = stored_run("etcd-stale-read", tmp_path / "suite" / "cell-1" / "run")
+    assert chromium.open(report).look("back.hidden")
+    index = write_overview(tmp_path)
+    hands = chromium.open(index)
+    hands.follow("a[href*='report.html']")
+    hands.follow("#back")
+    assert hands.look("location.href") == index.as_uri()
+
+
+def test_a_report_links_to_a_list_that_is_older_than_it(chromium, tmp_path):
+    index = write_overview(tmp_path)
+    hands = chromium.open(stored_run("etcd-stale-read", tmp_path / "cell-1" / "run"))
+    hands.follow("#back")
+    assert hands.look("location.href") == index.as_uri()
+
+
+def test_only_a_page_above_the_report_can_be_its_list(chromium, page):
+    assert chromium.open(page, "?list=other/index.html").look("back.hidden")
+
+
+def test_a_report_links_to_every_log(chromium, page):
+    for name in ("disks.log", "load.log"):
+        page.with_name(name).touch()
+    links = chromium.open(write_run_report(page.parent)).look(
+        "[...document.links].map(a => a.href)"
+    )
+    assert {log.as_uri() for log in page.parent.rglob("*.log")} <= {*links}
+
+
+@pytest.mark.parametrize(("panel", "box"), [("logs", "log"), ("order", "order")])
+def test_a_table_is_one_tab_stop_whose_focus_survives_a_redraw(chromium, page, panel, box):
+    hands = chromium.open(page, f"#show={panel}&key=k1")
+    assert hands.look(f"document.querySelectorAll('#{box} tr[tabindex]').length") > 5
+    hands.look(f"document.querySelector('#{box} [tabindex=\"0\"]').focus()")
+    first = hands.look(f"(window.old = {FOCUSED}).textContent")
+    hands.press("ArrowDown")
+    second = hands.look(f"{FOCUSED}.textContent")
+    hands.press("+")
+    hands.press("Enter")
+    assert not hands.look("old.isConnected")
+    assert hands.look(f"{FOCUSED}.textContent") == second != first
+    outline = f"(s => [s.outlineStyle, s.outlineOffset])(getComputedStyle({FOCUSED}))"
+    assert hands.look(outline) == ["solid", "-2px"]
+    hands.press("Tab")
+    assert hands.look(f"{FOCUSED} !== document.body && !{FOCUSED}.closest('#{box}')")
+
+
+def test_the_focus_returns_to_the_timeline_when_the_details_close(chromium, page):
+    hands = chromium.open(page)
+    hands.look("document.querySelector('[data-command=next]').focus()")
+    hands.press("Escape")
+    assert hands.look(f"{FOCUSED}.id") == "scroller"
+
+
+def test_a_window_of_400_pixels_shows_the_details_and_their_operation(chromium, page):
+    hands = chromium.open(page, "#rows=process")
+    hands.resize(400, 700)
+    hands.look("document.querySelector('#operations .culprit').click()")
+    details, rows = (
+        hands.look(f"document.getElementById('{name}').getBoundingClientRect().toJSON()")
+        for name in ("details", "scroller")
+    )
+    assert 0 <= rows["top"] < rows["top"] + 3 * 18 < details["top"] < details["bottom"] - 200
+    assert details["bottom"] <= 700
+    assert hands.look("document.documentElement.scrollWidth") == 400

@@ -1,0 +1,77 @@
+"""The charts and the figures show what happened during the load, at the time when it happened."""
+
+import pytest
+
+from gong.harness.report.history_page import write_report
+from gong.history import Recorder, load
+
+pytestmark = pytest.mark.browser
+
+MS = 10**6
+PAUSE_MS, RESUME_MS, END_MS = 20_100, 21_200, 40_000
+GUTTER, MARGIN = 104, 14
+RECORD = """
+window.texts = [], window.marks = [], (pen => {
+  pen.fillText = function (text) { texts.push([this.canvas.id, text]) };
+  for (const name of ["fillRect", "lineTo"]) {
+    pen[name] = function (x, y, width = 0) { marks.push([this.canvas.id, x, y, width]) };
+  }
+})(CanvasRenderingContext2D.prototype)
+"""
+
+
+@pytest.fixture(scope="module")
+def page(tmp_path_factory):
+    """Ten writes per second, of which one waits out a pause, and then a burst of final reads."""
+    path, now_ms = tmp_path_factory.mktemp("charts") / "history.jsonl", 0
+    with Recorder(path, lambda: int(now_ms * MS)) as recorder:
+        while now_ms < END_MS:
+            if now_ms == PAUSE_MS:
+                recorder.annotate("nemesis", "pause", {"node": "n1", "starts": 1})
+            call = recorder.invoke(0, "write", 1, node="n1")
+            if now_ms == PAUSE_MS:
+                now_ms = RESUME_MS
+                recorder.annotate("nemesis", "resume", {"node": "n1", "ends": 1})
+            now_ms += 2
+            recorder.ok(call, 1)
+            now_ms += 98
+        recorder.annotate("nemesis", "load-ends")
+        for _ in range(600):
+            now_ms += 0.1
+            call = recorder.invoke(0, "read")
+            now_ms += 1
+            recorder.ok(call, 1)
+    write_report(path.with_suffix(".html"), load(path), "register")
+    return path.with_suffix(".html")
+
+
+def drawn(hands, fragment, what, canvas):
+    hands.look(RECORD)
+    hands.look(f"location.hash = '{fragment}'")
+    hands.look("null")
+    return [rest for identity, *rest in hands.look(what) if identity == canvas]
+
+
+def test_the_load_sets_the_scale_of_the_throughput(chromium, page):
+    (top,), *_ = drawn(chromium.open(page), "from=0&to=41", "texts", "rate")
+    assert 10 <= float(top.removesuffix("/s")) <= 25
+
+
+def test_the_final_reads_have_their_own_scale_when_only_they_are_shown(chromium, page):
+    (top,), *_ = drawn(chromium.open(page), "from=40.1&to=40.6", "texts", "rate")
+    assert float(top.removesuffix("/s")) > 800
+
+
+def test_a_slow_request_is_drawn_only_at_its_own_time(chromium, page):
+    hands = chromium.open(page)
+    marks = drawn(hands, "from=0&to=40", "marks", "latency")
+    width = hands.look("latency.clientWidth") - GUTTER - MARGIN
+    # The scale runs from 1 ms to 10 s. Grid lines and faults begin at its edges.
+    slow = [(x - GUTTER) / width * 40 for x, y, _ in marks if 0 < y < 70 and x > GUTTER]
+    assert slow
+    assert slow == pytest.approx([PAUSE_MS / 1000] * len(slow), abs=0.25)
+
+
+def test_the_outage_is_among_the_key_figures(chromium, page):
+    figures = chromium.open(page).look("document.querySelector('.figures').textContent")
+    assert "unavailable1.1 s" in figures
