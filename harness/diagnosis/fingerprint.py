@@ -79,8 +79,13 @@ class Fingerprint(NamedTuple):
         return Fingerprint(anomaly, self.subject or other.subject, signature)
 
     def is_kept_by(self, smaller: "Fingerprint") -> bool:
-        """Return whether a shrunk run shows this failure, and not merely something that may be it."""
-        return self.matches(smaller.shaped_like(self)) and self.fate in {"", smaller.fate}
+        """Return whether a shrunk run shows this failure.
+
+        A lost write must still be proved lost, or another bug's stale read could take its place. The
+        read that shows a write not to be lost, however, is only one of the requests to remove.
+        """
+        is_as_bad = self.fate != "lost" or smaller.fate == "lost"
+        return is_as_bad and self.matches(smaller.shaped_like(self))
 
     def shaped_like(self, original: "Fingerprint") -> "Fingerprint":
         """Return the fingerprint of a shrunk run. Its few requests cannot show the shape."""

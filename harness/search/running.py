@@ -429,7 +429,7 @@ class Search:
         result, retry, file = failure.result, failure.retry, None
         if retry and retry is not self.checked and retry.scenario.is_shown_by(result):
             file = retry.source
-        elif self.failures is not None and not (retry and retry.scenario.is_shown_by(result)):
+        elif self.failures is not None and not self.checked:
             try:
                 scenario = scenario_of(Path(str(result.run)), {})
                 file = store_failure(self.failures, scenario, self.trial.origin)

@@ -310,10 +310,11 @@ class Tally:
         fingerprint = result.fingerprint
         assert fingerprint is not None
         # The first failure decides the result, and "not fixed" is the more important answer.
-        is_old = self.checks_fix and retry is not None and retry.scenario.is_shown_by(result)
+        old = retry.scenario if retry and self.checks_fix else None
+        is_old = old is not None and old.is_shown_by(result)
         for known in self.failures:
-            is_like = known.fingerprint.matches(fingerprint)
-            if is_like and (not is_old or known.result.answer == result.answer):
+            is_known_old = old is not None and old.is_shown_by(known.result)
+            if known.fingerprint.matches(fingerprint) and is_known_old == is_old:
                 known.runs += 1
                 # What is unknown would otherwise let it absorb every other cause.
                 known.fingerprint = known.fingerprint.completed_by(fingerprint)

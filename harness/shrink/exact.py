@@ -71,6 +71,8 @@ class ExactShrinking:
     _others: list[Attempt] = field(default_factory=list)
     """The first attempt of each different failure. Its run is kept."""
     _limit_s: float = inf
+    _has_stopped_any: bool = False
+    """Whether an attempt took too long. It does not show that the failure needs what it lacked."""
     _began: float = 0.0
     _fingerprint: str | None = None
 
@@ -89,7 +91,8 @@ class ExactShrinking:
             path, changes = Path(str(self._search.failure.run)), self._search.best.changes
             source = changes.shrunk_from or size_of(_size(self._original))
             (path / CHANGES).write_bytes(msgspec.json.encode(replace(changes, shrunk_from=source)))
-            original, is_minimal = self.failure.fingerprint, self._search.needs_its_faults
+            original = self.failure.fingerprint
+            is_minimal = self._search.needs_its_faults and not self._has_stopped_any
             self._fingerprint = str(mark_as_smallest(path, original, is_minimal=is_minimal))
 
     async def _until_interrupted(self, budget_s: float, schedules: int, replays: int) -> None:
@@ -119,8 +122,9 @@ class ExactShrinking:
 
     async def _perform(self, changes: Changes | None) -> tuple[Attempt, Parts | None]:
         replayed = Replay(RunResult(outcome="undecided", reason="it took too long"), None)
-        with trio.move_on_after(self._limit_s):
+        with trio.move_on_after(self._limit_s) as limit:
             replayed = await replay(self.run, changes, self.directory)
+        self._has_stopped_any |= limit.cancelled_caught
         attempt, result = Attempt.of(replayed.result), replayed.result
         self._attempts.append(attempt)
         if changes is None and result.virtual_time is not None:

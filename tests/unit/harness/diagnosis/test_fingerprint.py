@@ -36,6 +36,7 @@ def test_only_known_parts_tell_failures_apart(first, second, matches):
 def test_a_shrunk_run_must_still_show_that_the_write_is_lost():
     assert not LOST.is_kept_by(stale())
     assert stale().is_kept_by(LOST)
+    assert stale(reappears=True).is_kept_by(stale())
 
 
 def test_a_failure_of_which_little_is_known_does_not_join_two_others():
