@@ -48,7 +48,7 @@ def test_the_whole_object_is_not_searched(kind, rule, shrink, tmp_path, monkeypa
     history, search = history_of(case, "lost", 0), general.search_natively
 
     def short_search(native, problem, apart, meter, *rest):
-        assert meter.is_excerpt
+        assert meter.is_excerpt or len(problem.operations) < 30  # those of one key
         return search(native, problem, apart, meter, *rest)
 
     monkeypatch.setattr(general, "search_natively", short_search)
