@@ -13,6 +13,7 @@ from gong.checker import (
     Verdict,
 )
 from gong.checker.explain.wording.timeline import place
+from gong.harness.formatting.plurals import violated_keys_text
 from gong.harness.formatting.verdict_json import as_json
 from gong.history import Operation
 
@@ -100,13 +101,7 @@ def _keys_in_words(verdict: NotLinearizable) -> str | None:
     keys, total = verdict.keys, verdict.statistics.partitions
     if keys is None:
         return None
-    have = "has a violation" if keys.count == 1 else "have violations"
-    if not keys.unchecked:
-        return f"{keys.count} of {total} keys {have}."
-    return (
-        f"At least {keys.count} of {total} keys {have}; {keys.unchecked} could not be checked in "
-        "the time available."
-    )
+    return violated_keys_text(keys.count, total, unchecked=keys.unchecked)
 
 
 def _weaker_in_words(verdict: NotLinearizable) -> str:

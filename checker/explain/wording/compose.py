@@ -34,11 +34,13 @@ def explanation_of(
     timeline = Timeline(listed, scope, shows_keys=isinstance(finding, ACROSS_KEYS))
     anomaly, summary, reason = words_for(finding, timeline)
     on_key = "" if key is None else f" on key {show(key)}"
+    culprit: Mention | None = getattr(finding, "culprit", None)
     return Explanation(
         anomaly=anomaly,
         headline=f"{anomaly.capitalize()}{on_key}: {summary}.",
         steps=timeline.steps(),
         reason=sentences(reason, _hidden_difference(listed, timeline), *_limits(scope, timeline)),
+        culprit=None if culprit is None else culprit.operation.index,
     )
 
 
