@@ -25,7 +25,6 @@ from datetime import UTC, datetime
 from hashlib import sha256
 from typing import Final
 
-from gong.node.types import ReplicaId
 from gong.node.wire.messages import OTHER_CLUSTER, TOKENS_MAX, Affiliation, ClusterId
 
 _ADVICE: Final = (
@@ -62,31 +61,25 @@ def is_blank(affiliation: Affiliation) -> bool:
     return affiliation.cluster_id is None and not affiliation.token
 
 
-def belongs_to(cluster_id: ClusterId | None, affiliation: Affiliation | None) -> bool:
-    """Whether a replica belongs to `cluster_id`, if there is one.
-
-    `affiliation` is None for a version without cluster ids. A cluster gets its id only after all
-    members were upgraded, so such a replica belongs to no cluster that has one.
-    """
+def belongs_to(cluster_id: ClusterId | None, affiliation: Affiliation) -> bool:
+    """Whether a replica belongs to `cluster_id`, if there is one."""
     if cluster_id is None:
         return True
-    if affiliation is None:
-        return False
     if affiliation.cluster_id is not None:
         return is_same_cluster(cluster_id, affiliation.cluster_id)
     return affiliation.token in cluster_id.tokens
 
 
-def may_link(ours: Affiliation, theirs: Affiliation | None, *, shard: int) -> bool:
+def may_link(ours: Affiliation, theirs: Affiliation, *, shard: int) -> bool:
     """Whether two replicas may exchange messages; `shard` is that of the other replica."""
-    their_id = None if theirs is None else theirs.cluster_id
+    their_id = theirs.cluster_id
     if shard == ours.shard:
-        if is_blank(ours) or (theirs is not None and is_blank(theirs)):
+        if is_blank(ours) or is_blank(theirs):
             return True
         return belongs_to(ours.cluster_id, theirs) and belongs_to(their_id, ours)
     return (
         belongs_to(ours.expects, theirs)
-        and belongs_to(None if theirs is None else theirs.expects, ours)
+        and belongs_to(theirs.expects, ours)
         and _was_founded_with_id(ours.cluster_id) == _was_founded_with_id(their_id)
     )
 
@@ -109,11 +102,8 @@ def _was_founded_with_id(cluster_id: ClusterId | None) -> bool:
     return cluster_id is not None and not cluster_id.is_migrated
 
 
-def refusal(ours: Affiliation, peer: ReplicaId, theirs: Affiliation | None) -> str:
+def refusal(ours: Affiliation, theirs: Affiliation) -> str:
     """Why two replicas do not link. The message is the same on both sides."""
-    if theirs is None:
-        other = f"replica {peer} runs a version without cluster ids (upgrade it)"
-        return f"{OTHER_CLUSTER}: {describe(ours)}, but {other}. {_ADVICE}"
     first, second = sorted((ours, theirs), key=lambda each: each.replica)
     return f"{OTHER_CLUSTER}: {describe(first)}, but {describe(second)}. {_ADVICE}"
 

@@ -110,6 +110,9 @@ TOKENS_MAX: Final = 20
 DIRECTORY_BYTES_MAX: Final = 160
 """With these limits an `Affiliation`, and a refusal that describes two, fit `HELLO_BYTES_MAX`."""
 
+TOO_OLD: Final = "a member runs a version of gong before 0.10.0"
+"""How the refusal of such a member begins."""
+
 OTHER_CLUSTER: Final = "two different clusters have the same name"
 """How a goodbye begins when cluster ids differ. Nothing sent on that connection was executed."""
 
@@ -649,10 +652,19 @@ HANDSHAKE_CODEC: Final[Codec[Any]] = Codec(PEER_MESSAGES)
 """The messages that begin and end a link. Each protocol defines the messages in between."""
 
 
-def is_unknown(message: type, reason: str) -> bool:
-    """Return whether a goodbye shows that the other side's version predates `message`."""
-    tags = [tag for tag, cls in PEER_MESSAGES.items() if cls is message]
-    return reason.startswith(f"tag {tags[0]} is not one of")
+def too_old(replica: int) -> str:
+    """Return the refusal of a replica whose handshake is that of an older version."""
+    return (
+        f"{TOO_OLD}: replica {replica}. Upgrade all members and clients to 0.10.0 first, or stop all"
+        " members and start them together"
+    )
+
+
+def explain_goodbye(replica: int, reason: str) -> str:
+    """Return a peer's reason, or the upgrade step if it does not know how a connection begins."""
+    openings = (Affiliation, IdentityRequest)
+    unknown = (f"tag {tag} is not one of" for tag, cls in PEER_MESSAGES.items() if cls in openings)
+    return too_old(replica) if reason.startswith(tuple(unknown)) else reason
 
 
 CLIENT_CODEC: Final[Codec[Any]] = Codec(

@@ -20,7 +20,6 @@ from gong.node.errors import NotTrusted, StorageError, TurnedAway, WireError
 from gong.node.marks import sometimes
 from gong.node.protocols.parts import parts_of
 from gong.node.protocols.registry import OBJECT_PROTOCOL
-from gong.node.runtime.bootstrap.newcomer import ask_status
 from gong.node.runtime.bootstrap.recovery import check_may_rejoin
 from gong.node.runtime.bootstrap.unready import say_why
 from gong.node.runtime.counters import Counters
@@ -60,7 +59,7 @@ from gong.node.wire.messages import (
     IdentityRequest,
     Introduction,
     PeerHello,
-    is_unknown,
+    explain_goodbye,
 )
 from gong.node.wire.preface import PREFACE_BYTES, Speaker, asks_for_affiliations, check_preface
 
@@ -70,7 +69,6 @@ _FOUNDS = sometimes("replicas that never served begin together")
 _LOST = sometimes("a replica without a journal hears that it had one")
 _REFUSED = sometimes("a replica without a journal hears that it is no member")
 _BELATED = sometimes("a replica begins behind one that heard of it before")
-_OLDER = sometimes("a version that knows no such question is asked for its status")
 
 ALONE_S: Final = 0.4
 """How long the only configured replica listens for unknown peers, which would try to connect
@@ -336,23 +334,10 @@ class Founding:
         match reply:
             case IdentityReply():
                 self._note(reply, affiliation)
-            case Goodbye(reason) if is_unknown(IdentityRequest, reason):
-                _OLDER.hit()
-                await self._ask_older(other)
             case Goodbye(reason):
-                self._refusals[other] = reason
+                self._refusals[other] = explain_goodbye(other, reason)
             case _:
                 raise WireError(f"unexpected response from a peer port: {reply!r}")
-
-    async def _ask_older(self, other: ReplicaId) -> None:
-        """Use the status of a version without identity requests, which always has a journal."""
-        known = {member.id: member.client_address for member in self._config.replicas}
-        if other not in known:
-            return
-        status = await ask_status(known[other], self._config.cluster, self._credentials)
-        has_fixed_members = parts_of(self._config.rules).obstacle is None
-        members = self._members if has_fixed_members else status.members
-        self._note(IdentityReply(other, 0, members, status.configured_in, (), 0, False), None)
 
     # ── Being asked ──────────────────────────────────────────────────────────────────────────
 

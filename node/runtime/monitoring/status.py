@@ -21,6 +21,7 @@ from gong.node.state_machine.sessions import SessionedStateMachine
 from gong.node.types import ReplicaInfo, Role
 from gong.node.wire.messages import (
     OTHER_CLUSTER,
+    TOO_OLD,
     ConditionReply,
     PeerState,
     StatusReply,
@@ -113,5 +114,5 @@ class Reporter:
         if not reason:
             return self.why_not_serving()
         refusals = (each.link.refused_because for each in self.peers)
-        mismatch = next((each for each in refusals if each.startswith(OTHER_CLUSTER)), "")
+        mismatch = next((it for it in refusals if it.startswith((OTHER_CLUSTER, TOO_OLD))), "")
         return f"{reason}; {mismatch}" if mismatch else reason

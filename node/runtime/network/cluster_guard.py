@@ -86,23 +86,23 @@ class ClusterGuard:
         if not belongs_to(expected.cluster_id, ours):
             raise ClusterMismatch(client_refusal(ours, expected))
 
-    async def meet(self, peer: ReplicaId, theirs: Affiliation | None) -> None:
+    async def meet(self, peer: ReplicaId, theirs: Affiliation) -> None:
         """Check a peer's cluster id, and store any id or token learned from it.
 
-        `theirs` is None for a version without ids. Raises ClusterMismatch for another cluster,
-        WrongPeer if that cannot be decided yet, and StorageError.
+        Raises ClusterMismatch for another cluster, WrongPeer if that cannot be decided yet, and
+        StorageError.
         """
         async with self._lock:
             ours, shard = self.affiliation(peer), self._shard_of(peer)
-            blank = is_blank(ours), theirs is not None and is_blank(theirs)
+            blank = is_blank(ours), is_blank(theirs)
             if all(blank) or (any(blank) and shard != self._shard):
                 waiting = ours.replica if blank[0] else peer
                 raise WrongPeer(f"replica {waiting} has not learned its cluster id yet")
             self._tokens.pop(peer, None)
             if not may_link(ours, theirs, shard=shard):
                 _REFUSED.hit()
-                raise ClusterMismatch(refusal(ours, peer, theirs))
-            if theirs is not None and theirs.token and shard == self._shard:
+                raise ClusterMismatch(refusal(ours, theirs))
+            if theirs.token and shard == self._shard:
                 self._tokens[peer] = theirs.token
             if (stored := self._after_meeting(ours, theirs, shard)) != self._file.stored:
                 try:
@@ -110,10 +110,8 @@ class ClusterGuard:
                 except NoSpace as error:
                     raise WrongPeer(str(error)) from error
 
-    def _after_meeting(self, ours: Affiliation, theirs: Affiliation | None, shard: int) -> Stored:
+    def _after_meeting(self, ours: Affiliation, theirs: Affiliation, shard: int) -> Stored:
         stored = self._file.stored
-        if theirs is None:
-            return replace(stored, token=self._file.directory_id) if is_blank(ours) else stored
         if shard == self._shard:
             known = learned(ours, theirs)
             return replace(stored, cluster_id=known.cluster_id, token=known.token)

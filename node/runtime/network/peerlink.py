@@ -66,7 +66,8 @@ from gong.node.wire.messages import (
     SharedSetting,
     StateDigest,
     Vouched,
-    is_unknown,
+    explain_goodbye,
+    too_old,
 )
 from gong.node.wire.preface import Speaker, preface
 
@@ -96,7 +97,7 @@ First = PeerHello | Introduction | IdentityRequest
 _FIRST: Final[Kinds[First | Affiliation]] = {
     Speaker.PEER: (Affiliation, Introduction, PeerHello, IdentityRequest)
 }
-"""The messages that may open a peer connection. Older versions send no affiliation."""
+"""The messages that may open a peer connection. A version that sends no affiliation is refused."""
 
 Secured = Callable[[trio.SocketStream], Awaitable[trio.abc.Stream]]
 """Wraps a connection in TLS, and closes the connection if that fails."""
@@ -132,16 +133,12 @@ class PeerLink:
         """`introduce` builds the introduction. Without it, only the hello is sent.
 
         `way_back` tells an operator what to do if this replica's directory is an old copy. `guard`
-        compares cluster ids; without it, the link begins as in versions that have no ids.
+        compares cluster ids; without it, none is sent.
         """
         self._guard = guard
         self._check_timeout_s = _CHECK_TIMEOUT_MIN_S
-        self._predates_ids = False
-        """The peer has just refused an affiliation as an unknown message."""
         self._introduce = introduce
         self._way_back = way_back
-        self.meets_older = False
-        """Whether the peer runs a version without introductions and digests."""
         self._secured = secured or _without_tls
         """Applied to each new connection first."""
         self._slowed = slowed or _without_delay
@@ -160,8 +157,6 @@ class PeerLink:
         """The reason that the peer gave when it closed the last connection."""
         self._reported = ""
         """The refusal that was logged last; it is not logged again while it lasts."""
-        self._unknown: type | None = None
-        """The first message of the last connection, if the peer did not know it."""
 
     async def run(self) -> None:
         """Connect, send until the connection breaks, back off, and repeat.
@@ -186,11 +181,10 @@ class PeerLink:
 
     async def _use(self, stream: trio.SocketStream) -> None:
         """Send until the connection breaks; then back off, unless there is another one."""
-        self._unknown = None
         try:
             await self._send(stream)
         except (trio.BrokenResourceError, trio.ClosedResourceError, trio.TooSlowError):
-            if self._fresh is None and not self._refused_because and self._unknown is None:
+            if self._fresh is None and not self._refused_because:
                 _log.info("lost the connection to replica %s", self._peer)
         except (NotTrusted, ClusterMismatch, WrongPeer) as error:
             if self._reported != str(error):
@@ -198,12 +192,8 @@ class PeerLink:
             self._refused_because = self._reported = str(error)
         except WireError as error:
             _log.warning("replica %s sent invalid data from its peer port: %s", self._peer, error)
-        # The peer may have been upgraded by the time this connection ends.
-        self.meets_older = not self.meets_older and self._unknown is Introduction
-        self._predates_ids = self.meets_older or self._unknown is Affiliation
         if self._fresh is None:
-            is_refused = self._refused_because and not self._predates_ids
-            await trio.sleep(REFUSED_PAUSE_S if is_refused else BACK_OFF_MIN_S)
+            await trio.sleep(REFUSED_PAUSE_S if self._refused_because else BACK_OFF_MIN_S)
 
     async def _send(self, stream: trio.SocketStream) -> None:
         """Send until the connection breaks. The peer sends only affiliations and refusals."""
@@ -224,7 +214,7 @@ class PeerLink:
                 self._slowed(secure) as link,
                 trio.open_nursery() as link_nursery,
             ):
-                hello = await self._greeting(is_checked)
+                hello = self._greeting(is_checked)
                 link_nursery.start_soon(self._watch, link, is_checked)
                 link_nursery.start_soon(self._replace_when_unheard, stream)
                 await link.send_all(hello)
@@ -248,15 +238,12 @@ class PeerLink:
         self._check_timeout_s = min(2 * self._check_timeout_s, _CHECK_TIMEOUT_MAX_S)
         raise trio.BrokenResourceError("the peer did not send its cluster id in time")
 
-    async def _greeting(self, is_checked: trio.Event) -> bytes:
+    def _greeting(self, is_checked: trio.Event) -> bytes:
         """The first bytes of a connection. Sets `is_checked` if no affiliation will come back."""
         messages: list[object] = [self._hello]
-        if self._introduce is not None and not self.meets_older:
+        if self._introduce is not None:
             messages = [self._introduce(self._hello)]
         if self._guard is None:
-            is_checked.set()
-        elif self._predates_ids:
-            await self._guard.meet(self._peer, None)
             is_checked.set()
         else:
             messages.insert(0, self._guard.affiliation(self._peer))
@@ -297,18 +284,15 @@ class PeerLink:
                 else:
                     self._on_message(message)
         reason = self._refused_because
-        greetings = (Affiliation, Introduction)
-        self._unknown = next((each for each in greetings if is_unknown(each, reason)), None)
-        if self._unknown is None:
-            if reason not in ("", self._reported):
-                _log.warning("replica %s closed the link: %s", self._peer, reason)
-            self._reported = reason
+        if reason not in ("", self._reported):
+            _log.warning("replica %s closed the link: %s", self._peer, reason)
+        self._reported = reason
         raise trio.BrokenResourceError("the peer closed the link")
 
     def _on_message(self, message: object) -> None:
         match message:
             case Goodbye(reason):
-                self._refused_because = reason
+                self._refused_because = explain_goodbye(self._peer, reason)
             case Dismissed(replica) if replica == self._hello.sender:
                 _DISMISSED.hit()
                 raise Removed(
@@ -439,6 +423,8 @@ class PeerPort:
         if theirs is None and connection.reads_affiliations:
             # The sender met an older version at this address a moment ago, and will try again.
             raise WrongPeer(f"replica {self._replica} was upgraded, and expects a cluster id")
+        if theirs is None:
+            raise WrongPeer(too_old(sender))
         await self._guard.meet(sender, theirs)
 
     async def _answer_identity_request(

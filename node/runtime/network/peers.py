@@ -150,9 +150,9 @@ class Peers:
         return ""
 
     def send_to_shard(self, frame: bytes) -> None:
-        """Send a frame to this shard's peers, except old versions that would reject it."""
+        """Send a frame to this shard's peers."""
         for replica, peer in self._all.items():
-            if replica not in self._elsewhere and not peer.link.meets_older:
+            if replica not in self._elsewhere:
                 peer.outbox.put(frame)
                 peer.outbox.flush()
 

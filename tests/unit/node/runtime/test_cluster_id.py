@@ -41,7 +41,6 @@ from gong.node.wire.messages import (
     Affiliation,
     ClusterId,
     Goodbye,
-    Introduction,
     PeerHello,
 )
 from tests.support.node.codecs import PEER_CODEC
@@ -75,8 +74,6 @@ def test_a_directory_without_an_id_links_only_with_the_id_that_has_its_token() -
     for token, expected in ((2, True), (4, False)):
         assert may_link(identified, of(None, token), shard=0) is expected
         assert may_link(of(None, token), identified, shard=0) is expected
-    assert may_link(of(None), None, shard=0)
-    assert not may_link(identified, None, shard=0)
 
 
 def test_shards_refuse_each_other_if_either_remembers_another_id() -> None:
@@ -86,7 +83,7 @@ def test_shards_refuse_each_other_if_either_remembers_another_id() -> None:
     assert not may_link(of(zero), of(one, shard=1, expects=stranger), shard=1)
     assert not may_link(of(zero), of(None, shard=1), shard=1)
     # The shards of an old cluster finish their migrations at different times.
-    assert may_link(of(an_id(1, is_migrated=True)), None, shard=1)
+    assert may_link(of(an_id(1, is_migrated=True)), of(None, shard=1), shard=1)
 
 
 def test_the_longest_affiliation_and_refusal_fit_a_first_frame() -> None:
@@ -95,7 +92,7 @@ def test_the_longest_affiliation_and_refusal_fit_a_first_frame() -> None:
         Path("/é" * 300), cluster="c" * 255, replica=ReplicaId(1023), shard=99
     )
     ours = replace(blank, cluster_id=longest, token=2**62, expects=longest)
-    reasons = refusal(ours, ours.replica, ours), client_refusal(ours, ours)
+    reasons = refusal(ours, ours), client_refusal(ours, ours)
     for message in (ours, *map(Goodbye, reasons)):
         data = HANDSHAKE_CODEC.encode(message)
         assert len(data) <= HELLO_BYTES_MAX
@@ -404,18 +401,12 @@ async def test_an_old_directory_does_not_take_the_id_of_another_cluster(
 
 @pytest.mark.slow
 @pytest.mark.parametrize("has_id", [False, True])
-async def test_a_peer_without_cluster_ids_is_served_until_the_cluster_has_one(
+async def test_a_peer_without_cluster_ids_is_refused_with_the_upgrade_step(
     network: FakeNetwork, autojump_clock: MockClock, caplog: pytest.LogCaptureFixture, has_id: bool
 ) -> None:
-    introduced: list[Introduction] = []
-
     async def older_port(talker: Talker) -> None:
-        first = await talker.hear()
-        if isinstance(first, Affiliation):
-            await talker.say(Goodbye("tag 112 is not one of [79, 93, 95, 96]"))
-        elif isinstance(first, Introduction):
-            introduced.append(first)
-            await trio.sleep_forever()
+        assert isinstance(await talker.hear(), Affiliation)
+        await talker.say(Goodbye("tag 112 is not one of [79, 93, 95, 96]"))
 
     caplog.set_level(logging.WARNING)
     async with open_machines() as machines:
@@ -428,6 +419,6 @@ async def test_a_peer_without_cluster_ids_is_served_until_the_cluster_has_one(
                 hello = PeerHello("test", ReplicaId(3), ReplicaId(1), 5)
                 await Talker(stream, PEER_CODEC).say(hello)
                 await trio.sleep(1)
-                assert (3 in machines.running[1].peer_port.links) is not has_id
-    assert bool(introduced) is not has_id
-    assert ("replica 3 runs a version without cluster ids" in caplog.text) is has_id
+                assert 3 not in machines.running[1].peer_port.links
+                assert "replica 3. Upgrade all members" in machines.running[1].obstacle()
+    assert "to 0.10.0 first" in caplog.text

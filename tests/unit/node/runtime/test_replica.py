@@ -33,7 +33,8 @@ from gong.node.runtime.persistence.journal import FILE_HEADER_BYTES, open_journa
 from gong.node.runtime.replica import Replica, open_replica
 from gong.node.settings import Timing
 from gong.node.types import Address, ReplicaId
-from gong.node.wire.messages import Introduction, PeerHello
+from gong.node.wire.messages import Affiliation, Introduction, PeerHello
+from gong.node.wire.preface import Speaker, preface
 from tests.support.node.codecs import PEER_CODEC, RECORD_CODEC
 from tests.support.node.fake_disk import FakeDisk
 from tests.support.node.streams import FakeNetwork, Talker, fake_network
@@ -89,7 +90,9 @@ async def peer_of(network: FakeNetwork, replica: ReplicaId) -> AsyncIterator[Tal
     """Replica 2's link to `replica`."""
     async with await network.open_tcp_stream("peer", replica) as stream:
         talker = Talker(stream, PEER_CODEC)
-        await talker.say(PeerHello("test", TWO, replica, 5))
+        await stream.send_all(preface(Speaker.PEER))
+        await talker.say(Affiliation("test", TWO, 0, "/data", None, 99, None))
+        await talker.say(Introduction(PeerHello("test", TWO, replica, 5), (), None))
         yield talker
 
 

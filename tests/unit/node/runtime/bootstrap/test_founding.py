@@ -28,7 +28,6 @@ from gong.node.wire.messages import (
     IdentityReply,
     IdentityRequest,
     PeerHello,
-    StatusReply,
 )
 from tests.support.node.codecs import PEER_CODEC, RECORD_CODEC
 from tests.support.node.fake_disk import FakeDisk
@@ -168,21 +167,18 @@ async def test_a_wrong_lost_disk_flag_in_a_new_cluster_does_not_affect_other_rep
     assert all(isinstance(identity, Founder) for identity in found)
 
 
-async def test_an_older_version_is_asked_for_its_status(network: FakeNetwork) -> None:
+async def test_an_older_version_is_named_with_the_upgrade_step(
+    network: FakeNetwork, autojump_clock: MockClock, caplog: pytest.LogCaptureFixture
+) -> None:
     async def refuse(talker: Talker) -> None:
         await talker.hear()
         await talker.say(Goodbye("tag 98 is not one of [1, 2, 93]"))
 
-    async def tell(talker: Talker) -> None:
-        await talker.hear()
-        infos = tuple(ReplicaInfo(member, "", "") for member in (ONE, TWO, THREE))
-        await talker.say(StatusReply(ONE, "leader", 3, ONE, ONE, 9, 9, 9, members=infos))
-
-    async with (
-        network.serve(Address("peer", 1), refuse, PEER_CODEC),
-        network.serve(Address("client", 1), tell),
-    ):
-        assert isinstance(await find(config(1, 2, 3), TWO), LostItsDisk)
+    async with network.serve(Address("peer", 1), refuse, PEER_CODEC):
+        with trio.move_on_after(9) as waiting:
+            await find(config(1, 2, 3), TWO)
+    assert waiting.cancelled_caught
+    assert "replica 1. Upgrade all members and clients to 0.10.0 first" in caplog.text
 
 
 async def test_an_outdated_config_that_lists_no_peers_is_detected(

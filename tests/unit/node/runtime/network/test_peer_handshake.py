@@ -150,25 +150,6 @@ async def test_a_link_ends_a_replica_that_runs_on_an_old_copy(
             await link_to_one().run()
 
 
-async def test_an_older_version_gets_the_hello_that_it_knows(
-    network: FakeNetwork, autojump_clock: MockClock
-) -> None:
-    heard: list[object] = []
-
-    async def talk(talker: Talker) -> None:
-        heard.append(first := await talker.hear())
-        if isinstance(first, Introduction):
-            await talker.say(Goodbye("tag 96 is not one of [1, 2, 93]"))
-        else:
-            await talker.hear()
-
-    async with network.serve(Address("peer", 1), talk, PEER_CODEC), trio.open_nursery() as nursery:
-        nursery.start_soon(link_to_one().run)
-        await trio.sleep(5)
-        nursery.cancel_scope.cancel()
-    assert heard == [introduction(), introduction().hello]
-
-
 def link_to_one() -> PeerLink:
     return PeerLink(
         hello=introduction().hello,
