@@ -213,6 +213,11 @@ class Retry:
         before, steps = self.scenario.fingerprint, f"with the steps of {self.source}"
         if self.scenario.is_shown_by(failure):
             return f"Not fixed: it still fails {steps} ({before})."
-        return (
+        text = (
             f'A different failure: {steps}, "{failure.fingerprint}" occurs instead of "{before}".'
         )
+        if self.scenario.may_be(failure):
+            text += (
+                " The history does not show whether its write was lost, so the bug may be the same."
+            )
+        return text

@@ -427,7 +427,7 @@ class Search:
 
     def _stored(self, failure: Failure, problems: list[str]) -> DistinctFailure:
         result, retry, file = failure.result, failure.retry, None
-        if retry and retry is not self.checked and retry.scenario.is_shown_by(result):
+        if retry and retry is not self.checked and retry.scenario.may_be(result):
             file = retry.source
         elif self.failures is not None and not self.checked:
             try:

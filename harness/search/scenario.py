@@ -100,7 +100,12 @@ class Scenario(Struct, frozen=True, kw_only=True, omit_defaults=True):
         return [each for each in checks if result.checks.get(each) != "passed"]
 
     def is_shown_by(self, result: RunResult) -> bool:
-        """Return whether a run has failed in the same way."""
+        """Return whether a run has failed in the same way. A lost write must be proved lost again."""
+        found = result.fingerprint
+        return found is not None and self.may_be(result) and self.fingerprint.is_kept_by(found)
+
+    def may_be(self, result: RunResult) -> bool:
+        """Return whether a run has failed, and nothing shows that this is another failure."""
         return result.fingerprint is not None and self.fingerprint.matches(result.fingerprint)
 
 

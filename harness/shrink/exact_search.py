@@ -83,9 +83,13 @@ class ExactSearch:
                 continue
             self._tries[removal] += self.schedules_max if removal.is_guess else 1
         if failed:
+            was_load_free = self.best.is_load_free
             self.failure, self.best = min(failed, key=lambda each: each[1].size)
             remainder = self.best.remainder
             self._tries = Counter({remainder(each): n for each, n in self._tries.items()})
             del self._tries[Removal()]
+            if was_load_free and not self.best.is_load_free:
+                # A free load may have missed the failure by chance, which the fixed requests can hit.
+                self._tries -= Counter(each for each in self._tries if each.parts)
             self.on_accepted()
         self._rejected = [each for each, n in self._tries.items() if n >= self._schedules(each)]

@@ -289,6 +289,17 @@ def test_the_scenario_of_a_shrunk_run_keeps_the_fault_before_its_first_request(t
     assert (scenario.goals, scenario.seen_s) == (["the fault kill"], 3.6)
 
 
+def test_a_stale_read_does_not_answer_the_check_of_a_lost_write(search):
+    stale, lost = (
+        {"outcome": "failed", "counterexample": {"anomaly": name}}
+        for name in ("stale read", "lost write")
+    )
+    search([lost], *SEARCH)
+    run = f"--replay={Path('runs/latest').resolve()}"
+    assert "Not fixed" in search([stale, lost], "run", run).out
+    assert "the bug may be the same" in search([stale] * 4, "run", run).out
+
+
 def covered(*, is_failover):
     fault = {"fault": "kill-at-event", "nodes": ["n1"], "start_s": 1, "seconds": 1}
     fault |= {"reads": 0, "writes": 0, "hit_leader": True, "leader_changed": is_failover}

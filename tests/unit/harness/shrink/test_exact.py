@@ -106,6 +106,14 @@ async def test_a_fault_is_removed_before_the_requests_make_it_seem_necessary(aut
     assert not best.faults
 
 
+async def test_a_fault_is_tried_again_once_the_requests_are_fixed(autojump_clock):
+    def fails(parts):
+        is_lucky = parts.changes.kept is not None or parts.faults == GIVEN.faults
+        return is_lucky and 7 in {each.seed for each in parts.faults}
+
+    assert [each.seed for each in (await shrunk(fails)).faults] == [7]
+
+
 def has_the_cause(parts):
     return {1, 3} <= {f.seed for f in parts.faults} and {r.name for r in parts.requests} >= NEEDED
 
