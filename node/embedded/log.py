@@ -459,7 +459,12 @@ async def open_log(
         Diverged: This replica's state differs from the others', at the start or during the block.
     """
     config = _config(members, me, directory, name, timing, trusted_network=trusted_network)
-    config = await confine_replicas(config, [me], _REMEDY)
+    async with _running(await confine_replicas(config, [me], _REMEDY), me) as log:
+        yield log
+
+
+@asynccontextmanager
+async def _running(config: ClusterConfig, me: int) -> AsyncIterator[ReplicatedLog]:
     random = Random()  # system-seeded, so that incarnations of a replica differ
     log = ReplicatedLog(random)
     asking, told_to_stop = trio.CancelScope(), trio.Event()

@@ -86,8 +86,7 @@ async def open_replicated(
         restore: A backup with which a new cluster begins. All of its members need the same file. A
             member of an existing cluster ignores it.
         tls: The certificates, with which the members and `gong admin` authenticate each other.
-        trusted_network: Whether the member may listen beyond loopback without `tls`. Every program
-            that reaches its port can then read and change the object.
+        trusted_network: Whether the member may listen beyond loopback without `tls`.
         listen: The address to bind, if it is not this member's address in `members`.
         metrics: The address at which to serve Prometheus metrics and health probes.
         types: Classes of values that the module of `kind` neither defines nor imports by name.
@@ -105,17 +104,9 @@ async def open_replicated(
         Diverged: This member's object differs from that of a majority.
         Removed: This member was removed from the cluster.
     """
-    check_name(name)
-    config = ClusterConfig(
-        cluster=name,
-        data_dir=Path(directory).absolute(),  # noqa: ASYNC240 - it reads no file
-        replicas=_replicas(members, me, _address("listen", listen), _address("metrics", metrics)),
-        protocol=OBJECT_PROTOCOL,
-        timing=_checked("timing", timing, Timing),
-        snapshots=_checked("snapshots", snapshots, Snapshots),
-        tls=None if tls is None else _absolute(_checked("tls", tls, Tls)),
-        trusted_network=trusted_network,
-    )
+    replicas = _replicas(members, me, _address("listen", listen), _address("metrics", metrics))
+    config = _config(name, directory, replicas, timing=timing, snapshots=snapshots, tls=tls)
+    config = msgspec.structs.replace(config, trusted_network=trusted_network)
     _check(config, timeout_s, release)
     config = await confine_replicas(config, [me], _REMEDY)
     calls, start = Calls(kind, types), _first_start(join, restore)
@@ -350,6 +341,27 @@ def _initial(calls: Calls) -> object:
             f"a new {calls.name} has more than {COMMAND_BYTES_MAX} bytes; fill it in a method"
         ) from None
     return initial
+
+
+def _config(
+    name: str,
+    directory: str | Path,
+    replicas: tuple[ReplicaConfig, ...],
+    *,
+    timing: Timing,
+    snapshots: Snapshots,
+    tls: Tls | None,
+) -> ClusterConfig:
+    check_name(name)
+    return ClusterConfig(
+        cluster=name,
+        data_dir=Path(directory).absolute(),
+        replicas=replicas,
+        protocol=OBJECT_PROTOCOL,
+        timing=_checked("timing", timing, Timing),
+        snapshots=_checked("snapshots", snapshots, Snapshots),
+        tls=None if tls is None else _absolute(_checked("tls", tls, Tls)),
+    )
 
 
 def _replicas(

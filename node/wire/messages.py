@@ -655,8 +655,8 @@ HANDSHAKE_CODEC: Final[Codec[Any]] = Codec(PEER_MESSAGES)
 def too_old(replica: int) -> str:
     """Return the refusal of a replica whose handshake is that of an older version."""
     return (
-        f"{TOO_OLD}: replica {replica}. Upgrade all members and clients to 0.10.0 first, or stop all"
-        " members and start them together"
+        f"{TOO_OLD}: replica {replica}. Upgrade all members and clients to 0.10.0 first, or stop"
+        " all members and start them together"
     )
 
 
