@@ -49,7 +49,10 @@ def test_sequential_consistency_is_limited_only_if_it_was_not_asked_for(limit, m
 def test_the_sets_that_the_sequential_check_keeps_count_as_its_work(monkeypatch):
     calls = [*(("add", n, True) for n in range(3_000)), ("read", None, list(range(1, 3_000)))]
     history = [
-        replace(STALE[0], index=n, process=n % 2, f=f, value=value, output=output, call=2 * n, return_=2 * n + 1)
+        replace(
+            STALE[0], index=n, process=n % 2, f=f, value=value, output=output, call=2 * n,
+            return_=2 * n + 1,
+        )
         for n, (f, value, output) in enumerate(calls)
     ]  # fmt: skip
     model, states, step = find_model("set"), set(), Set.step
