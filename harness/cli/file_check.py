@@ -147,11 +147,8 @@ def check_files(
     load_s, specified = monotonic() - started, specify(history, name, files)
     explaining = explaining or Explaining()
     first_line = _FirstLine(None if _may_be_overruled(history) else announce)
-    options: dict[str, Any] = {
-        "engine": engine,
-        "trust_stamps": trust_stamps,
-        "effect_within_s": effect_within_s,
-    }
+    options: dict[str, Any] = {"engine": engine, "trust_stamps": trust_stamps}
+    options["effect_within_s"] = effect_within_s
     with (
         as_input_error(CheckerError, where=name),
         reporting_errors_of(specified.model),
@@ -176,8 +173,7 @@ def check_files(
                 meter = explaining.allowance or meter_since(budget, started)
                 verdict = _with_extent(verdict, history, specified, meter, engine)
                 reviewed["notes"] += _assumed_promise(verdict, specified)
-                verdict = with_ignored_fields(verdict, history)
-                verdict = _with_faults(verdict, history, specified.model, name, meter)
+                verdict = _with_context(verdict, history, specified.model, name, meter)
             reviewed |= caveats_of(verdict, history, specified, reviewed["notes"])
             remarks = remarks_on(verdict, history, specified)
         case_for = partial(case_of, history, specified.model, budget=budget, **options)
@@ -187,10 +183,9 @@ def check_files(
         **_result(verdict, specified, load_s=load_s, check_s=check_s, evidence_s=evidence_s),
         **reviewed,
         **outcome_fields(name, concluded),
-        **_of_file(history),
+        **_of_files(history, files),
         **({"is_interrupted": True} if explaining.is_interrupted else {}),
         **({"guarantees": valid} if len(valid) > 1 else {}),
-        **({"together": list(files)} if len(files) > 1 else {}),
     }
     checked = Checked(history, verdict, result, specified, first_line.is_shown)
     return _with_notes(checked, concluded[name], remarks)
@@ -210,9 +205,12 @@ def _may_be_overruled(history: History) -> bool:
     return "masked" in history.header or any(each.invalidates for each in history.doubts)
 
 
-def _of_file(history: History) -> dict[str, Any]:
+def _of_files(history: History, files: Sequence[str]) -> dict[str, Any]:
     masked = {"masked": history.header["masked"]} if "masked" in history.header else {}
-    return masked | ({"key_fields": list(history.key_fields)} if history.key_fields else {})
+    together = {"together": list(files)} if len(files) > 1 else {}
+    return (
+        masked | together | ({"key_fields": list(history.key_fields)} if history.key_fields else {})
+    )
 
 
 def without_history(reason: str, load_s: float = 0.0) -> Checked:
@@ -347,7 +345,7 @@ def _assumed_promise(verdict: Verdict, specified: Specification) -> list[str]:
     return assumed_promise(verdict, specified)
 
 
-def _with_faults(
+def _with_context(
     verdict: Verdict, history: History, model: Model, consistency: str, meter: Meter
 ) -> Verdict:
     if not isinstance(verdict, NotLinearizable | Invalid):
@@ -355,5 +353,10 @@ def _with_faults(
     from gong.harness.timeline.fault_context import with_faults  # noqa: PLC0415 - only if needed
 
     return with_faults(
-        verdict, history, model, consistency=consistency, is_in_order=True, meter=meter
+        with_ignored_fields(verdict, history),
+        history,
+        model,
+        consistency=consistency,
+        is_in_order=True,
+        meter=meter,
     )

@@ -322,8 +322,7 @@ def simulate(
     list of acknowledged writes.
 
     Raises:
-        SharedStateWarning: state has survived a crash, or has not reached the program that reads it,
-            and `known_failure` does not accept "shared state".
+        SharedStateWarning: the run has the doubt "shared state", and `known_failure` does not name it.
         TooLongError: `main` did not return within `limit_s` virtual seconds.
         Hung: tasks took `steps_max` steps without virtual time advancing, or one step used
             `stuck_s` seconds of CPU time (10 by default; detected only in the main thread).
@@ -352,20 +351,15 @@ def simulate(
                 world.memory.end(main)
                 world.threads.close()
         except BaseException as error:
-            # If the watchdog interrupts Trio's own code, Trio reports an internal error.
-            cause = error.__cause__ if isinstance(error, trio.TrioInternalError) else None
-            shown = cause if isinstance(cause, Hung) else error
+            shown = _cause_of(error)
             shown.add_note(f"in the simulation of seed {seed}, at {world.now_s:.6f} s")
-            memory = world.memory
-            hints = memory.kept_apart, memory.in_common, memory.survived, memory.left_by_main
-            for hint in (*hints, *escapes.notes):
-                if hint:
-                    shown.add_note(hint)
+            for hint in _notes(world.memory, escapes, of_main=world.memory.left_by_main):
+                shown.add_note(hint)
             if shown is not error:
                 raise shown from None
             raise
     way = world.trace.digest()
-    notes = _notes(world.memory, escapes, is_unequal=_goes_another_way(main, (seed, rates), way))
+    divergence = _divergence(world.memory, is_unequal=_goes_another_way(main, (seed, rates), way))
     _reject_doubts(world.memory, escapes, conclusion)
     return Simulated(
         result=result,
@@ -373,7 +367,7 @@ def simulate(
         virtual=world.agenda.now,
         messages=world.network.messages,
         effects=dict(sorted(world.effects.items())),
-        notes=notes,
+        notes=_notes(world.memory, escapes, of_main=divergence),
     )
 
 
@@ -390,11 +384,24 @@ def _goes_another_way(main: object, world: tuple[int, Rates], way: str) -> bool:
     return before != way
 
 
-def _notes(memory: Memory, escapes: Escapes, *, is_unequal: bool) -> tuple[str, ...]:
-    notes = [memory.kept_apart, memory.in_common, memory.survived, *escapes.notes]
-    if memory.left_by_main and is_unequal:
-        notes.append(f"a second run of this seed behaved differently. {memory.left_by_main}")
+def _cause_of(error: BaseException) -> BaseException:
+    """If the watchdog interrupts Trio's own code, Trio reports an internal error."""
+    cause = error.__cause__ if isinstance(error, trio.TrioInternalError) else None
+    return cause if isinstance(cause, Hung) else error
+
+
+def _notes(memory: Memory, escapes: Escapes, *, of_main: str) -> tuple[str, ...]:
+    notes = memory.kept_apart, memory.in_common, memory.survived, of_main, *escapes.notes
     return tuple(filter(None, notes))
+
+
+def _divergence(memory: Memory, *, is_unequal: bool) -> str:
+    is_explained = is_unequal and memory.left_by_main
+    return (
+        f"a second run of this seed behaved differently. {memory.left_by_main}"
+        if is_explained
+        else ""
+    )
 
 
 def _reject_doubts(memory: Memory, escapes: Escapes, conclusion: Conclusion) -> None:

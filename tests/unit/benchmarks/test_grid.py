@@ -14,7 +14,8 @@ from benchmarks.built_in_models.grid import (
     summary,
 )
 from benchmarks.built_in_models.grid_histories import OBJECTS, Cell, history_of
-from gong.checker import VerdictKind, check, find_model
+from gong.checker import VerdictKind, find_model
+from gong.checker.formal import check
 
 pytestmark = pytest.mark.medium
 

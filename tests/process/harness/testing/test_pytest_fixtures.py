@@ -390,6 +390,7 @@ def test_a_load_in_a_fixture_or_in_subtests_gets_the_right_verdict(suite):
             for number in range(2):
                 with subtests.test(number=number):
                     store.client().put("x", number)
+                    store.client().get("x")
         """
     )
     done = suite.runpytest_subprocess(*PLUGIN, "--tb=short", timeout=TIMEOUT_S)

@@ -147,7 +147,8 @@ def test_real_processes_record_by_one_clock(gong: Gong, tmp_path: Path) -> None:
     assert {operation.process for operation in history.operations} == {
         f"load-{number}/0" for number in range(3)
     }
-    assert gong("check", "--model", "kv", "--together", *paths).code == ExitCode.VALID
+    options = "--model", "kv", "--together", "--known-failure", "no result"
+    assert gong("check", *options, *paths).code == ExitCode.VALID
 
 
 class Cell:

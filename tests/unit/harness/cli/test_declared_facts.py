@@ -122,7 +122,7 @@ def test_the_fixture_declares_facts_for_its_history():
     with pytest.raises(AssertionError, match="assumes that the stamps give the order"):
         gong.assert_linearizable(recording, recording.model)
     recording.declare(trust_stamps=False)
-    gong.assert_linearizable(recording, recording.model)
+    gong.assert_linearizable(recording, recording.model, known_failure="no result")
 
 
 class Store(gong.System):

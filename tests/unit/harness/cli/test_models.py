@@ -85,7 +85,8 @@ def test_code_that_a_header_names_is_not_run(gong: Gong) -> None:
 @pytest.mark.parametrize("name", ["mine.py:Mine", "mine.py:mine", "mine.py", "mine:Mine"])
 def test_a_model_is_named_like_a_system(gong: Gong, name: str) -> None:
     write_model()
-    assert gong("check", "h.jsonl", "--model", name, "--certificate", "c.json").code == 0
+    options = "--certificate", "c.json", "--known-failure", "blind model"
+    assert gong("check", "h.jsonl", "--model", name, *options).code == 0
     assert gong("verify", "h.jsonl", "c.json").code == 0
 
 

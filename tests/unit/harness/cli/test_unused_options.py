@@ -43,6 +43,8 @@ def test_send_needs_a_scheduler(gong, command):
 )
 def test_an_option_that_the_model_does_not_use_is_reported(gong, option, used_by, unused_by):
     assert "no effect" not in gong("check", used_by, "--model", used_by, option).err
-    code, _, err = gong("check", unused_by, "--model", unused_by, option)
+    code, _, err = gong(
+        "check", unused_by, "--model", unused_by, option, "--known-failure=no result"
+    )
     assert code == 0
     assert f"{option} has no effect on the model {unused_by}" in err

@@ -117,9 +117,7 @@ def test_several_files_have_no_common_certificate(gong: Gong, tmp_path: Path) ->
     assert "--certificate takes one history" in result.err
 
 
-def test_warnings_are_on_stderr_and_in_the_json_and_change_nothing(
-    gong: Gong, tmp_path: Path
-) -> None:
+def test_hints_are_on_stderr_and_in_the_json_and_change_nothing(gong: Gong, tmp_path: Path) -> None:
     history = tmp_path / "h.jsonl"
     history.write_text(
         '{"index": 0, "time": 1, "type": "invoke", "process": 0, "f": "write", "value": 7}\n'
@@ -132,7 +130,7 @@ def test_warnings_are_on_stderr_and_in_the_json_and_change_nothing(
     first, warning = json.loads(result.out)["warnings"]
     assert first == "no write succeeded in 1 attempt"
     assert warning.startswith("write 7 was recorded as failed (line 1) but read later (line 3)")
-    assert f"{history}: warning: {warning}\n" in result.err
+    assert f"{history}: note: {warning}\n" in result.err
 
 
 def test_the_help_shows_an_example(gong: Gong) -> None:

@@ -119,3 +119,23 @@ def test_a_class_receives_the_key_as_an_argument_only_if_its_method_has_room():
 def test_a_refused_fault_is_reported_without_the_flag(store):
     with pytest.raises(Misuse, match=r"^cannot inject kill:db: "), store.inject("kill:db"):
         pass
+
+
+@pytest.mark.medium
+@pytest.mark.parametrize("declared_by", [None, "the fixture", "the system", "the adapter"])
+def test_a_test_that_only_writes_passes_only_with_a_declaration(evidence, tmp_path, declared_by):
+    class Declaring(Adapter):
+        known_doubts = ("no result",) if declared_by == "the adapter" else ()
+
+    with Systems(evidence, lambda name: tmp_path / name) as systems:
+        store = systems(
+            Declaring, known_failure="no result" if declared_by == "the system" else None
+        )
+        if declared_by == "the fixture":
+            evidence.recording(Client({}), model="kv", known_failure="no result")
+        store.client().put("x", 1)
+        if declared_by is None:
+            with pytest.raises(ConsistencyError, match='known_failure="no result"'):
+                evidence.judge()
+        else:
+            evidence.judge()
