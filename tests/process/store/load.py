@@ -9,7 +9,8 @@ from typing import Final
 
 import trio
 
-from gong.checker import Budget, Verdict, check
+from gong.checker import Budget, Verdict
+from gong.checker.formal import check
 from gong.checker.models import kv
 from gong.clients import KvClient, RecordingClient, open_client
 from gong.harness.store.cluster import LocalCluster

@@ -6,7 +6,8 @@ import pytest
 
 from benchmarks.built_in_models.models import history_of
 from benchmarks.built_in_models.transactions import lines_of
-from gong.checker import check, find_model
+from gong.checker import find_model
+from gong.checker.formal import check
 from gong.checker.mvcc.replay import Replay
 from gong.checker.support.garbage import without_gc
 from gong.checker.transactions.search import ScheduleSearch

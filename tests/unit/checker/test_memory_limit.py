@@ -8,8 +8,9 @@ from typing import Any
 
 import pytest
 
-from gong.checker import Budget, Undecided, check, find_model
+from gong.checker import Budget, Undecided, find_model
 from gong.checker.budget import Meter, resident_mb
+from gong.checker.formal import check
 from gong.checker.limits import LimitReached, Watch, limited
 from gong.checker.linearizability.search.lowering import native_search
 from gong.history import Operation, Outcome

@@ -14,11 +14,11 @@ from gong.checker import (
     NotLinearizable,
     State,
     Undecided,
-    check,
     cut_down,
     pipeline,
     with_weaker_orders,
 )
+from gong.checker.formal import check
 from gong.history import Operation
 from tests.support.strategies import timeline
 

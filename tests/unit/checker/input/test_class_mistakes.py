@@ -6,6 +6,7 @@ import pytest
 
 import gong
 from gong.checker.errors import ModelError
+from gong.checker.formal import check
 
 
 class Tokens:
@@ -52,9 +53,9 @@ def test_a_mark_that_would_reverse_the_verdict_is_refused(tmp_path, calls, kind)
                 if output is not gong.UNKNOWN:
                     operation.ok(output)
     history = gong.load(tmp_path / "tokens.jsonl")
-    assert gong.check(history, gong.model_of(Tokens)).kind == kind
+    assert check(history, gong.model_of(Tokens)).kind == kind
     with pytest.raises(ModelError, match=r"Marked\.redeem is marked with"):
-        gong.check(history, gong.model_of(Marked))
+        check(history, gong.model_of(Marked))
 
 
 class Lock:
@@ -74,6 +75,6 @@ def test_the_exception_with_which_a_lock_refuses_is_not_doubted():
     recording = gong.record(nullcontext(), Lock)
     with recording.object, recording.object:
         pass
-    verdict = gong.check(recording, gong.model_of(Lock))
+    verdict = check(recording, gong.model_of(Lock))
     assert verdict.kind == "not-linearizable"
     assert "Check the model" not in verdict.caveat

@@ -8,6 +8,7 @@ import pytest
 
 import gong
 from gong.checker import OperationError
+from gong.checker.formal import check
 from gong.history.formats.saving import save
 from tests.support.command_line import caller
 
@@ -94,7 +95,7 @@ def saved(path, *rows):
 
 def passes(tmp_path, model, *rows, **reading):
     history = gong.load(saved(tmp_path / "h.jsonl", *rows), **reading)
-    verdict = gong.check(history, gong.model_of(model))
+    verdict = check(history, gong.model_of(model))
     assert not isinstance(verdict, gong.Undecided)
     return bool(verdict)
 
@@ -113,7 +114,7 @@ def test_readings_that_both_fit_and_disagree_need_a_declaration(tmp_path, f, sec
     rows = (f, ["Ann", None], 1), (f, ["Bob", None], second)
     history = gong.load(saved(tmp_path / "h.jsonl", *rows))
     for given in (history, history.operations):
-        assert "--no-keyed" in gong.check(given, CountedTickets()).reason
+        assert "--no-keyed" in check(given, CountedTickets()).reason
     assert passes(tmp_path, CountedTickets, *rows, keyed=False) == (second == 2)
     assert passes(tmp_path, CountedTickets, *rows, keyed=True) == (second == 1)
 
@@ -139,7 +140,7 @@ def test_the_model_decides_for_bare_operations_and_for_copies_of_the_file(tmp_pa
     save(tmp_path / "saved.jsonl", gong.load(file))
     copies = [gong.load(tmp_path / name) for name in ("converted.jsonl", "saved.jsonl")]
     for given in (gong.load(file).operations, gong.load([file]).operations, *copies):
-        assert bool(gong.check(given, gong.model_of(Numbers))) == (second == 2)
+        assert bool(check(given, gong.model_of(Numbers))) == (second == 2)
 
 
 @pytest.mark.medium
@@ -153,7 +154,7 @@ def test_the_model_decides_for_copies_and_selections_of_the_operations(tmp_path,
     selected = replace(history, operations=operations[:2], columns=None)
     copies = list(operations), operations[:2], iter(operations), deepcopy(list(operations))
     for given in (*copies, selected):
-        assert bool(gong.check(given, gong.model_of(Tickets))) == (second == 2)
+        assert bool(check(given, gong.model_of(Tickets))) == (second == 2)
 
 
 def test_operations_whose_keys_are_in_doubt_equal_those_with_declared_keys(tmp_path):
@@ -169,7 +170,7 @@ def test_a_selection_of_keyed_operations_stays_keyed(tmp_path):
     rows = ("write", ["x", 5], None), ("read", ["x", None], 5), ("read", ["x", None], 6)
     history = gong.load(saved(tmp_path / "h.jsonl", *rows))
     selected = replace(history, operations=history.operations[:2], columns=None)
-    assert gong.check(selected, StepRegister())
+    assert check(selected, StepRegister())
 
 
 @pytest.mark.parametrize("found", [5, 6])
@@ -198,8 +199,8 @@ def test_a_step_that_takes_the_pairs_apart_gets_them_whole(tmp_path, owner):
 def test_a_built_in_model_takes_only_the_split(tmp_path):
     rows = ("acquire", ["x", None], None), ("acquire", ["y", None], None)
     history = gong.load(saved(tmp_path / "h.jsonl", *rows))
-    assert gong.check(history, gong.find_model("mutex"))
-    assert gong.check(list(history.operations), gong.find_model("mutex"))
+    assert check(history, gong.find_model("mutex"))
+    assert check(list(history.operations), gong.find_model("mutex"))
 
 
 @pytest.mark.slow
@@ -217,7 +218,7 @@ def test_the_result_of_a_method_is_not_taken_for_the_value_that_it_wrote(tmp_pat
         "{:process 0 :type :invoke :f :add :value 1}\n{:process 0 :type :ok :f :add :value 11}\n"
     )
     with pytest.raises(OperationError, match=r"Sum\.add returns a result"):
-        gong.check(gong.load(path), gong.model_of(Sum))
+        check(gong.load(path), gong.model_of(Sum))
 
 
 def test_a_read_of_nil_is_unknown_in_whichever_reading_is_chosen(tmp_path):

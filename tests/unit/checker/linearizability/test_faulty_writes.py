@@ -4,6 +4,7 @@ import pytest
 
 import gong
 from gong.checker import Anomaly
+from gong.checker.formal import check
 from tests.support.checker.classes import STEPPING, Bank, Ids, Scheduler, Stock, served
 from tests.support.strategies import operation
 
@@ -19,7 +20,7 @@ MODELS = [
 def test_the_write_that_a_bug_has_hit_is_shown(kind, model, bug):
     """Some faults leave no trace in the results, so this takes the first history with a violation."""
     cases = (served(kind, seed, length=60, clients=3, crashes=1, bug=bug) for seed in range(9))
-    verdicts = ((gong.check(history, model), hit) for history, hit in cases)
+    verdicts = ((check(history, model), hit) for history, hit in cases)
     found, hit = next((verdict.counterexample, hit) for verdict, hit in verdicts if not verdict)
     assert hit in [step.operation for step in found.details.steps], found.explanation
     assert hit in found.operations
@@ -30,7 +31,7 @@ def explained(kind, *rows):
         operation(n, f, value, output, call=2 * n, return_=2 * n + 1)
         for n, (f, value, output) in enumerate(rows)
     ]
-    found = gong.check(history, gong.model_of(kind)).counterexample
+    found = check(history, gong.model_of(kind)).counterexample
     return found.anomaly, [step.operation for step in found.details.steps]
 
 
@@ -66,7 +67,7 @@ def test_the_lost_update_may_be_the_last_to_return():
         operation(1, "take", 7, 7, call=1, return_=2),
         operation(2, "take", 1, 8, call=4, return_=5),
     ]
-    found = gong.check(history, gong.model_of(Ids)).counterexample
+    found = check(history, gong.model_of(Ids)).counterexample
     assert found.details.headline.endswith("step 2 does not show the effect of step 1.")
 
 

@@ -8,7 +8,8 @@ from functools import partial
 
 import pytest
 
-from gong.checker import Budget, Undecided, check, find_model
+from gong.checker import Budget, Undecided, find_model
+from gong.checker.formal import check
 from gong.checker.linearizability.per_key.parallel import pack
 from gong.history import Operation
 from tests.support.strategies import operation

@@ -11,10 +11,10 @@ from gong.checker import (
     NotLinearizable,
     Undecided,
     VerdictKind,
-    check,
     find_model,
     with_weaker_orders,
 )
+from gong.checker.formal import check
 from gong.checker.sequential import Consistency, validate_order
 from gong.checker.sequential.store import CombinedStates
 from gong.harness.cli import ExitCode, main

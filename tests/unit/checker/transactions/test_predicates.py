@@ -3,7 +3,8 @@
 import pytest
 from msgspec.structs import replace
 
-from gong.checker import Invalid, OperationError, Undecided, UnsupportedError, Valid, check
+from gong.checker import Invalid, OperationError, Undecided, UnsupportedError, Valid
+from gong.checker.formal import check
 from gong.checker.models.predicates import Predicate
 from gong.checker.verifier.transactions.evidence import Schedule
 from gong.checker.verifier.transactions.verdicts import flaw_of

@@ -9,9 +9,10 @@ from msgspec import structs
 
 from benchmarks.built_in_models.grid_histories import Cell, history_of
 from gong import load
-from gong.checker import Linearizable, NotLinearizable, check, find_model
+from gong.checker import Linearizable, NotLinearizable, find_model
 from gong.checker.budget import Budget, Meter
 from gong.checker.errors import OperationError
+from gong.checker.formal import check
 from gong.checker.linearizability.columnar import IS_NATIVE, sweeps
 from gong.checker.linearizability.witness import validate_order
 from gong.checker.verifier.certificate import certify

@@ -2,7 +2,8 @@
 
 import pytest
 
-from gong.checker import Counterexample, Model, NotLinearizable, check, find_model
+from gong.checker import Counterexample, Model, NotLinearizable, find_model
+from gong.checker.formal import check
 from gong.checker.linearizability.search.causes import explain
 from gong.checker.linearizability.search.lowering import native_search
 from gong.checker.linearizability.search.prepare import prepare

@@ -14,7 +14,7 @@ from pathlib import Path
 import pytest
 
 import gong
-from gong.checker import ModelError, OperationError, lint
+from gong.checker import ModelError, OperationError, formal, lint
 from gong.history.rich_values import Instance
 from tests.support.checker.classes import Bank, Cache, Groups, Seats, Stock
 from tests.support.strategies import operation
@@ -28,7 +28,7 @@ def in_turn(*rows):
 
 
 def check(kind, *rows, **options):
-    return gong.check(in_turn(*rows), gong.model_of(kind), **options)
+    return formal.check(in_turn(*rows), gong.model_of(kind), **options)
 
 
 def test_methods_change_the_object_and_return_the_response():
@@ -164,7 +164,7 @@ class Shelf:
 
 def test_neither_arguments_nor_results_alias_the_state():
     history = in_turn(("store", [1], None), ("add", 2, [1, 2]), ("drain", None, [2, 1]))
-    assert gong.check(history, gong.model_of(Shelf))
+    assert formal.check(history, gong.model_of(Shelf))
     assert history[0].value == [1]
 
 
@@ -186,7 +186,7 @@ def test_a_method_that_raises_refuses_the_call():
         operation(0, "take", None, 1, call=0, return_=2),
         operation(1, "store", [1], None, call=1, return_=3),
     ]
-    assert gong.check(concurrent, gong.model_of(Shelf))
+    assert formal.check(concurrent, gong.model_of(Shelf))
 
 
 def test_a_call_with_unknown_outcome_keeps_what_it_changed_before_it_raised():
@@ -203,7 +203,7 @@ def test_a_call_with_unknown_outcome_keeps_what_it_changed_before_it_raised():
     failed = operation(0, "fail", call=0, return_=None)
     for count, is_valid in ((0, True), (1, True), (2, False)):
         read = operation(1, "read", None, count, call=1, return_=2)
-        assert bool(gong.check([failed, read], gong.model_of(Half))) == is_valid
+        assert bool(formal.check([failed, read], gong.model_of(Half))) == is_valid
 
 
 @pytest.mark.parametrize(
@@ -224,7 +224,7 @@ def test_a_mistake_in_a_method_is_not_blamed_on_the_system(row, words):
 def test_the_initial_value_and_further_arguments_go_to_the_constructor():
     assert check(Shelf, ("take", None, 2), initial=[1, 2])
     model = pickle.loads(pickle.dumps(gong.model_of(Shelf, items=[3])))
-    assert gong.check(in_turn(("take", None, 3)), model)
+    assert formal.check(in_turn(("take", None, 3)), model)
     with pytest.raises(ModelError, match="passed to the constructor"):
         check(Seats, initial=5)
 
@@ -356,8 +356,8 @@ def test_keys_are_checked_in_worker_processes():
         for n, row in enumerate(rows if key == 3 else rows[:2])
     ]
     with ProcessPoolExecutor(1) as executor:
-        assert gong.check(history[:-1], gong.model_of(Seats), executor=executor)
-        found = gong.check(history, gong.model_of(Seats), executor=executor).counterexample
+        assert formal.check(history[:-1], gong.model_of(Seats), executor=executor)
+        found = formal.check(history, gong.model_of(Seats), executor=executor).counterexample
     assert found.key == 3
 
 
@@ -367,7 +367,7 @@ def test_the_page_shows_what_its_example_finds(tmp_path):
     for name, language in (("seats.py", "python"), ("history.jsonl", "jsonl")):
         (tmp_path / name).write_text(section.partition(f"```{language}\n")[2].partition("```")[0])
     model = gong.find_model(str(tmp_path / "seats.py"))
-    found = gong.check(gong.load(tmp_path / "history.jsonl"), model).counterexample
+    found = formal.check(gong.load(tmp_path / "history.jsonl"), model).counterexample
     assert f"is a *{found.anomaly}*" in section
 
 
@@ -403,7 +403,7 @@ def test_a_recording_takes_its_methods_from_the_class_and_orders_named_arguments
     recording.object.book(name="Ann", seat="1A")
     recording.object.holder("1A")
     assert [one.value for one in recording.operations] == [["1A", "Ann"], "1A"]
-    assert gong.check(recording, gong.model_of(Seats))
+    assert formal.check(recording, gong.model_of(Seats))
 
 
 def test_a_skipped_parameter_is_recorded_with_its_default():
