@@ -26,6 +26,7 @@ for name in gong.__all__:
     getattr(gong, name)
 recording = gong.record([], list)
 recording.object.append(1)
+recording.object.pop()
 recording.save("list.cbor")
 recording.report("list.html", list)
 assert gong.check(gong.load("list.cbor"), gong.model_of(list), engine="native")
