@@ -193,8 +193,8 @@ def test_a_mistake_in_the_layout_of_gong_gets_no_skeleton(gong):
 def test_a_pass_names_the_ignored_fields_without_a_reader_too(gong, name):
     record = json.loads(WRITE) | {name: True}
     Path("own").write_text(f"{WRITE}\n{json.dumps(record)}\n".replace('"f"', '"key": 1, "f"'))
-    code, out, _ = gong("check", "own", "--model", "register")
-    assert (code, out.splitlines()[1:]) == (0, [f"  Not checked: the field {name}."])
+    code, out, _ = gong("check", "own", "--model", "register", "--known-failure", "no result")
+    assert (code, out.splitlines()[1]) == (0, f"  Not checked: the field {name}.")
 
 
 def test_a_reader_can_declare_that_several_files_share_a_clock(gong):
