@@ -6,7 +6,8 @@ from msgspec import structs
 from benchmarks.custom_models import entry_classes
 from benchmarks.custom_models.entries import history_of
 from gong import read_only
-from gong.checker import Budget, Linearizable, ModelError, NotLinearizable, check, model_of
+from gong.checker import Budget, Linearizable, ModelError, NotLinearizable, model_of
+from gong.checker.formal import check
 from gong.checker.linearizability.user_models.provers.entries.layouts import choose
 from gong.checker.linearizability.user_models.provers.entries.search import EntrySearch
 from gong.checker.support.shrink_steps import Layout, Rule, Step

@@ -5,7 +5,8 @@ from msgspec import structs
 
 from benchmarks.everyday import classes
 from benchmarks.everyday.histories import CASES, history_of
-from gong.checker import NotLinearizable, check, model_of
+from gong.checker import NotLinearizable, model_of
+from gong.checker.formal import check
 from gong.checker.linearizability import confirmation
 from gong.checker.linearizability.search import general
 from gong.checker.linearizability.search.lowering import native_search
