@@ -315,7 +315,8 @@ def _ending(result: RunResult, detail: _Detail) -> Iterator[tuple[str, str]]:
         yield from _about_repeating(result)
     if search:
         yield from _about_search(result, search, is_verbose=is_verbose, has_figures=has_figures)
-    for known in result.known_failures:
+    # Several nodes may have the same failure.
+    for known in {(str(each), each.run): each for each in result.known_failures}.values():
         runs = f", in {count_of(known.runs, 'run')}" if search else ""
         yield "known", visible(f"{known}{runs}")
         if known.run:

@@ -152,6 +152,11 @@ def test_a_defect_in_a_log_fails_the_run_until_it_is_accepted(tmp_path, log, kin
         assert judged(tmp_path, log=log, options=accepting)["outcome"] == "passed"
 
 
+def test_a_known_failure_of_several_nodes_is_listed_once():
+    known = [{"declaration": "crash", "anomaly": "crash", "text": node} for node in ("n1", "n2")]
+    assert summary_of({"outcome": "passed", "known_failures": known}).count("  known  ") == 1
+
+
 def test_a_sanitizer_report_fails_the_run_while_the_server_stops_too(tmp_path):
     log = "==7==ERROR: LeakSanitizer: detected memory leaks\n"
     assert judged(tmp_path, log=log, final_log_sizes={"n1.log": 0})["outcome"] == "failed"
