@@ -38,8 +38,8 @@ def claims_in(answer: object) -> Claims:
     if (isinstance(answer, Mapping) and answer) or not all(is_shard_name(s) for s, _ in claims):
         # The value would make each poll's message a new one.
         raise TypeError(
-            f"gong cannot interpret this {type(answer).__name__}; return a boolean, a gong.Term, or "
-            "a list of the shards that the node leads, as strings or integers"
+            f"gong cannot interpret this {type(answer).__name__}; return a boolean, a gong.Term, "
+            "or a list of the shards that the node leads, as strings or integers"
         )
     by_shard = {str(shard): term for shard, term in claims}
     return {shard: by_shard[shard] for shard in sorted(by_shard)}

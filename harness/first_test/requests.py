@@ -101,7 +101,8 @@ class Requests:
             (f"{{{name}.int}}" in cas) != has_integer_values for name in ("old", "value")
         ):
             raise InputError(
-                "--cas: use {old.int} and {value.int} if --put has {value.int}, and otherwise {old} and {value}"
+                "--cas: use {old.int} and {value.int} if --put has {value.int}, "
+                "and otherwise {old} and {value}"
             )
         return cls(
             api=api,
