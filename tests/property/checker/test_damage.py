@@ -20,7 +20,8 @@ pytestmark = pytest.mark.medium
 def operation(index, call, return_, f="add", *, value=None, output=None):
     return Operation(
         index=index, process=index, f=f, value=value, output=output, call=call, return_=return_,
-        outcome=Outcome.UNKNOWN if return_ is None else Outcome.OK, call_time=call, return_time=return_,
+        outcome=Outcome.UNKNOWN if return_ is None else Outcome.OK,
+        call_time=call, return_time=return_,
     )  # fmt: skip
 
 
