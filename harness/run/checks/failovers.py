@@ -46,7 +46,8 @@ def check_failovers(run: EndedRun) -> Iterator[Finding]:
             continue
         others = {each.shard_name for each in missing} - {missing[0].shard_name}
         text = f"{missing[0]}" + (f"; likewise {_listed(others)}" if others else "")
-        text += ". Look for an election in the other nodes' logs. If it needs more time, raise --progress-within"
+        text += ". Look for an election in the other nodes' logs"
+        text += ". If it needs more time, raise --progress-within"
         if not (run.options.extends_load or run.options.vary):
             text += ", and leave out --time-limit"
         level = Level.NOTE if run.options.is_maelstrom_test else Level.SUSPECT  # it has no `leads`
