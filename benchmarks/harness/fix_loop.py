@@ -92,8 +92,13 @@ class Subject:
         with (self.folder / "log.txt").open("a") as log:
             print("$", *command, file=log, flush=True)
             done = subprocess.run(  # noqa: S603
-                command, cwd=self.folder, env=variables, stdout=subprocess.PIPE, stderr=log, check=False
-            )  # fmt: skip
+                command,
+                cwd=self.folder,
+                env=variables,
+                stdout=subprocess.PIPE,
+                stderr=log,
+                check=False,
+            )
             print(done.stdout.decode(), file=log)
         if done.returncode not in {0, 1, 2}:
             raise RuntimeError(f"gong exited with status {done.returncode}; see {log.name}")

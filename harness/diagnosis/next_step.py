@@ -13,12 +13,10 @@ def to_shrink(run: Path | str) -> str:
 
 
 def to_check(run: Path | str) -> str:
-    """Return the command for a failure that is small enough to fix."""
-    return f"{shlex.join(['gong', 'replay', str(run), '--search', '2m'])}  # after your fix"
+    """Return the command for a failure that is small enough to fix. It follows the fix."""
+    return shlex.join(["gong", "replay", str(run), "--search", "2m"])
 
 
 def to_keep(run: Path | str) -> str:
     """Return the command for a failure that is fixed."""
-    return (
-        f"{shlex.join(['gong', 'replay', str(run), '--failures', _FOLDER])}  # to keep it as a test"
-    )
+    return shlex.join(["gong", "replay", str(run), "--failures", _FOLDER])
