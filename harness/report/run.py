@@ -32,7 +32,7 @@ _OF_OWN_STORE: Final = frozenset({"protocol", "shards", "coordination", "tls"})
 _SHOWN_ELSEWHERE: Final = frozenset(
     {"counterexample", "anomalies", "check", "coverage", "errors", "calls", "story", "cause"}
     | {"failures", "faults_skipped", "warnings", "notes", "suspected"}
-    | {"layout", "faults_postponed", "failovers"}
+    | {"layout", "faults_postponed", "failovers", "violated_keys", "partitions"}
 )
 _UNFINISHED: Final = {
     "outcome": UNFINISHED,

@@ -17,7 +17,10 @@ from msgspec import UNSET
 from msgspec.structs import replace
 
 from gong.checker import Invalid, NotLinearizable, Valid, Verdict
+from gong.checker.follow_up.other_keys import with_violated_keys
 from gong.checker.guarantees.tally import Tally
+from gong.checker.input.suspect_answers import placeholders_as_values
+from gong.checker.models.built_in import is_built_in
 from gong.harness.cluster.assertions import output_file, read_assertions
 from gong.harness.cluster.client_assertions import reporting_assertions
 from gong.harness.cluster.network.namespaces import why_not as why_no_namespaces
@@ -37,7 +40,7 @@ from gong.harness.run.checks.coverage import do_nodes_talk, faults_without_effec
 from gong.harness.run.checks.evidence import evidence_of, skipped_checks, states_of
 from gong.harness.run.checks.failovers import with_elections
 from gong.harness.run.checks.findings import EndedRun, Finding, Level
-from gong.harness.run.checks.history import check_run, model_used
+from gong.harness.run.checks.history import budget_of, check_run, model_used
 from gong.harness.run.checks.invariants import Routine, SurplusExample
 from gong.harness.run.checks.judged import check_judged
 from gong.harness.run.checks.stalls import with_stalls
@@ -167,7 +170,7 @@ def _judge(
     if result.outcome != "failed" and checked is rest:
         result = _with_violation(result, verdict)
     if result.outcome == "failed":
-        result = _with_cause(result, ended)
+        result = _with_violated_keys(_with_cause(result, ended), ended)
     if result.outcome != "passed":
         result = _with_leads(result, ended)
     return ended, run.system.complete(ended, result)
@@ -220,6 +223,23 @@ def _replay_command(directory: RunDirectory, *, is_named: bool) -> str:
     if is_named:
         return shlex.join(["gong", "replay", str(directory.path)])
     return f"gong.run(test, replay={str(directory.path)!r})"
+
+
+def _with_violated_keys(result: RunResult, run: EndedRun) -> RunResult:
+    """Count the keys that have a violation. Only under linearizability are they independent."""
+    verdict, model = run.verdict, model_used(run.test.own_workload, run.history)
+    if not isinstance(verdict, NotLinearizable) or verdict.assumptions:
+        return result
+    if model is None or not is_built_in(model) or result.consistency != "linearizable":
+        return result
+    budget, now = budget_of(run.options), time.monotonic()
+    with placeholders_as_values():
+        keys = with_violated_keys(run.history, verdict, model, budget=budget, started=now).keys
+    if keys:
+        counts = {"count": keys.count, "unchecked": keys.unchecked}
+        details = {"violated_keys": counts, "partitions": verdict.statistics.partitions}
+        return replace(result, details=result.details | details)
+    return result
 
 
 def _with_cause(result: RunResult, run: EndedRun) -> RunResult:

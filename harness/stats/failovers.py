@@ -15,7 +15,10 @@ _RANKS: Final = {"missing": 0, "not measured": 1, "served": 2}
 _MEANINGS: Final = (
     ("at", "When the fault began, counted from the first request."),
     ("successor", "The node that took the lead."),
-    ("election", "The time from the fault's start until gong saw the new leader."),
+    (
+        "election",
+        "The time from the fault's start until gong saw the new leader, or that node served.",
+    ),
     ("service", "The time from the fault's start until another node served a write."),
     ("rejoin", "The time from the healing until the old leader was a working follower."),
     (UNKNOWN, "The history does not show this."),
@@ -71,7 +74,8 @@ def _results(failover: Failover) -> list[str]:
         service = failover.outcome
     elif failover.outcome == "missing":
         none = f"none within {failover.seconds:.0f} s"
-        successor, service = (none, UNKNOWN) if election_s is None else (successor, none)
+        served = _time(failover.first_write_s)
+        successor, service = (none, served) if election_s is None else (successor, none)
     elif not failover.reason:
         service = _time(failover.seconds)
         # gong may see an election only after the new leader has served.

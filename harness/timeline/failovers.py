@@ -58,6 +58,8 @@ class Failover:
     """How long after the start of the healing the old leader was healthy, and served as a follower."""
     absent: tuple[str, ...] = ()
     """The nodes that had not rejoined after an earlier fault, if a majority needed them."""
+    first_write_s: float | None = None
+    """If the failover is missing although other nodes kept serving writes, when they served the first."""
 
     @property
     def result(self) -> str:
@@ -171,6 +173,9 @@ class _Trial:
         elif served == inf:
             outcome = "missing"
             reason = _NO_LEADER if elected == inf else "its new leader served no write"
+        first_write = self._steady_since(writes) if reason == _NO_LEADER else inf
+        if first_write < inf:
+            reason += ", although other nodes served writes"
         if not has_keys:
             writes = [*self._writes_of_stopped_keys(shard)]
         waited = max((each.end for each in writes if _is_unserved(each)), default=stopped)
@@ -189,6 +194,7 @@ class _Trial:
             stalled_s=_seconds(max(stalled, 0)),
             is_required=fault.name in named and fault.value.get("leader") is True,
             successor=name if elected < inf else None,
+            first_write_s=_seconds(first_write - fault.start) if first_write < inf else None,
         )
 
     def after_whole_wait(self, failover: Failover) -> Failover:
@@ -244,6 +250,13 @@ class _Trial:
         has_stopped = any(each.call < right and each.end > left for each in unserved)
         is_outage = has_stopped and right - left > UNAVAILABLE_S * NS_PER_S
         return (left, right) if is_outage else gaps[-1]
+
+    def _steady_since(self, writes: Sequence[_Write]) -> float:
+        """Return when other nodes served their first write, or infinity if they stalled at any time."""
+        successes = sorted(each.end for each in writes if each.is_ok and not each.is_at_victim)
+        gaps = pairwise([self._fault.start, *successes, self._end])
+        has_stall = any(right - left >= self._loss.bound_s * NS_PER_S for left, right in gaps)
+        return successes[0] if successes and not has_stall else inf
 
     def _writes_of_stopped_keys(self, shard: str | None) -> Iterator[_Write]:
         """Without `shard_of`, yield each key's repeated writes until one was served."""

@@ -50,7 +50,12 @@ def check_failovers(run: EndedRun) -> Iterator[Finding]:
         text += ". If it needs more time, raise --progress-within"
         if not (run.options.extends_load or run.options.vary):
             text += ", and leave out --time-limit"
-        level = Level.NOTE if run.options.is_maelstrom_test else Level.SUSPECT  # it has no `leads`
+        if run.options.is_maelstrom_test:  # gong only guesses the leader
+            level = Level.NOTE
+        elif any(each.first_write_s is None for each in missing):
+            level = Level.SUSPECT
+        else:  # the system has served, so the adapter's `leads` may only have missed the election
+            level = Level.INCONCLUSIVE if missing[0] in never else Level.NOTE
         yield Finding(level, text, UNLESS_FAILED, kind=FindingKind.NO_FAILOVER, subject=name)
 
 

@@ -25,7 +25,7 @@ def after(writes):
 )
 async def test_a_writer_leads_only_if_the_others_have_refused(writes, leader):
     assert after(writes).leader == leader
-    assert bool(after(writes).warnings()) == (leader is None)
+    assert bool(after(writes).hints()) == (leader is None)
 
 
 async def test_neither_a_late_response_nor_a_restarted_node_leads():

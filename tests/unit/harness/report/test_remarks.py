@@ -21,6 +21,7 @@ from gong.harness.run.display import show_progress, showing_phase
 from gong.harness.run.job import Job
 from gong.harness.run.observations import Progress
 from gong.harness.run.result import RunResult
+from gong.harness.run.stored.directory import RunDirectory
 from gong.harness.suite.definition import SuiteFile, define
 from gong.harness.suite.execution import execute
 from gong.harness.suite.formats import as_text
@@ -32,8 +33,9 @@ from tests.support.harness.ended_runs import (
     OPTIONS,
     STALE,
     judged,
+    observed,
 )
-from tests.support.harness.prepared import summary_of
+from tests.support.harness.prepared import result_of_run, summary_of
 
 CRASH = "n1 exited unexpectedly with status 2: n1.log says:\n    panic: bad page"
 
@@ -150,6 +152,16 @@ def test_a_defect_in_a_log_fails_the_run_until_it_is_accepted(tmp_path, log, kin
         assert f"--known-failure {shlex.quote(kind)}" in summary_of(result)
         accepting = replace(OPTIONS, known_failure=kind)
         assert judged(tmp_path, log=log, options=accepting)["outcome"] == "passed"
+
+
+def test_the_page_of_a_run_says_how_many_keys_have_violations(tmp_path):
+    run = RunDirectory.create(replace(OPTIONS, out=tmp_path))
+    with Recorder(run.history, iter(range(99)).__next__, header={"model": "kv"}) as recorder:
+        for key, read in ("a", None), ("b", 1), ("c", None):
+            recorder.ok(recorder.invoke(0, "put", 1, key=key), 1)
+            recorder.ok(recorder.invoke(0, "get", key=key), read)
+    run.write_result(RunResult.of(result_of_run(OPTIONS, run, observed())[0]))
+    assert "2 of 3 keys" in write_run_report(run.path).read_text()
 
 
 def test_a_known_failure_of_several_nodes_is_listed_once():

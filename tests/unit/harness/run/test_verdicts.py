@@ -99,13 +99,12 @@ def test_every_nemesis_must_have_injected_a_fault(run: RunDirectory) -> None:
     ("missing", "operations"),
     [
         ("put", [("cas", [None, "v1"], "ok", [None, "v1"])]),
-        ("cas", [("cas", ["x", "y"], "fail", MISMATCH), PUT]),
+        ("cas", [("cas", ["x", "y"], "fail", "refused"), PUT]),
     ],
 )
 def test_every_kind_of_operation_must_have_succeeded(
     run: RunDirectory, missing: str, operations: list[tuple[str, Any, str, Any]]
 ) -> None:
-    """A cas that did not match took place, but it changed nothing."""
     write(run, *operations, read_finally="v1")
     _, why, code = conclude(run, observed())
     assert code is ExitCode.UNDECIDED

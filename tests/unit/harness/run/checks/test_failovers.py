@@ -169,6 +169,19 @@ def test_the_table_has_the_missing_failover_of_a_short_run(run, given):
     assert result.reason.endswith("leave out --time-limit")
 
 
+def test_an_election_that_the_adapter_misses_is_no_stall(run):
+    class Blind(Routed):
+        async def leads(self, node):
+            return node.number == 1 and await super().leads(node)
+
+    result = run(Blind(RoutedTruth(replicas=ONE, has_served_by=True)), "partition-leader", rate=4)
+    assert 0 < result.failovers[0].first_write_s < 10
+    assert [each.level for each in result.findings if each.kind == "no failover"] == [
+        "inconclusive"
+    ]
+    assert "although other nodes served writes" in result.reason
+
+
 def test_a_search_without_an_election_after_a_named_kill_is_undecided(run):
     truth = RoutedTruth(replicas=ONE, without_failover=frozenset({0}))
     result = run(truth, "kill-leader", extends_load=False, vary=True)
@@ -236,7 +249,8 @@ def test_a_router_stays_with_the_isolated_leader_if_it_is_declared(run):
     truth = truths("routed", replicas=ONE, lease_s=99, loses_writes=True)[1]
     assert run(truth, "partition-leader").verdict == "not-linearizable"
     result = run(replace(truth, declares_replicas=False), "partition-leader")
-    assert any("no request reached the leader" in each for each in result.warnings)
+    assert result.outcome == "undecided"
+    assert "no request reached the leader" in result.reason
 
 
 def test_the_final_reads_ask_a_replica_only_for_its_own_keys(run):
