@@ -69,8 +69,8 @@ class EncodingMismatches:
                 continue
             raise OperationError(
                 f"{row.place}: {row.f} returned {show(value)}, but {show(written)} was written. "
-                "Record reads and writes in the same encoding, or pass --initial if the object began "
-                "with that value"
+                "Record reads and writes in the same encoding, or pass --initial if the object "
+                "began with that value"
             )
 
 

@@ -110,7 +110,7 @@ _BY_CASE = {
         "unfinished-run-passes": _without("check_completion"),
     },
     f"{_ALONE} victim=test step=write behaviour=fail": {
-        "no-success-passes": _wrong("run.checks.coverage", "in run.observed.load.asked}", "in ()}"),
+        "no-success-passes": _wrong("run.checks.coverage", "from _without_success(run)", "from ()"),
     },
     f"kind=adapter mode=fix workload=invariant bug=True {_UNCHECKED}": {
         "fix-without-its-check": _wrong(

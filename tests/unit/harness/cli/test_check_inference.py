@@ -262,7 +262,8 @@ def test_a_store_has_a_line_and_a_page_for_each_run(gong):
     page = Path("store/index.gong.html").read_text()
     assert "<b>/2" not in page
     links = re.findall(r'href="\./([^"]*)">[^<]*/\d</a>', page)
-    assert links == ["%3Cb%3E/2/history.html", "a/1/history.html", "c/4/history.html"]
+    runs = "%3Cb%3E/2", "a/1", "c/4"
+    assert links == [f"{run}/history.html?list=../../index.gong.html" for run in runs]
     assert re.search(r"not valid</span></td>\s*<td[^>]*>stale read</td>", page)
     assert "operations" not in page.partition("<tbody>")[2].partition("c/4")[0]
     assert "Stale read" in Path("store/a/1/history.html").read_text()

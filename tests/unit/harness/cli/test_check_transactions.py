@@ -116,7 +116,7 @@ def test_a_file_of_completions_has_process_order_but_no_real_time(check):
     ("wrong", "complaint"),
     [
         ("[[:append 1 1]]", "1 is written to the key 1 again, after line 1"),
-        ("[[:append 2 1] [:append 2 1]]", "1 is written to the key 2 again, after line 3"),
+        ("[[:append 2 1] [:append 2 1]]", "1 is written to the key 2 twice"),
         ("[[:w 1 2]]", "belongs to the model txn-rw-register"),
         ("[[:append 1 nil]]", "writes null"),
         ("[[:append 1]]", "writes null"),

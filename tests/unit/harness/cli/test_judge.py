@@ -57,6 +57,7 @@ def test_a_moved_run_gets_its_result_again_and_no_file_changes(gong, monkeypatch
     done = gong("judge", moved, "--json")
     assert done.code == code
     places = {"run": "moved", "replay": "gong replay moved"}
+    places["next"] = first["next"] and "gong shrink moved"
     assert json.loads(done.out) | {"checking_s": 0} == first | places | {"checking_s": 0}
     assert files_in(moved) == before
 
