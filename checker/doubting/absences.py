@@ -21,6 +21,8 @@ _ABSENT: Final = "notfound|nosuch|notexist|doesntexist|nonode|nokey|missing|abse
 _PLACES: Final = "host|leader|peer|primary|quorum|region|replica|route|session|shard"
 _OF_ROUTING: Final = rf"({_PLACES})s?(is|was|does)?({_ABSENT})|({_ABSENT})({_PLACES})"
 """Such an error is about the way to the data, and a correct system has it during faults."""
+_OF_SERVERS: Final = r"(?i)\bno nodes? (?=[a-z])"
+"""ZooKeeper's NoNode is an absence, but "no node leads" is not."""
 
 
 class Meaning(NamedTuple):
@@ -101,7 +103,7 @@ def _may_be_absence(f: str, error: Value) -> bool:
     if isinstance(error, dict | list):
         parts = error.values() if isinstance(error, dict) else error
         return any(_may_be_absence(f, part) for part in parts)
-    text = _compiled(_OF_ROUTING).sub(" ", plain(str(error)))
+    text = _compiled(_OF_ROUTING).sub(" ", plain(_compiled(_OF_SERVERS).sub(" ", str(error))))
     return _compiled(meaning.pattern).search(text) is not None
 
 

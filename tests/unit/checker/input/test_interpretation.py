@@ -124,6 +124,8 @@ def test_an_empty_queue_in_other_formats(text: str) -> None:
         ("kv", ok("put", 1), fail("get", None), False),
         ("kv", ok("put", 1), fail("get", "lookup n1: no such host"), False),
         ("kv", ok("put", 1), fail("get", "leader not found"), False),
+        ("kv", ok("put", 1), fail("get", "Refused: no node leads"), False),
+        ("kv", ok("put", 1), fail("get", "KeeperErrorCode = NoNode for /x"), True),
         ("kv", ok("put", 1), fail("get", "the leader says: key not found"), True),
         ("set", ok("add", 1), fail("remove", "NOT_FOUND", 1), True),
         ("set", ok("add", 1), fail("add", "already exists", 2), True),
