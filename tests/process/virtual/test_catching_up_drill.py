@@ -29,9 +29,9 @@ def _server():
     subprocess.run(["sh", Path(adapter.__file__).with_name("build.sh")], check=True)
 
 
-def run(out, name, trials, *left_out, kept=10, drill="catching-up"):
+def run(out, name, trials, *left_out, kept=10, drill="catching-up", seed=1):
     options = {"system": f"{adapter.__file__}:{name}", "nemesis": (drill, *left_out)}
-    options |= {"virtual_time": True, "seed": 1, "rate": 15, "clients": 18, "time_limit_s": 200}
+    options |= {"virtual_time": True, "seed": seed, "rate": 15, "clients": 18, "time_limit_s": 200}
     options |= {"settings": (f"snapshot-count={kept}",), "trials": trials, "out": out}
     return launch(prepare(options))
 
@@ -48,7 +48,7 @@ def test_a_retry_spans_a_snapshot_that_lacks_its_session(tmp_path):
 
 
 def test_writes_overtake_a_snapshot_that_shares_its_data(tmp_path):
-    finished = run(tmp_path, "snapshot-race", 8, "-partition-clients", kept=100)
+    finished = run(tmp_path, "snapshot-race", 8, "-partition-clients", kept=100, seed=2)
     assert finished.result["verdict"] == "not-linearizable"
 
 
