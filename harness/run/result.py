@@ -287,7 +287,7 @@ class Searched(Struct, frozen=True, kw_only=True):
     fix: Literal["fixed", "not fixed", "a different failure"] | None = None
     """The answer of such a check: "fixed", "not fixed" or "a different failure", or null if it has none."""
     kept: list[str] = []
-    """The directories of the runs to which the warnings refer."""
+    """The directories of the runs to which the notes refer."""
     record: str | None = None
     page: str | None = None
     """The paths of the search's record and of the page that shows it."""
