@@ -163,8 +163,10 @@ async def test_dask_workers_simulate_run_and_check(page):
     page.save("nightly.toml", "[[matrix]]\nreplicas = 1\nclients = 2\nrate = 100\n")
     page.save("model.py", files(read("histories/writing-a-model.md"))["bank.py"])
     move = ':process 0, :f :move, :value ["a" "b" 1]'
+    look = ':process 0, :f :read, :value {"a" 9, "b" 11}'
+    events = [f"{{:type :{kind}, {each}}}\n" for each in (move, look) for kind in ("invoke", "ok")]
     for name in "ab":
-        page.save(f"histories/{name}.edn", f"{{:type :invoke, {move}}}\n{{:type :ok, {move}}}\n")
+        page.save(f"histories/{name}.edn", "".join(events))
     page.shell(f'touch dask.log; export PORT={free_ports(1, Random())[0]} TMPDIR="$PWD"')
     page.follow(until="gong")
     log = page.folder / "dask.log"
