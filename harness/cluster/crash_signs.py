@@ -13,6 +13,8 @@ _LINES_QUOTED: Final = 5
 _TRACEBACK: Final = "Traceback (most recent call last):"
 _MESSAGE: Final = re.compile(r"( +\| )?(?!\w*ExceptionGroup|[A-Z]+:)[A-Za-z_][\w.<>]*(:( |$)|$)")
 """The last line of a traceback. Other threads may log their own lines before it."""
+_SPLICED: Final = re.compile(r"^(?!\s).*?\w(Error|Exception)(?![\w(])")
+"""Without buffering, Python writes that line in pieces, and other threads may write between them."""
 _CHAINED: Final = ("During handling of the above exception", "The above exception was the direct")
 _NODE_FOOTER: Final = "Node.js v"
 _NODE_MESSAGE: Final = re.compile(r"(?!Emitted 'error' event)[A-Za-z]")
@@ -141,7 +143,9 @@ def whole_report(lines: Sequence[str], sign: int) -> range:
         return numbers[next(above, sign) : sign + 1]
     if (end := _traceback_at(lines, sign)) is not None:
         while True:  # the message is below the stack, or ends a group's first member
-            end = next((n for n in numbers[end + 1 :] if _MESSAGE.match(lines[n])), numbers[-1])
+            rest = numbers[end + 1 :]
+            found = (n for form in (_MESSAGE, _SPLICED) for n in rest if form.match(lines[n]))
+            end = next(found, numbers[-1])
             if not any(line.startswith(_CHAINED) for line in lines[end + 1 : end + 3]):
                 return numbers[sign : end + 1]
             end += 2
@@ -159,7 +163,8 @@ def shows_dead_thread(sign: Sign, report: Sequence[str]) -> bool:
     text = "\n".join(report)
     if sign.dead_thread is None or not re.match(sign.dead_thread, text):
         return False
-    if _TRACEBACK in text and not _MESSAGE.match(report[-1]):  # a kill has cut off the message
+    has_message = _MESSAGE.match(report[-1]) or _SPLICED.match(report[-1])
+    if _TRACEBACK in text and not has_message:  # a kill has cut it off
         return False
     return not _is_of_connection(report)
 

@@ -169,6 +169,20 @@ def test_a_known_failure_of_several_nodes_is_listed_once():
     assert summary_of({"outcome": "passed", "known_failures": known}).count("  known  ") == 1
 
 
+@pytest.mark.parametrize(
+    ("last_lines", "outcome"),
+    [
+        ("AttributeError[n3] applied 71\n[n3] applied 72: no attribute 'stats'\n", "failed"),
+        ("[n3] applied 70KeyError\n[n3] applied 71: 'stats'\n", "failed"),
+        ("ConnectionResetError[n3] applied 71\n[n3] applied 72: reset\n", "passed"),
+        ("    raise KeyError\n[n3] has started\n", "passed"),  # a kill has cut it off
+    ],
+)
+def test_other_threads_may_write_into_the_report_of_a_dead_thread(tmp_path, last_lines, outcome):
+    log = 'Exception in thread T-4:\nTraceback (most recent call last):\n  File "a.py", line 1\n'
+    assert judged(tmp_path, log=log + last_lines)["outcome"] == outcome
+
+
 def test_a_sanitizer_report_fails_the_run_while_the_server_stops_too(tmp_path):
     log = "==7==ERROR: LeakSanitizer: detected memory leaks\n"
     assert judged(tmp_path, log=log, final_log_sizes={"n1.log": 0})["outcome"] == "failed"
