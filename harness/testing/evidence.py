@@ -196,8 +196,8 @@ class Evidence:
             if (run := self._run_of(recording)) and self._conclude(run).result["known_failures"]:
                 return  # the run's verdict says whether that was its only failure
             is_doubted = isinstance(error.verdict, Undecided) and error.verdict.doubts
-            if run and is_doubted and run.finished and run.finished.outcome == "passed":
-                return  # the run knows more than its history, such as its invariants
+            if run and is_doubted and run.finished and run.finished.outcome != "undecided":
+                return  # the run knows more than its history, such as its final reads
             self._sources[id(error)] = id(recording)
             raise
         except (CheckerError, HistoryError) as why:

@@ -58,9 +58,7 @@ _BY_CASE = {
         ),
     },
     f"kind=adapter start=pytest workload=kv nodes=3 faults=kill-leader {_IDLE}": {
-        "pytest-needs-no-failover": _wrong(
-            "testing.verdict", "nemesis=tuple(observed.faults.faults)", "nemesis=()"
-        ),
+        "pytest-needs-no-failover": _without("check_failovers"),
     },
     f"{_ALONE} faults=sole-witness {_IDLE}": {
         "survey-counts": _wrong(

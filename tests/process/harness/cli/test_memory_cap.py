@@ -23,7 +23,7 @@ def test_a_small_table_is_checked(tmp_path):
 
 def test_an_endless_line_does_not_end_the_check_of_a_store(tmp_path):
     endless = gzip.compress(b'{"value": "') + gzip.compress(b"a" * 2**22) * 512
-    short = gzip.compress(b'{"process": 1, "f": "write", "value": 1, "call": 1, "return": 2}\n')
+    short = gzip.compress(b'{"process": 1, "f": "read", "output": null, "call": 1, "return": 2}\n')
     for name, data in ("a", endless), ("b", short):
         (tmp_path / name).mkdir()
         (tmp_path / name / "history.jsonl.gz").write_bytes(data)

@@ -95,7 +95,7 @@ def test_a_run_in_real_time_is_undecided_if_it_ends_with_one_request_that_hangs(
     (tmp_path / "store_test.py").write_text(source.replace("time=True", "time=False"))
     result = run("--setting=flaw=spins", "--clients=1", "--time-limit=1")
     assert result["outcome"] == "undecided"
-    assert "ended before the system served another request" in result["reason"]
+    assert "ended before the system served another request" in str(result["findings"])
 
 
 def test_a_replica_gets_the_time_to_catch_up(run):
