@@ -6,6 +6,8 @@ from typing import Final
 
 from gong.checker.input.beginning import place_of
 from gong.checker.model import Model
+from gong.checker.models.names import OVERWRITES
+from gong.checker.models.swaps import Swapped
 from gong.checker.values import Value, show
 from gong.history import History, Operation, Outcome
 
@@ -33,6 +35,9 @@ def unsuccessful_kinds(history: History, model: Model | None) -> dict[str, list[
     names -= _MAY_NEVER_SUCCEED
     if history.nil_reads:  # the system has answered them
         names.discard(history.operations[history.nil_reads[0]].f)
+    # A swap that succeeds has become a cas, and only the others have become writes.
+    if names & OVERWRITES and any(type(o.value) is Swapped for o in history.operations):
+        names -= OVERWRITES
     if model is not None and model.operations:
         names &= set(model.operations)
     attempts: dict[str, list[Operation]] = {}

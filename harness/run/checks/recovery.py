@@ -122,7 +122,7 @@ def check_suspects(run: EndedRun) -> Iterator[Finding]:
 def _is_decided(suspect: Suspect, run: EndedRun) -> bool:
     """Return whether the final reads or the probes have reported the set, or have served it in time."""
     observed, last = run.observed, suspect.last
-    if suspect.is_final and (observed.healing.stuck or observed.ends.unexpected_ends):
+    if observed.healing.stuck or (suspect.is_final and observed.ends.unexpected_ends):
         return True
     if (reads := observed.final_reads) and reads.began <= last.call_time <= reads.ended:
         return True

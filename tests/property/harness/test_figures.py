@@ -23,6 +23,33 @@ from tests.support.harness.prepared import result_of_run
 THRESHOLD = 200 * MS
 
 
+def is_unserved(row):
+    return row.outcome != "ok" or row.end - row.call > THRESHOLD
+
+
+def served_after(time, rows):
+    return min((row.end for row in rows if row.outcome == "ok" and row.call > time), default=inf)
+
+
+def streak(row, rows):
+    """Return the period of a success, or that of its node's run of failures."""
+    runs = groupby((one for one in rows if one.node == row.node), lambda one: one.outcome == "ok")
+    run = [row] if row.outcome == "ok" else next(r for r in ([*g] for _, g in runs) if row in r)
+    return run[0].call, max(one.end or inf for one in run)
+
+
+def is_excused(row, start, rows):
+    """Whether the rows show that other nodes served while that of this one was down."""
+    if served_after(row.call, rows) <= start:
+        return True
+    following = rows[rows.index(row) + 1 :]
+    if not following or is_unserved(following[0]):
+        return False
+    since, until = streak(row, rows)
+    served = served_after(since, rows)
+    return served <= start or served + THRESHOLD < until
+
+
 class Naive:
     """The definitions of the manual, applied to one row after another."""
 
@@ -44,47 +71,52 @@ class Naive:
             [took[ceil(len(took) * p / 100) - 1] for p in (50, 90, 99, 100)] if took else None,
         )
 
-    def waits(self, rows):
+    def waits(self, rows, wider=()):
+        """Return the outages of some rows. `wider` has those of a set that includes them."""
+        rows = sorted(rows, key=lambda row: row.call)
         successes = sorted(row.end for row in rows if row.outcome == "ok")
         last = max(row.end or max(row.call, self.end) for row in rows)
         found = []
         for left, right in pairwise([-inf, *successes, inf]):
             waiting = [row for row in rows if (row.end or inf) > left and row.call < right]
-            start = max(left, min((row.call for row in waiting), default=inf))
-            if min(right, last) - start > THRESHOLD:
-                start = max(start, self.first_affected(waiting, start, right, rows))
-            if min(right, last) - start > THRESHOLD:
-                found.append((start, min(right, last), right != inf))
+            start, end = max(left, min((r.call for r in waiting), default=inf)), min(right, last)
+            if end - start > THRESHOLD:
+                periods = self.periods(waiting, start, end, rows, wider)
+                has_ended = right != inf
+                found += ((a, b, has_ended or b < end) for a, b in periods if b - a > THRESHOLD)
         return found
 
-    def first_affected(self, waiting, start, end, rows):
-        """Return the first call of a failed or slow request, unless each is just the trouble of its node."""
-        troubled = [r for r in waiting if r.outcome != "ok" or r.end - r.call > THRESHOLD]
-        troubled = [row for row in troubled if not self.is_given_up(row, start, rows)]
-        if len(troubled) == 1 and self.is_alone(troubled[0], inf, rows):
-            return inf
-        ending = [row.node for row in waiting if row.outcome == "ok" and row.end == end]
-        counts = any(r.node in ending or not self.is_alone(r, start, rows) for r in troubled)
-        return min(row.call for row in troubled) if counts else inf
+    def periods(self, waiting, start, end, rows, wider):
+        """Yield the part of a gap from its first counted request, and the wider outages before it."""
+        unserved = [
+            row
+            for row in waiting
+            if is_unserved(row) and (row.end or served_after(row.call, rows) > start)
+        ]
+        ending = {row.node for row in waiting if row.outcome == "ok" and row.end == end}
+        down = {
+            r.node for r in unserved if served_after(streak(r, rows)[0], rows) <= start
+        } - ending
+        counted = [
+            r.call for r in unserved if r.node not in down and not is_excused(r, start, rows)
+        ]
+        begin = max(start, min(counted, default=end))
+        for left, right, _ in [each for each in wider if each[1] > start and each[0] < begin]:
+            calls = [row.call for row in unserved if (row.end or inf) > left]
+            since = max(start, left, min(calls, default=inf))
+            if right < begin:
+                yield since, right
+            else:
+                begin = min(begin, since)
+        yield begin, end
 
-    def is_given_up(self, row, time, rows):
-        return row.end is None and self.is_alone(row, time, rows)
-
-    def is_alone(self, row, until, rows):
-        """Whether another request began and succeeded during this one, or its node's run of failures."""
-        own = sorted((one for one in rows if one.node == row.node), key=lambda one: one.call)
-        runs = ([*run] for _, run in groupby(own, key=lambda one: one.outcome == "ok"))
-        run = [row] if row.outcome == "ok" else next(run for run in runs if row in run)
-        start, end = run[0].call, max(one.end or inf for one in run)
-        served = (one.end for one in rows if one.outcome == "ok" and start < one.call)
-        return any(time < end and time <= until for time in served)
-
-    def outages(self, rows):
-        parts = [(max(a, self.counted_from), min(b, self.end)) for a, b, _ in self.waits(rows)]
+    def outages(self, rows, wider=()):
+        waits = self.waits(rows, wider)
+        parts = [(max(a, self.counted_from), min(b, self.end)) for a, b, _ in waits]
         return [(a - self.start, b - self.start) for a, b in parts if b - a > THRESHOLD]
 
-    def recoveries(self, rows):
-        found, waits = [], self.waits(rows)
+    def recoveries(self, rows, wider):
+        found, waits = [], self.waits(rows, wider)
         for fault in self.faults:
             start, until = fault[0], max(fault[1], fault[0] + THRESHOLD)
             has_met = any(row.call <= until and (row.end or row.call) >= start for row in rows)
@@ -99,7 +131,12 @@ class Naive:
 
     def availability(self, rows):
         kinds = {kind: [row for row in rows if row.kind == kind] for kind in ("reads", "writes")}
-        return {k: (self.outages(own), self.recoveries(own)) for k, own in kinds.items() if own}
+        wider = self.waits(rows, self.waits(self.rows))
+        return {
+            k: (self.outages(own, wider), self.recoveries(own, wider))
+            for k, own in kinds.items()
+            if own
+        }
 
 
 def performance(found):

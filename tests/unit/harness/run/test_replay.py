@@ -80,7 +80,7 @@ def test_a_directory_without_a_run_is_refused(tmp_path):
 def test_a_failed_run_prints_the_command_that_repeats_it(monkeypatch, tmp_path):
     first, again = FakeRun(read_finally="v1"), FakeRun()
     result, _ = run(monkeypatch, first, "--nemesis", "all", "--out", tmp_path / "two words")
-    label, *command = shlex.split(result.stdout.splitlines()[-1])
+    label, *command = shlex.split(result.stdout.splitlines()[-2])
     assert [label, *command[:2]] == ["replay", "gong", "replay"]
     run(monkeypatch, again, "--replay", *command[2:])
     assert again.options == first.options

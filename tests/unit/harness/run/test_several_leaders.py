@@ -128,11 +128,11 @@ def test_the_summary_the_json_and_the_page_have_a_row_for_each_shard(run):
     ("shard_of", "problem"),
     [(lambda _, key: key.number, "raised AttributeError"), (lambda *_: None, "returned None")],
 )
-def test_a_broken_shard_of_is_a_warning(run, shard_of, problem):
+def test_a_broken_shard_of_gets_a_note(run, shard_of, problem):
     broken = type("Broken", (Sharded,), {"shard_of": shard_of})
     result = run(broken(Truth(replicas=PAIRS, names_shards=True)), time_limit_s=9, rate=4)
     assert result.outcome == "passed"
-    assert any(f"shard_of() {problem}" in warning for warning in result.warnings)
+    assert any(f"shard_of() {problem}" in note for note in result.notes)
 
 
 def test_leads_may_return_an_iterator(run):
@@ -179,10 +179,10 @@ def test_a_known_failure_of_one_key_hides_no_other_key(run):
     assert f'on key "{second}"' in text
 
 
-def test_other_names_in_shard_of_get_a_warning(run):
+def test_other_names_in_shard_of_get_a_note(run):
     other = type("Other", (Sharded,), {"shard_of": lambda self, key: f"s{self.place(key)}"})
     result = run(other(Truth(replicas=PAIRS, names_shards=True)), time_limit_s=9, rate=4)
-    assert any("use the same names" in warning for warning in result.warnings)
+    assert any("use the same names" in note for note in result.notes)
 
 
 @pytest.mark.parametrize("seed", range(6))
@@ -214,7 +214,7 @@ def test_a_shard_that_never_serves_a_write_is_reported(run, base, faults):
             return ReadOnly(self)
 
     result = run(Broken(Truth(replicas=PAIRS, names_shards=True)), nemesis=faults)
-    assert result.outcome == ("undecided" if base is WithShardOf else "passed"), result.reason
+    assert result.outcome == "undecided", result.reason
     assert any('put on key "k1" still failed' in each.text for each in result.findings)
 
 
@@ -234,7 +234,7 @@ def test_a_cas_that_stops_in_one_shard_is_reported(run, has_worked):
             return WithCas(self)
 
     result = run(Broken(Truth(replicas=PAIRS, names_shards=True)), time_limit_s=12)
-    assert any('cas on key "k1" still failed' in warning for warning in result.warnings)
+    assert result.reason.startswith('cas on key "k1" still failed')
 
 
 @pytest.mark.parametrize(

@@ -198,9 +198,9 @@ def test_a_run_that_does_not_pass_says_why(old, new, outcome, message):
 
 
 @pytest.mark.slow
-def test_an_invariant_about_a_misspelled_operation_causes_a_warning():
+def test_an_invariant_about_a_misspelled_operation_leaves_the_run_undecided():
     place = write("operation.output < 1", "operation.f == 'tkae'")
-    assert f"looks for 'tkae' ({place})" in gong.run(loaded()).result["warnings"][0]
+    assert f"looks for 'tkae' ({place})" in gong.run(loaded()).result["reason"]
 
 
 @pytest.mark.slow

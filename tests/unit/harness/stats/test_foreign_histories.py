@@ -222,6 +222,7 @@ def test_the_faults_of_a_valid_history_do_not_import_the_harness_of_runs(gong):
         "check",
         "history.edn",
         "--model=register",
+        "--known-failure=no result",
         "--verbose",
     ]
     done = subprocess.run(command, capture_output=True, text=True, check=True)

@@ -115,7 +115,7 @@ def test_an_adapter_gets_only_the_keys_and_values_that_it_can_store(stored, note
 
     finished = gong.run(gong.Test(system=Table, time_limit_s=2, clients=2, rate=100), out=tmp_path)
     finished.assert_passed()
-    notes = finished.result["notes"]
+    notes = [each for each in finished.result["notes"] if "no fault was injected" not in each]
     assert note in notes[0] if note else not notes
     keys = {operation.key for operation in load(finished.path / "history.jsonl").operations}
     assert ("k10" in keys) == (note != "no write-once keys")

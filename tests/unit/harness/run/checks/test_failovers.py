@@ -267,9 +267,11 @@ def test_a_shard_without_replication_has_no_majority_to_keep_a_promise(run):
 
 
 @pytest.mark.parametrize("fault", FAULTS)
-def test_shards_with_a_boolean_leads_still_pass(run, fault):
+def test_shards_with_a_boolean_leads_pass_once_that_is_accepted(run, fault):
     truth = RoutedTruth(replicas=TWO, names_shards=False, has_shard_of=False, clients="forwarded")
-    assert run(truth, fault, progress_within_s=5).outcome == "passed"
+    result = run(truth, fault, progress_within_s=5, known_failure="two leaders")
+    assert result.outcome == "passed", result.reason
+    assert [each.anomaly for each in result.known_failures] == ["two leaders"]
 
 
 @pytest.mark.parametrize(

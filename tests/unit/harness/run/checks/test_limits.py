@@ -76,10 +76,10 @@ def test_a_test_sets_the_limits_of_its_check(limit, reason):
 
 
 @pytest.mark.slow
-def test_a_run_warns_of_a_model_that_rejects_nothing_and_confirms_a_violation():
+def test_a_run_doubts_a_model_that_rejects_nothing_and_confirms_a_violation():
     Path("waiting.py").write_text(SOURCE.replace("else gong.ILLEGAL", "else state"))
-    warnings = gong.run(load_reference("waiting.py", gong.Test)).result["warnings"]
-    assert any("appears unable to reject anything" in warning for warning in warnings)
+    result = gong.run(load_reference("waiting.py", gong.Test)).result
+    assert (result["outcome"], result["findings"][0]["kind"]) == ("undecided", "blind model")
     Path("wrong.py").write_text(SOURCE.replace("return 0", "return 1"))
     assert gong.run(load_reference("wrong.py", gong.Test)).result["counterexample"]["confirmed"]
 
