@@ -23,6 +23,7 @@ from benchmarks.custom_models import crash_histories, plain_histories  # noqa: E
 from gong.checker import Budget, Linearizable, find_model  # noqa: E402
 from gong.harness.cli.file_check import check_files  # noqa: E402
 from gong.harness.cli.models import specification  # noqa: E402
+from gong.harness.cli.outcome import Acceptance  # noqa: E402
 from gong.history import History  # noqa: E402
 
 WORKLOADS = crash_histories.WORKLOADS | plain_histories.WORKLOADS
@@ -40,7 +41,7 @@ for case in sys.argv[2:]:
     history = History(operations=crashed.operations)
     checked = check_files(
         [case], load=lambda _, found=history: found, specify=lambda *_, found=specified: found,
-        engine="auto", trace=None, budget=Budget(memory_limit_mb=1_000),
+        engine="auto", trace=None, budget=Budget(memory_limit_mb=1_000), acceptance=Acceptance(),
     )  # fmt: skip
     verdict = checked.verdict
     result = {k: v for k, v in checked.result.items() if not k.endswith(("seconds", "_mb"))}
