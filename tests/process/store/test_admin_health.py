@@ -117,7 +117,7 @@ class Tickets:
 
 
 async def test_an_object_whose_members_differ_is_not_healthy(tmp_path):
-    async with open_group(Tickets, tmp_path) as group:
+    async with open_group(Tickets, tmp_path, caches=["TICKETS"]) as group:
         await wait_healthy(contact_of(group))
         await group[1].object.draw()
         problems = await find_problems(contact_of(group), timeout_s=TIMEOUT_S)
