@@ -132,7 +132,7 @@ def test_a_test_that_only_writes_passes_only_with_a_declaration(evidence, tmp_pa
             Declaring, known_failure="no result" if declared_by == "the system" else None
         )
         if declared_by == "the fixture":
-            evidence.recording(Client({}), model="kv", known_failure="no result")
+            evidence.recording(Client({}), model="kv", known_failure="no result").close()
         store.client().put("x", 1)
         if declared_by is None:
             with pytest.raises(ConsistencyError, match='known_failure="no result"'):
