@@ -82,7 +82,7 @@ def names(wheel: Path) -> list[PurePosixPath]:
 def test_the_wheel_holds_exactly_one_package(wheel: Path) -> None:
     top = {name.parts[0] for name in names(wheel)}
     assert {name for name in top if not name.endswith(".dist-info")} == {"gong"}
-    assert len(top) == 3
+    assert len(top) == 2
 
 
 def test_every_module_is_in_the_wheel_and_no_source_of_native_code_is(wheel: Path) -> None:
