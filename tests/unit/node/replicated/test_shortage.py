@@ -129,6 +129,21 @@ async def test_an_object_whose_encoding_does_not_fit_into_memory_raises_the_alar
     assert not log[1].state.alarm
 
 
+async def test_a_restart_with_more_memory_ends_the_alarm_and_keeps_the_data(monkeypatch):
+    log = Log(Small)
+    for name in ("encode", "compared"):
+        monkeypatch.setattr(Encoder, name, lambda *_: [None] * 2**62)
+    log.call(1, "add", 7)
+    assert not log.digests()
+    assert log[1].state.alarm
+    monkeypatch.undo()
+    for member in (1, 2, 3):
+        log.start(member, Small)
+        assert log.call(member, "all") == [7]
+        assert not log[member].state.alarm
+    assert len(log.digests()) == 1
+
+
 async def test_a_log_that_waits_for_a_lost_member_can_be_rescued():
     log = Log(Small)
     log.stop(3)
