@@ -19,11 +19,14 @@ from gong.node.core.interface import LeaderHint, Propose, Ready, SnapshotSaved, 
 from gong.node.core.multipaxos.leader import Leadership
 from gong.node.core.multipaxos.messages import Chunk
 from gong.node.core.multipaxos.replica import MultiPaxos, Parts
+from gong.node.marks import sometimes
 from gong.node.protocols import Protocol
 from gong.node.protocols.multipaxos import MULTIPAXOS
 from gong.node.replicated.machine import ObjectMachine
 from gong.node.settings import Snapshots
 from gong.node.types import ClientId, Command, Query, ReplicaId, RequestNumber
+
+_OUTDATED_TRUNCATES = sometimes("an outdated member replaces its log with a snapshot")
 
 
 @dataclass(frozen=True, slots=True)
@@ -288,6 +291,8 @@ class MemberCore(ObjectCore):
         has_skipped_calls = 0 < skipped_from <= slot <= self.log.chosen_upto
         super()._on_snapshot_saved(saved)
         if has_skipped_calls:
+            if releases.is_outdated:
+                _OUTDATED_TRUNCATES.hit()
             self.outbox.restored = saved
             self.outbox.chosen.clear()
             self._hand_out_after(slot)

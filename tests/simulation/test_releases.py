@@ -49,6 +49,12 @@ def test_those_seeds_pass_without_a_mutant(seed):
     assert (outcome.failure, outcome.undecided) == (None, "")
 
 
+def test_a_seed_with_a_canary_reports_what_took_effect():
+    outcome = run(world_of(3))
+    assert {"advice-followed", "crash", "fill-disk", "lose-disk"} <= outcome.effects.keys()
+    assert outcome.marks["an outdated member replaces its log with a snapshot"]
+
+
 def test_a_run_repeats():
     assert run(world_of(13)) == run(world_of(13))
 

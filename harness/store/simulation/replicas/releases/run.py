@@ -68,6 +68,7 @@ def run_deployments(world: World, trace: Trace) -> Outcome:
             started[0].fail("hangs", str(error), FailureKind.LIVENESS)
     [members] = started
     simulation = members.simulation
+    effects = sum((host.stored.effects for host in members.hosts.values()), simulation.effects)
     return Outcome(
         world=world,
         failure=members.failure,
@@ -78,7 +79,7 @@ def run_deployments(world: World, trace: Trace) -> Outcome:
         crashes=members.counts["crashes"],
         operations=members.counts["calls"],
         completed=members.counts["completed"],
-        effects=dict(sorted(simulation.effects.items())),
+        effects=dict(sorted(effects.items())),
         marks={name: count for name, count in marks.counts().items() if count},
     )
 
@@ -313,6 +314,7 @@ class _Operator:
     async def _roll_back(self, advice: str, order: list[int]) -> None:
         """Do what the advice says."""
         members = self._members
+        self._simulation.effects["advice-followed"] += 1
         release = int(re.findall(r"release=(\d+)", advice)[-1])
         if needed := re.search(r"first run a member with release (\d+)", advice):
             await self._restart(order[-1], int(needed[1]))
