@@ -255,6 +255,8 @@ class Classes:
                 self._names.setdefault(kind, _name_of(kind))
         self.caches: Final[dict[Any, str]] = {}
         """The `outside_caches` of the classes in use. A module's other classes are left alone."""
+        self.decoded: Final[dict[type, None]] = {}
+        """The classes that encoded data has named so far."""
         self.style = Style.EXACT
         self._shapes: dict[type, Shape] = {}
         self._styles = {self.style: self}
@@ -307,6 +309,7 @@ class Classes:
 
     def _class(self, name: str) -> Any:  # noqa: ANN401 - a class or a subscripted generic
         if name in self._by_name:
+            self.decoded[self._by_name[name]] = None
             return self._by_name[name]
         if "[" in name:
             return generics.parsed(name, self._class)

@@ -31,6 +31,7 @@ from gong.node.replicated.calls import (
 from gong.node.replicated.classes import Style
 from gong.node.replicated.models import FIELDS_SET
 from gong.node.replicated.offers import Offers, Roster
+from gong.node.replicated.reach import Reach
 from gong.node.replicated.reading import Use, comparable, notes_of, with_notes
 from gong.node.replicated.releases import Releases
 from gong.node.replicated.replay import ReplayMismatch
@@ -61,6 +62,7 @@ _RELEASES: Final = "releases"
 _NEEDS_UPGRADE: Final = "its values need all members to run a newer version of gong than 0.7.0"
 
 _outside_state_of = cache(OutsideState)
+_reach_of = cache(Reach)
 """A class attribute outlives a member. One that is opened again must not take its data for a constant."""
 
 
@@ -91,7 +93,7 @@ class ObjectState:
         for kind in outside.classes:
             calls.classes.note_caches(kind)
         self._encoder = Encoder(calls.classes, outside.objects)
-        self.variables: Final = Variables(outside, declared_caches, self._encoder)
+        self.variables: Final = Variables(_reach_of(calls.kind), declared_caches, self._encoder)
         self.offers: Final = Offers(calls, release, roster)
         self.shortage: Final = Shortage(self.offers)
         self.releases: Final = Releases(release, self.shortage.is_absent_since_before)
@@ -265,6 +267,7 @@ class ObjectState:
         """Perform an update. Raises ClassMismatch, because skipping it would corrupt the object."""
         call = self._calls.decode(body)
         self._size += len(body)
+        self.variables.watch(self._calls.classes.decoded)
         if call.method in (CREATE, EXTEND):
             self._initialize(call.method, *call.arguments)
             return b""

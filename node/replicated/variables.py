@@ -2,7 +2,8 @@
 
 No snapshot has such data. While a variable differs from its first value, only the log can rebuild it,
 so the member takes no snapshot. `SEEN.setdefault(key, value)` may fill a cache or store data, and only
-the user knows which: a variable that is named in `caches` is ignored.
+the user knows which: a variable that is named in `caches` is ignored. A variable whose changes
+cannot be seen counts as changed.
 
 A restart checks that the replay leaves the same data in the variables. That must not refuse an unchanged
 class, so a digest is recorded only while nothing but the updates has changed them.
@@ -16,9 +17,9 @@ from typing import Final
 
 from gong.node.errors import NotEncodable
 from gong.node.replicated.allowance import Allowance
+from gong.node.replicated.reach import Reach
 from gong.node.replicated.values import Encoder
 from gong.node.state_machine.digest import digest_of, hashed
-from gong.outside_state import OutsideState
 
 _DECLARATIONS: Final = 1 << 16
 """A record is a digest of the data, and one of `caches` in the low bits."""
@@ -27,35 +28,55 @@ _DECLARATIONS: Final = 1 << 16
 class Variables:
     """The state outside one member's object, apart from the declared caches."""
 
-    def __init__(self, outside: OutsideState, caches: Iterable[str], encoder: Encoder) -> None:
+    def __init__(self, outside: Reach, caches: Iterable[str], encoder: Encoder) -> None:
         self._outside = outside
         self._caches = sorted(set(caches))
         self._declaration = digest_of(self._caches) % _DECLARATIONS
         self._encoder = encoder
         self._allowance = Allowance()
         self._cost_s = 0.0
+        self._classes_watched = 0
         self._digest_of_log: int | None = 0
         """The digest that a replay of the executed calls would give, or None if that is unknown."""
         self._before_restart = (0, 0)
         self.on_record: Callable[[int, int], None] = lambda _slot, _record: None
         """Called with the argument for the next process's `expect`."""
 
+    def watch(self, classes: dict[type, None]) -> None:
+        """Include what the methods of the classes in use can change. `classes` only grows."""
+        if len(classes) != self._classes_watched:
+            kinds = classes.copy()  # another thread may be decoding a result
+            self._classes_watched = len(kinds)
+            self._outside.include(kinds)
+
     def unsaved(self) -> list[str]:
-        """Describe each variable that has changed, and is not declared as a cache."""
-        return [
-            variable
-            for variable in self._outside.changes()
-            if set(self._outside.names_of(variable)).isdisjoint(self._caches)
-        ]
+        """Describe each variable that may hold data, and is not declared as a cache."""
+        return self._undeclared(dict.fromkeys([*self._outside.changes(), *self._outside.closed()]))
+
+    def _changed(self) -> list[str]:
+        return self._undeclared(self._outside.changes())
+
+    def _undeclared(self, variables: Iterable[str]) -> list[str]:
+        return [it for it in variables if set(self._outside.names_of(it)).isdisjoint(self._caches)]
 
     def problem(self) -> str:
         """Return why a snapshot would lose data, or an empty string."""
         if not (unsaved := self.unsaved()):
             return ""
+        closed = self._outside.closed()
+        changed = [variable for variable in unsaved if variable not in closed]
+        seen = [
+            f"{variable} holds a {kind.__module__}.{kind.__qualname__}, whose changes gong cannot see"
+            for variable, kind in closed.items()
+            if variable in unsaved
+        ]
+        if changed:
+            seen.insert(
+                0, f"{' and '.join(changed)} {'has' if len(changed) == 1 else 'have'} changed"
+            )
         return (
-            f"{' and '.join(unsaved)} {'has' if len(unsaved) == 1 else 'have'} changed, but a"
-            ' snapshot has only the instance. Move data into the instance, as "The alarm" in the'
-            f" manual shows. {self.how_to_declare(unsaved)}"
+            f"{', and '.join(seen)}, but a snapshot has only the instance. Move data into the"
+            f' instance, as "The alarm" in the manual shows. {self.how_to_declare(unsaved)}'
         )
 
     def how_to_declare(self, variables: list[str]) -> str:
@@ -69,7 +90,7 @@ class Variables:
     def expect(self, slot: int, record: int) -> None:
         """Take what the previous process has recorded. Call this before the replay."""
         # A member that is opened again in the same process finds the variables changed.
-        if slot and record % _DECLARATIONS == self._declaration and not self.unsaved():
+        if slot and record % _DECLARATIONS == self._declaration and not self._changed():
             self._before_restart = slot, record
 
     def before_calls(self, slot: int) -> None:
@@ -87,7 +108,7 @@ class Variables:
         digest = self._digest_of_log = self._digest()
         record = digest * _DECLARATIONS + self._declaration
         if slot == recorded_in and record != expected:
-            place = " and ".join(self.unsaved()) or "the variables outside the instance"
+            place = " and ".join(self._changed()) or "the variables outside the instance"
             return f"leave other data in {place} than before the restart"
         if digest and is_trusted:
             self.on_record(slot, record)
@@ -97,7 +118,7 @@ class Variables:
         """Return a digest of the changed values, or 0 if there are none. Names do not count."""
         began = time.thread_time()
         digests = set()
-        for variable in self.unsaved():
+        for variable in self._changed():
             value = self._outside.value_of(variable)
             # Such a value goes unchecked. Another thread may also change it during the encoding.
             with suppress(NotEncodable, MemoryError, RuntimeError):

@@ -21,7 +21,7 @@ from typing import Any, Final
 from gong.introspection.ownership import is_project_module, is_standard_module, package_of
 from gong.introspection.parts import DESCRIPTORS, get_referents, wrapped_by
 
-_ATOMS: Final = frozenset({type(None), bool, int, float, complex, str, bytes})
+ATOMS: Final = frozenset({type(None), bool, int, float, complex, str, bytes})
 
 _FIRST_CALLS: Final = 16
 """The number of calls of each method after which the state is always compared."""
@@ -38,7 +38,7 @@ _ABSENT: Final = object()
 
 _Undo = Callable[[], object]
 
-_Variable = tuple[str, tuple[str, str], Callable[[], object], _Undo]
+Variable = tuple[str, tuple[str, str], Callable[[], object], _Undo]
 """The words for a variable, its two names, and the functions that read it and that reset it."""
 
 
@@ -155,14 +155,14 @@ class OutsideState:
         elif self._is_own(type(value).__module__):
             yield type(value)
 
-    def _variables_of(self, function: FunctionType) -> Iterator[_Variable]:
+    def _variables_of(self, function: FunctionType) -> Iterator[Variable]:
         code, namespace, owner = function.__code__, function.__globals__, function.__qualname__
-        variables, attributes = _names_in(code)
+        variables, attributes = names_in(code)
         for name in variables:
-            yield _variable(namespace, name)
+            yield variable_in(namespace, name)
             module = namespace.get(name)
             if isinstance(module, ModuleType) and self._is_own(module.__name__):
-                yield from (_variable(vars(module), attribute) for attribute in attributes)
+                yield from (variable_in(vars(module), attribute) for attribute in attributes)
         for name, cell in zip(code.co_freevars, function.__closure__ or (), strict=True):
             undo = partial(_fill, cell, get_referents(cell))
             words = f"the variable {name} that {owner} captures"
@@ -196,15 +196,18 @@ class OutsideState:
     ) -> list[object]:
         """Return a list that differs after any change of the value. It calls no `__eq__` of the user's."""
         found: list[object] = []
-        left, seen = [value], set[int]()
+        left, positions = [value], dict[int, int]()
         while left:
             one = left.pop()
-            if type(one) in _ATOMS:
+            if type(one) in ATOMS:
                 found.append((type(one), one))
                 continue
+            if id(one) in positions:
+                found.append((None, positions[id(one)]))
+                continue
             alive.append(one)
-            parts = None if id(one) in seen else self._parts(one)
-            seen.add(id(one))
+            positions[id(one)] = len(found)
+            parts = self._parts(one)
             if undo is not None and parts is not None:
                 undo += _refills(one)
             found.append(id(one) if parts is None else (id(type(one)), len(parts)))
@@ -238,7 +241,8 @@ def first_seen(kind: type) -> OutsideState:
     return OutsideState(kind)
 
 
-def _variable(namespace: dict[str, Any], name: str) -> _Variable:
+def variable_in(namespace: dict[str, Any], name: str) -> Variable:
+    """Describe a variable of a module, which need not exist yet."""
     undo: _Undo = partial(namespace.pop, name, None)
     if name in namespace:
         undo = partial(namespace.__setitem__, name, namespace[name])
@@ -292,13 +296,13 @@ def _content_of(cell: object) -> object:
 
 
 @lru_cache(maxsize=1024)
-def _names_in(code: CodeType) -> tuple[tuple[str, ...], tuple[str, ...]]:
+def names_in(code: CodeType) -> tuple[tuple[str, ...], tuple[str, ...]]:
     """Return the global variables that some code names, and all of its names."""
     instructions = dis.get_instructions(code)
     variables = [one.argval for one in instructions if one.opname in _GLOBAL_ACCESSES]
     names = list(code.co_names)
     for inner in code.co_consts:
         if isinstance(inner, CodeType):
-            variables += _names_in(inner)[0]
-            names += _names_in(inner)[1]
+            variables += names_in(inner)[0]
+            names += names_in(inner)[1]
     return tuple(dict.fromkeys(variables)), tuple(dict.fromkeys(names))

@@ -60,6 +60,24 @@ MOVING += """
         SIZES.clear()
 """
 
+IN_DATABASE = """
+import sqlite3
+DB = sqlite3.connect(":memory:", check_same_thread=False)
+DB.execute("create table sizes (name, size)")
+
+class Sizes:
+    def add(self, name, text):
+        DB.execute("insert into sizes values (?, ?)", (name, len(text)))
+
+    @gong.read_only
+    def total(self):
+        return DB.execute("select sum(size) from sizes").fetchone()[0]
+
+    def move(self):
+        self.sizes = dict(DB.execute("select * from sizes"))
+"""
+
+PRINT_ALARM = "until(lambda: replica.alarm)", "print(replica.alarm)"
 ADD = "for name in range(30): sizes.add(name, 'xx')"
 TOTAL = "print(sizes.total())"
 OFTEN = "snapshots=Snapshots(slots=5, slots_kept=1)"
@@ -86,12 +104,19 @@ def run(tmp_path):
 
 
 def test_data_in_a_variable_survives_and_moves_into_the_instance(run):
-    alarm = run(OUTSIDE, ADD, "until(lambda: replica.alarm)", "print(replica.alarm)", options=OFTEN)
+    alarm = run(OUTSIDE, ADD, *PRINT_ALARM, options=OFTEN)
     assert "the variable __main__.SIZES has changed" in alarm
     assert "ClassMismatch" in run(INSIDE, TOTAL)
     move = "sizes.move()", "until(lambda: not replica.alarm)", "sizes.add('new', 'x')"
     assert run(MOVING, *move, TOTAL, options="release=1") == "61"
     assert run(INSIDE, TOTAL, options="release=2") == "61"
+
+
+def test_data_in_a_database_survives_and_moves_into_the_instance(run):
+    assert "sqlite3.Connection" in run(IN_DATABASE, ADD, *PRINT_ALARM, options=OFTEN)
+    assert run(IN_DATABASE, TOTAL, "sizes.move()", options="release=1") == "60"
+    assert run(IN_DATABASE, "replica.backup('b.gong')", options='release=1, caches=["DB"]') == ""
+    assert run(INSIDE, TOTAL, options="release=2") == "60"
 
 
 @pytest.mark.parametrize("source", [OUTSIDE, INSIDE], ids=["variable", "instance"])

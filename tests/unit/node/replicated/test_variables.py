@@ -26,7 +26,71 @@ PLACES = {
         "def make(seen): return lambda key: seen.append(key)\nnote = make([])",
         "note(key)",
     ),
+    "queue": ("KEYS", "import queue\nKEYS = queue.Queue()", "KEYS.put(key)"),
+    "array": ("KEYS", "import array\nKEYS = array.array('b', [0])", "KEYS[0] += 1"),
+    "text buffer": ("KEYS", "import io\nKEYS = io.StringIO()", "KEYS.write(key)"),
+    "chain": ("KEYS", "import collections\nKEYS = collections.ChainMap()", "KEYS[key] = 1"),
+    "iterator": ("IDS", "IDS = iter(range(9))", "next(IDS)"),
+    "bound method": ("note", "note = [].append", "note(key)"),
+    "table of functions": (
+        "SEEN",
+        "SEEN = []\nSTEPS = {'note': lambda key: SEEN.append(key)}",
+        "STEPS['note'](key)",
+    ),
+    "method of an enum": (
+        "SEEN",
+        "import enum\nSEEN = []\nclass Step(enum.Enum):\n  A = 1\n  def run(self): SEEN.append(1)",
+        "Step.A.run()",
+    ),
+    "cached function": (
+        "SEEN",
+        "import functools\nSEEN = []\nnote = functools.cache(lambda key: SEEN.append(key))",
+        "note(key)",
+    ),
+    "import in a method": ("SEEN", "", "from helper import SEEN; SEEN[key] = 1"),
+    "computed attribute": ("SEEN", "import helper", "getattr(helper, 'seen'.upper())[key] = 1"),
+    "computed variable": ("SEEN", "SEEN = {}", "globals()['seen'.upper()][key] = 1"),
 }
+
+CLOSED = {
+    "sqlite3.Connection": ("import sqlite3\nDATA = sqlite3.connect(':memory:')", "DATA.commit()"),
+    "_queue.SimpleQueue": ("import queue\nDATA = [queue.SimpleQueue()]", "DATA[0].put(key)"),
+    "builtins.generator": ("DATA = (n for n in range(9))", "next(DATA)"),
+}
+
+CONSTANTS = """
+import abc, datetime, decimal, fractions, functools, ipaddress, json, logging, operator, pathlib, re
+import string, struct, sys, threading, types, typing, uuid, zoneinfo
+from math import sqrt
+from sys import stderr
+import pydantic
+class Shape(abc.ABC):
+    @property
+    def sides(self): return 0
+    @functools.cached_property
+    def area(self): return 0
+    @classmethod
+    def make(cls): return cls()
+class Point(typing.NamedTuple):
+    x: int = 0
+class Order(pydantic.BaseModel):
+    size: int = pydantic.Field(default=1, gt=0)
+@functools.cache
+def double(text): return text * 2
+log, lock, pattern = logging.getLogger("notes"), threading.RLock(), re.compile("a+")
+path, network = pathlib.Path("a") / "b", ipaddress.ip_network("10.0.0.0/8")
+header, encoder, first = struct.Struct("i"), json.JSONEncoder(), operator.itemgetter(0)
+OTHERS = (
+    decimal.Decimal("0.1"), fractions.Fraction(1, 3), uuid.UUID(int=1), object(), range(3),
+    datetime.datetime(2020, 1, 1, tzinfo=datetime.UTC), string.Template("$a"), int | None,
+    typing.Optional[int], list[int], types.MappingProxyType({"a": 1}), str.lower, str.__add__, ...,
+)
+def use(key):
+    with lock:
+        log.debug(key), pattern.match(key), str(path), hash(path), network.broadcast_address
+        header.pack(1), encoder.encode(key), first(key), sqrt(2), stderr.flush(), double(key)
+        Shape.make().area, Point(), Order(size=2), [repr(it) for it in OTHERS]
+"""
 
 
 @pytest.fixture
@@ -80,3 +144,55 @@ async def test_a_short_name_does_not_declare_two_variables(notes):
     log.start(1, notes(*source), caches=["SEEN", "helper.SEEN"])
     log.call(1, "put", "b")
     assert declaration(log) == ["SEEN", "helper.SEEN", "app.SEEN"]
+
+
+@pytest.mark.parametrize("kind", CLOSED)
+async def test_an_object_whose_changes_cannot_be_seen_must_be_declared(notes, kind):
+    log = Log(notes(*CLOSED[kind]), size=1)
+    log.call(1, "put", "a")
+    with pytest.raises(gong.NotEncodable, match=f"app.DATA holds a {kind}, whose changes"):
+        log.save(1)
+    assert declaration(log) == ["DATA"]
+    connections = [sys.modules["app"].DATA]
+    log.start(1, notes(*CLOSED[kind]), caches=["DATA"])
+    log.call(1, "put", "b")
+    log.save(1)
+    for connection in [*connections, sys.modules["app"].DATA] if "sqlite" in kind else ():
+        connection.close()
+
+
+@pytest.mark.medium
+async def test_constants_loggers_and_locks_need_no_declaration(notes):
+    log = Log(notes(CONSTANTS, "use(key)"), size=1)
+    log.call(1, "put", "a")
+    assert sys.modules["app"].double.cache_info().currsize == 1
+    assert log[1].state.variables.problem() == ""
+    log.save(1)
+
+
+async def test_the_methods_of_an_argument_are_watched(notes):
+    head = "SEEN = []\nclass Command:\n    def run(self): SEEN.append(1)"
+    log = Log(notes(head, "key.run()"), size=1)
+    log.call(1, "put", sys.modules["app"].Command())
+    assert declaration(log) == ["SEEN"]
+
+
+async def test_a_module_that_only_a_method_imports_is_watched(notes, tmp_path, monkeypatch):
+    (tmp_path / "shelves").mkdir()
+    (tmp_path / "shelves/books.py").write_text("SEEN = {}")
+    monkeypatch.syspath_prepend(tmp_path)
+    try:
+        log = Log(notes("", "import shelves.books; shelves.books.SEEN[key] = 1"), size=1)
+        log.call(1, "put", "a")
+        assert declaration(log) == ["SEEN"]
+    finally:
+        del sys.modules["shelves"], sys.modules["shelves.books"]
+
+
+async def test_a_new_queue_in_place_of_a_used_one_ends_the_alarm(notes):
+    statement = "global KEYS; KEYS = KEYS if key else queue.Queue(); key and KEYS.put(key)"
+    log = Log(notes("import queue\nKEYS = queue.Queue()", statement), size=1)
+    log.call(1, "put", "a")
+    assert declaration(log) == ["KEYS"]
+    log.call(1, "put", "")
+    log.save(1)
