@@ -66,9 +66,9 @@ class Variables:
         closed = self._outside.closed()
         changed = [variable for variable in unsaved if variable not in closed]
         seen = [
-            f"{variable} holds a {kind.__module__}.{kind.__qualname__}, whose changes gong cannot see"
-            for variable, kind in closed.items()
-            if variable in unsaved
+            f"{words} holds a {kind.__module__}.{kind.__name__}, whose changes gong cannot see"
+            for words, kind in closed.items()
+            if words in unsaved
         ]
         if changed:
             seen.insert(
