@@ -25,7 +25,6 @@ def need_redis():
     ("name", "file", "indent"),
     [
         ("running/run-results.md", "docs/examples/durability.py", 0),
-        ("applications/stand-ins.md", "docs/examples/checkout/checkout_test.py", 0),
         ("applications/stacks.md", "docs/examples/checkout/checkout_test.py", 0),
         ("internals/runtime.md", "node/runtime/replica.py", 4),
     ],

@@ -43,7 +43,6 @@ def test_a_reader_and_the_rules_of_fields_read_the_same_file(page):
 @follows(
     "histories/checking.md",
     Step("check down.csv", status=2),
-    Step("check writes.csv", status=2),
     ".csv",
     "evidence.py",
 )

@@ -32,11 +32,11 @@ def test_frontrun_repeats_the_race_and_a_lock_fixes_it(page):
         is_missing("install frontrun")
     ((command, _),) = page.pending
     page.follow()
-    racy = (page.folder / "test_office.py").read_text()
+    racy = (page.folder / "test_schedules.py").read_text()
     locked = """
 import threading
 
-class Office(Office):
+class Seats(Seats):
     def __init__(self):
         super().__init__()
         self.lock = threading.Lock()
@@ -45,7 +45,7 @@ class Office(Office):
         with self.lock:
             return super().book(seat, name)
 """
-    page.save("test_office.py", racy.replace("seed=1", "seed=1, max_attempts=10") + locked)
+    page.save("test_schedules.py", racy.replace("seed=1", "seed=1, max_attempts=10") + locked)
     status, printed = page.shell(command.text)
     assert status == 0, printed
     assert "1 passed" in printed

@@ -103,10 +103,10 @@ def test_the_tour_compares_the_protocols(page):
 @follows(
     "store/replicas.md",
     "--config",
-    Step("gong admin --master", prints=" leader "),
+    Step("gong admin --endpoints", prints=" leader "),
     Step("blue red", status=1, add=PATIENT),
     # Without an address, a command would reach the developer's own local cluster.
-    Step("gong kv --master", add=PATIENT),
+    Step("gong kv --endpoints", add=PATIENT),
     Step("kill -KILL", replace={"kill -KILL %2": "{ kill -KILL %2 && ! wait %2; } 2> /dev/null"}),
     Step("kill $(", add="&& wait"),
 )

@@ -30,7 +30,6 @@ NOT_RUN = {
     ): "It needs other machines. test_remote_hosts.py compares its output.",
     ("measurements.md", "benchmarks.blind"): "It is a benchmark with many long runs.",
     ("measurements.md", "benchmarks.scoreboard"): "It is a benchmark with many long runs.",
-    ("internals/drills.md", "benchmarks.scoreboard"): "It is a benchmark with many long runs.",
     ("measurements.md", "benchmarks.real_bugs"): "It is a benchmark that takes hours.",
     (
         "measurements.md",
@@ -73,7 +72,6 @@ def test_redis_survives_a_power_cut_only_if_it_always_syncs(page):
 
 @follows(
     "running/ci.md",
-    Step("gong doctor", prints="native parts +(yes|no)"),
     Step("--network namespaces", seconds=None, prints=r"faults .*power-cut \d"),
 )
 def test_a_job_can_require_namespaces_and_power_cuts(page):

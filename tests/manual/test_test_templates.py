@@ -1,4 +1,4 @@
-"""The example of the pages on test templates and images, with this machine's Python and SDK."""
+"""The example of the page on test templates, with this machine's Python and SDK."""
 
 import json
 import re
@@ -15,10 +15,10 @@ from gong.harness.virtual.supervisor import why_not
 from tests.support.harness.images import write_image
 from tests.support.pages import agrees, commands, read
 
-PAGES = ("applications/test-templates.md", "applications/images.md")
+PAGE = "applications/test-templates.md"
 EXAMPLE = Path(__file__).parents[2] / "examples/test-templates"
 _REPLACED = "It needs Docker. The test below runs the example with an archive instead."
-NOT_RUN = {(page, part): _REPLACED for page in PAGES for part in ("cd examples", "docker", "gong ")}
+NOT_RUN = {(PAGE, part): _REPLACED for part in ("cd examples", "docker", "gong ")}
 
 
 def without_numbers(text):
@@ -49,8 +49,7 @@ def test_the_example_loses_notes_until_it_writes_through(tmp_path, image_cache, 
     override = {"services": {"notes": volumes, "client": volumes}}
     (tmp_path / "compose.override.yaml").write_text(json.dumps(override))
 
-    shown = [commands(read(page))[2] for page in PAGES]
-    (line,) = {command.text for command in shown}
+    line, shown = commands(read(PAGE))[2]
 
     def run():
         command = [sys.executable, "-m", *line.split(), "--images", "images"]
@@ -58,8 +57,7 @@ def test_the_example_loses_notes_until_it_writes_through(tmp_path, image_cache, 
 
     broken = run()
     assert broken.returncode == 1, broken.stdout + broken.stderr
-    for command in shown:
-        assert agrees(without_numbers(command.shown), without_numbers(broken.stdout)), broken.stdout
+    assert agrees(without_numbers(shown), without_numbers(broken.stdout)), broken.stdout
     monkeypatch.setenv("WRITE_THROUGH", "1")
     fixed = run()
     assert fixed.returncode == 0, fixed.stdout + fixed.stderr

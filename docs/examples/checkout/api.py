@@ -1,4 +1,4 @@
-# ruff: noqa: D103, ANN001, ANN201, D100, D101, D102, INP001, S310 - the API of docs/applications/stand-ins.md
+# ruff: noqa: D103, ANN001, ANN201, D100, D101, D102, INP001, S310 - the API of docs/applications/stacks.md
 import os
 import sys
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer

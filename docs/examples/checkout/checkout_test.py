@@ -1,4 +1,4 @@
-# ruff: noqa: ANN001, ANN201, D100, D101, D102, INP001 - the test of docs/applications/stand-ins.md
+# ruff: noqa: ANN001, ANN201, D100, D101, D102, INP001 - the test of docs/applications/stacks.md
 import gong
 
 
