@@ -36,4 +36,4 @@ class WithProgress(etcd.System):
 
 test = gong.Test(system=etcd.System, workload="watch", faults=[], time_limit_s=10)
 progress = replace(test, system=WithProgress)
-neither = replace(test, system=WithoutCompaction, faults=["kill", "pause"], nemesis_interval_s=3)
+neither = replace(test, system=WithoutCompaction, faults=["kill", "pause"], fault_interval_s=3)

@@ -148,7 +148,7 @@ test = gong.Test(
     faults=[KillTwoPrimaries()],
     clients=3,
     rate=3,
-    nemesis_interval_s=10,
+    fault_interval_s=10,
     time_limit_s=90,
 )
 synchronous = replace(test, system=SynchronousPatroni)

@@ -105,7 +105,7 @@ class CrashInMigration(gong.Fault):
 test = gong.Test(
     system=ValkeyCluster,
     faults=[CrashInMigration()],
-    nemesis_interval_s=8,
+    fault_interval_s=8,
     clients=4,
     keys=50,
     rate=40,

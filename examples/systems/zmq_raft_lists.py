@@ -74,4 +74,4 @@ class LoseResponses(gong.Fault):
 
 
 test = gong.Test(system=ZmqRaft, workload="append-list", faults=["all"])
-lost_responses = replace(test, faults=[LoseResponses], nemesis_interval_s=1, rate=50)
+lost_responses = replace(test, faults=[LoseResponses], fault_interval_s=1, rate=50)
