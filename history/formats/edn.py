@@ -9,6 +9,8 @@ r"""Read and write EDN, Clojure's data notation, to the extent that histories us
     #tag value                             the value
     ; comment   #_ discarded   ^metadata   nothing
 
+Several kinds of values become a str, so a history that has both `a` and `"a"` is refused.
+
 One regular expression finds the tokens, and treats a run of atoms as one token. An explicit stack
 tracks nesting, so deep nesting cannot exhaust Python's stack. Each distinct keyword or number is
 parsed only once.
@@ -18,11 +20,11 @@ This follows the specification at github.com/edn-format/edn, plus what Clojure's
 
 import math
 import re
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator, Mapping
 from typing import Any, Final
 
-from gong.history.errors import HistoryError, TruncatedFile
-from gong.history.files.lines import is_one_record, torn_line
+from gong.history.errors import HistoryError
+from gong.history.files.lines import is_one_record, torn_line, unclosed_list
 from gong.history.formats.edn_atoms import Atoms
 from gong.history.nesting import DEPTH_MAX, end_of
 from gong.history.positions import Cursor, positioned
@@ -88,20 +90,73 @@ def read_all(
     unwrap: bool = False,
     first_line: int = 1,
     doubles: bool = False,
-    warnings: list[str] | None = None,
 ) -> Iterator[tuple[int, Any]]:
     """Yield each top-level value with its first line, which is a `Position` if the line is shared.
 
     With `unwrap`, a text that begins with `[` or `(` is taken as one list, and its elements are
-    yielded instead. With `doubles`, 1.0 is a `Double`. If `warnings` is given, a truncated last
-    value is dropped and reported there.
+    yielded instead. With `doubles`, 1.0 is a `Double`.
 
     Raises:
         HistoryError: the text is not EDN. This is raised when iteration reaches the problem.
     """
     reader = _Reader(text, source=source, first_line=first_line, doubles=doubles)
-    values = reader.read(unwrap=unwrap)
-    return positioned(values if warnings is None else reader.until_torn(values, warnings))
+    return positioned(reader.read(unwrap=unwrap))
+
+
+def read_maps(
+    text: str, *, source: str | None, warnings: list[str], doubles: bool = False
+) -> Iterator[tuple[int, Any]]:
+    """Yield the records of a history, which is a stream of values or one list of them.
+
+    A truncated last value is dropped, and reported in `warnings`.
+
+    Raises:
+        HistoryError: the text is not EDN, or its operations have a string and an equal symbol.
+    """
+    reader = _Reader(text, source=source, doubles=doubles)
+    yield from positioned(reader.until_torn(reader.read(unwrap=True), warnings))
+    if reader.has_look_alikes:  # usually only in stack traces, so look where they are
+        reader = _Reader(text, source=source, marks_strings=True)
+        maps = positioned(reader.until_torn(reader.read(unwrap=True), []))
+        _reject_look_alikes(((line, _checked_part(each)) for line, each in maps), source)
+
+
+def reject_look_alikes(values: Mapping[str, int], source: str | None) -> None:
+    """Do what `read_maps` does for the texts of single values, each with its line."""
+    if any('"' in text for text in values):
+        readers = ((values[text], _Reader(text, marks_strings=True)) for text in values)
+        marked = ((line, next(reader.read(unwrap=False))[1]) for line, reader in readers)
+        _reject_look_alikes(marked, source)
+
+
+def _checked_part(record: Any) -> Any:  # noqa: ANN401
+    if not isinstance(record, dict) or ":process" not in record:
+        return record
+    is_client = isinstance(record[":process"], int)
+    return [record.get(name) for name in (":key", ":keyspace", ":value") if is_client]
+
+
+def _reject_look_alikes(marked: Iterable[tuple[int, Any]], source: str | None) -> None:
+    lines: dict[str, int] = {}
+    for line, value in marked:
+        for word in _words_in(value):
+            bare = word.removeprefix('"')
+            if (twin := bare if bare != word else f'"{bare}') in lines:
+                raise HistoryError(
+                    f"{bare} is a string in only one of this line and line {lines[twin]}. Those "
+                    "are different values in EDN, but not for gong; write both in the same way",
+                    line,
+                    source,
+                )
+            lines.setdefault(word, line)
+
+
+def _words_in(value: object) -> Iterator[str]:
+    if isinstance(value, str):
+        yield value
+    elif isinstance(value, list | dict):
+        for item in [*value, *value.values()] if isinstance(value, dict) else value:
+            yield from _words_in(item)
 
 
 def write_one(value: Any) -> str:  # noqa: ANN401
@@ -151,13 +206,29 @@ class _Frame:
 class _Reader:
     """Parses one EDN text in a single pass."""
 
-    def __init__(self, text: str, *, source: str | None, first_line: int, doubles: bool) -> None:
+    def __init__(
+        self,
+        text: str,
+        *,
+        source: str | None = None,
+        first_line: int = 1,
+        doubles: bool = False,
+        marks_strings: bool = False,
+    ) -> None:
+        """With `marks_strings`, each string keeps its opening quote."""
+        self._mark = '"' if marks_strings else ""
+        self._strings: set[str] = set()
         self._text = text
         self._source = source
         self._cursor = Cursor(text, first_line)
         self._atoms = Atoms(doubles=doubles)
         self._stack: list[_Frame] = [_Frame("", 0)]
         self._is_at_end = False
+
+    @property
+    def has_look_alikes(self) -> bool:
+        """Whether a string so far has become equal to a symbol, a keyword, a character or a ratio."""
+        return not self._strings.isdisjoint(self._atoms.words)
 
     def read(self, *, unwrap: bool) -> Iterator[_Located]:  # noqa: PLR0912 - one dispatch
         stack = self._stack
@@ -206,8 +277,7 @@ class _Reader:
             outermost, *open_frames = self._stack
             if outermost.bracket:
                 line = self._cursor.error_at(outermost.begin)
-                problem = f"{outermost.bracket} in line {line} is never closed"
-                warnings.append(TruncatedFile(f"{problem}: the end of the file is missing"))
+                warnings.append(unclosed_list(outermost.bracket, line))
             else:
                 begin = open_frames[0].begin if open_frames else len(self._text.rstrip())
                 warnings.append(torn_line(self._cursor.error_at(begin)))
@@ -310,16 +380,16 @@ class _Reader:
 
     def _other(self, kind: int, word: str, begin: int) -> Any:  # noqa: ANN401
         if kind == _STRING:
-            return self._string(word, begin) if "\\" in word else word
+            self._strings.add(string := self._string(word, begin) if "\\" in word else word)
+            return self._mark + string
         if kind == _CHARACTER:
             name = word[1:]
-            if len(name) == 1:
-                return name
-            if name in _CHARACTERS:
-                return _CHARACTERS[name]
-            if re.fullmatch("u[0-9a-fA-F]{4}", name):
-                return chr(int(name[1:], 16))
-            raise self._error(f"unknown character {word}", begin)
+            is_code = re.fullmatch("u[0-9a-fA-F]{4}", name)
+            character = chr(int(name[1:], 16)) if is_code else _CHARACTERS.get(name, name)
+            if len(character) > 1:
+                raise self._error(f"unknown character {word}", begin)
+            self._atoms.words.add(character)
+            return character
         if kind == _NUMBER and word in _SYMBOLIC:
             return _SYMBOLIC[word]
         if word == '"':

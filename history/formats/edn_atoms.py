@@ -23,6 +23,8 @@ class Atoms(dict[str, Any]):
     def __init__(self, *, doubles: bool) -> None:
         super().__init__({"nil": None, "true": True, "false": False})
         self._doubles = doubles
+        self.words: set[str] = set()
+        """The values that are a str without being a string of EDN."""
 
     def __missing__(self, word: str) -> Any:  # noqa: ANN401
         value: Any = word
@@ -32,6 +34,8 @@ class Atoms(dict[str, Any]):
                 value = Double(value)
         elif word[0] in "`~@'":
             raise ValueError(f"{word[0]} is not EDN")
+        if isinstance(value, str):
+            self.words.add(value)
         if len(self) < _ATOMS_MAX:
             self[word] = value
         return value

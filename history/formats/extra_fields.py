@@ -240,7 +240,7 @@ def records_of(
 
     if format == EDN:
         whole = text.decoded(text.read_rest(file, source), source)
-        return edn.read_all(whole, source=source, unwrap=True, warnings=warnings)
+        return edn.read_maps(whole, source=source, warnings=warnings)
     if format == _CBOR:
         return cbor.items(file, source=source, warnings=warnings)
     records: Records

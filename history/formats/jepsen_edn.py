@@ -175,7 +175,7 @@ def _note_unread(line: int, fields: dict[Any, Any], unread: IgnoredFields) -> No
 def _read(file: BinaryIO, source: str | None, unread: IgnoredFields, through: _Filter) -> History:
     text = decoded(read_rest(file, source), source)
     warnings: list[str] = []
-    maps = edn.read_all(text, source=source, unwrap=True, doubles=True, warnings=warnings)
+    maps = edn.read_maps(text, source=source, doubles=True, warnings=warnings)
     header: dict[str, Any] = {}
     found = _events(_noting_facts(through(maps), header), source=source, unread=unread)
     events = rejoined(jepsen.without_remarks([*found], warnings), warnings=warnings)

@@ -43,7 +43,7 @@ def read(file: BinaryIO, *, source: str | None = None) -> History:
 
 
 def _events(text: str, source: str | None, warnings: list[str]) -> Iterator[tuple[int, Event]]:
-    for line, fields in edn.read_all(text, source=source, warnings=warnings):
+    for line, fields in edn.read_maps(text, source=source, warnings=warnings):
         yield line, _event(fields, line, source)
 
 

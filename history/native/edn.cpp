@@ -102,6 +102,7 @@ bool Edn::value(std::string& json, int depth) {
     case '#': return p_[1] == '{' && set(json);
     case '"':
       if (!string()) return false;
+      has_look_alikes_ |= begin[1] == ':';
       json.append(begin, p_);  // the escapes match JSON's; json.cpp validates them
       break;
     case ':': {
@@ -113,15 +114,17 @@ bool Edn::value(std::string& json, int depth) {
     default: {
       std::string_view found;
       if (!word(found)) return false;
-      if (found == "nil")
+      if (found == "nil") {
         json.append("null");
-      else if (found == "true" || found == "false" || kind_of(*begin) == kDigit ||
-               (*begin == '-' && kind_of(begin[1]) == kDigit))
+      } else if (found == "true" || found == "false" || kind_of(*begin) == kDigit ||
+                 (*begin == '-' && kind_of(begin[1]) == kDigit)) {
         json.append(found);
-      else if (kind_of(*begin) == kLetter)
+      } else if (kind_of(*begin) == kLetter) {
+        has_look_alikes_ = true;
         json.append("\"").append(found).push_back('"');
-      else
+      } else {
         return false;
+      }
     }
   }
   return true;

@@ -9,6 +9,7 @@
 #include <cstdint>
 #include <string>
 #include <string_view>
+#include <utility>
 
 namespace gong {
 
@@ -44,6 +45,9 @@ class Edn {
   }
   // Whether a map in the latest value has an integer key.
   bool has_integer_keys() const { return has_integer_keys_; }
+  // Whether a symbol, or a string that begins with a colon, has been read since the previous call. In JSON these look
+  // like a string and a keyword, so only the Python reader can notice if a history has both.
+  bool take_look_alikes() { return std::exchange(has_look_alikes_, false); }
   // Skips any value without validating its content. The caller must have Python validate it.
   bool skip();
 
@@ -58,6 +62,7 @@ class Edn {
 
   const char* p_ = nullptr;
   bool has_integer_keys_ = false;
+  bool has_look_alikes_ = false;
 };
 
 }  // namespace gong

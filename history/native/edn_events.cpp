@@ -117,6 +117,7 @@ bool EdnReader::member(std::string_view name, Event& event, unsigned& seen) {
   if (which == kNotForUs || (seen & which) != 0) return false;
   seen |= which;
   edn_.skip_blanks();
+  edn_.take_look_alikes();  // those of other fields do not matter
   const char* begin = edn_.position();
   switch (which) {
     case kIndex: return event.has_index = edn_.number(event.index);
@@ -130,9 +131,10 @@ bool EdnReader::member(std::string_view name, Event& event, unsigned& seen) {
       if (edn_.keyword(event.f)) return true;
       event.has_skipped_value = true;  // the :f of a nemesis may be a vector
       break;
-    case kKey: return value(event.key) && columns.values.is_scalar(event.key) && event.key != kNull;
+    case kKey:
+      return value(event.key) && !edn_.take_look_alikes() && columns.values.is_scalar(event.key) && event.key != kNull;
     case kValue:
-      if (value(event.value)) return true;
+      if (value(event.value) && !edn_.take_look_alikes()) return true;
       event.has_skipped_value = true;  // the :value of a nemesis may be anything
       break;
     case kError: return error(event.error);

@@ -5,7 +5,7 @@ import math
 import pytest
 
 from gong.history import HistoryError
-from gong.history.formats.edn import read_all, read_one, write_one
+from gong.history.formats.edn import read_all, read_maps, read_one, write_one
 from gong.history.nesting import DEPTH_MAX
 
 
@@ -152,7 +152,7 @@ def test_a_last_value_that_was_cut_is_dropped_with_a_warning(
     text: str, values: list[object], warning: str | None
 ) -> None:
     warnings: list[str] = []
-    read = read_all(text, unwrap=True, warnings=warnings)
+    read = read_maps(text, source=None, warnings=warnings)
     assert [value for _, value in read] == values
     assert [words[: len(warning or "")] for words in warnings] == ([warning] if warning else [])
 
@@ -160,7 +160,7 @@ def test_a_last_value_that_was_cut_is_dropped_with_a_warning(
 @pytest.mark.parametrize("text", ["{:a 1\n{:a 2}\n{:a 3}", "{:a 1\n{:a 2}\n{:a", "{:a}\n{:a 1}\n"])
 def test_an_earlier_syntax_error_is_not_taken_for_a_torn_end(text: str) -> None:
     with pytest.raises(HistoryError) as caught:
-        list(read_all(text, warnings=[]))
+        list(read_maps(text, source=None, warnings=[]))
     assert caught.value.line == 1
 
 
@@ -189,7 +189,7 @@ def test_exactly_one_value_is_expected_of_a_column() -> None:
 
 def test_trailing_whitespace_is_parsed_in_linear_time() -> None:
     assert list(read_all("1" + " \n" * 50_000)) == [(1, 1)]
-    assert list(read_all("1 {" + "\n" * 50_000, warnings=[])) == [(1, 1)]
+    assert list(read_maps("1 {" + "\n" * 50_000, source=None, warnings=[])) == [(1, 1)]
 
 
 def test_bytes_cannot_be_spelled() -> None:
