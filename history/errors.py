@@ -44,10 +44,26 @@ class Dropped(str):
     __slots__ = ()
 
 
+class Torn(Dropped):
+    """A note that the writer stopped partway through the last record, which was dropped."""
+
+    __slots__ = ()
+
+
+class Unterminated(str):
+    """A note that the last record may be torn, because its format ends a record only with a newline."""
+
+    __slots__ = ()
+
+
 class NilAfterWrite(str):
     """A note about reads of nil, which the checker takes both as unknown and as an absent value."""
 
     __slots__ = ()
+
+
+OF_TORN_END: Final = (Torn, Unterminated, TruncatedFile)
+"""The messages that say that the end of a file is missing, or may be."""
 
 
 def log_note(message: str) -> None:

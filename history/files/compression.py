@@ -12,7 +12,7 @@ _MODULES: Final = {
 }
 """The module for each signature. Only a compressed file pays for the import."""
 
-SUFFIXES: Final = frozenset({".gz", ".bz2", ".xz", ".zst"})
+SUFFIXES: Final = (".gz", ".bz2", ".xz", ".zst")
 
 
 def decompressed(file: IO[bytes]) -> IO[bytes]:

@@ -8,7 +8,7 @@ from typing import Any, BinaryIO, Final, TypeVar
 
 import msgspec
 
-from gong.history.errors import Dropped, HistoryError
+from gong.history.errors import HistoryError, Torn, TruncatedFile, Unterminated
 from gong.history.files.opening import not_utf8
 from gong.history.nesting import DEPTH_MAX, TOO_DEEP, end_of, is_too_deep
 
@@ -75,7 +75,7 @@ def decoded_lines(
             if is_open and not _is_json(line) and is_one_record(line.decode(errors="replace")):
                 warnings.append(torn_line(number))
                 return
-            problem = _not_data(line) or _odd_number(line) or _reason(why)
+            problem = _odd_number(line) or _reason(why)
             raise HistoryError(problem, number, source) from why
         yield number, value
 
@@ -87,15 +87,18 @@ def numbered(file: BinaryIO) -> Iterator[tuple[int, bytes]]:
 
 def torn_line(number: int, unit: str = "line") -> str:
     """Return the note about a truncated last line."""
-    return Dropped(
-        f"{unit} {number} is torn (its writer stopped partway through it) and was dropped"
-    )
+    return Torn(f"{unit} {number} is torn (its writer stopped partway through it) and was dropped")
 
 
 def unterminated_line(number: int) -> str:
     """Return the note about a last line that may be torn, in a format that cannot show it."""
-    return (
-        f"line {number} is the last line and has no newline; if it was truncated, it may be wrong"
+    return Unterminated(f"line {number} is the last line and has no newline, so it may be torn")
+
+
+def unclosed_list(bracket: str, line: int) -> str:
+    """Return the doubt about a file that is one list, and ends inside it."""
+    return TruncatedFile(
+        f"{bracket} in line {line} is never closed: the end of the file is missing"
     )
 
 
@@ -158,16 +161,6 @@ def _odd_number(text: bytes) -> str | None:
                 f"{word.decode()} is not a number of JSON; record a missing time as null, and any "
                 "other such value as a string"
             )
-    return None
-
-
-def _not_data(line: bytes) -> str | None:
-    """Return an error message if a line has a comment, or the fence of a block of Markdown."""
-    if line.lstrip().startswith((b"```", b"~~~")):
-        return "the line is a Markdown code fence; delete it, because JSON lines have only objects"
-    end = end_of(line, 0) if line.startswith(b"{") else 0
-    if end is not None and line[end:].lstrip(b" \t,").startswith((b"#", b"//", b"/*")):
-        return "the line has a comment; delete that, because JSON lines have only objects"
     return None
 
 

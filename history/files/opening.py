@@ -15,7 +15,7 @@ from io import TextIOBase
 from pathlib import Path
 from typing import IO, BinaryIO, Final
 
-from gong.history.errors import Dropped, HistoryError
+from gong.history.errors import HistoryError, Torn
 from gong.history.files.compression import SUFFIXES, damage_errors, decompressed
 
 Source = str | os.PathLike[str] | BinaryIO
@@ -114,7 +114,7 @@ def _plain(file: BinaryIO, closing: ExitStack, warnings: list[str], *, is_text: 
         file = copied(_chunks(file))
     if (content := decompressed(file)) is not file:
         file = copied(_unpacked(content))
-    head = _head(file)
+    head = head_of(file)
     if not is_text or head.startswith(CBOR_MAGIC):
         return file
     head = head.rstrip(b"\0")
@@ -123,21 +123,22 @@ def _plain(file: BinaryIO, closing: ExitStack, warnings: list[str], *, is_text: 
 
         if not (encoding := detect_encoding(head)).startswith("utf-8"):
             file = copied(_decoded(_chunks(file), encoding))
-    if re.match(rb"[^\r\n]*\r++[^\r\n]", _head(file)) is not None:
+    if re.match(rb"[^\r\n]*\r++[^\r\n]", head_of(file)) is not None:
         file = copied(chunk.replace(b"\r", b"\n") for chunk in _chunks(file))
-    if codecs.BOM_UTF8 in _head(file):
+    if codecs.BOM_UTF8 in head_of(file):
         file = copied(without_marks(chunk + file.readline(_CHUNK_BYTES)) for chunk in _chunks(file))
     size, zeros = _content_and_zeros(file)
     if zeros:
         warnings.append(dropped_zeros(zeros))
         file = copied(_chunks(file, size))
-    before, zero, _ = _head(file).partition(b"\0")
+    before, zero, _ = head_of(file).partition(b"\0")
     if zero:
         raise HistoryError(_NOT_TEXT.format("it has a zero byte"), before.count(b"\n") + 1)
     return file
 
 
-def _head(file: BinaryIO) -> bytes:
+def head_of(file: BinaryIO) -> bytes:
+    """Return enough of a file to reach its first record, even after a long comment. The position stays."""
     start = file.tell()
     head = file.read(_HEAD_BYTES)
     file.seek(start)
@@ -188,7 +189,7 @@ def _content_and_zeros(file: BinaryIO) -> tuple[int, int]:
 
 def dropped_zeros(count: int) -> str:
     """Return the note about zeros at the end of a file."""
-    return Dropped(
+    return Torn(
         f"the last {count} bytes are zeros, which a crash leaves when data did not reach the "
         "disk; they were dropped"
     )

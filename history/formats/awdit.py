@@ -5,14 +5,15 @@ initial value, so the file has a write for every value that it reads.
 """
 
 import re
-from dataclasses import replace
 from typing import BinaryIO, Final
 
 from gong.history.errors import HistoryError
-from gong.history.files.lines import unterminated_line
+from gong.history.formats.logs import parsed_lines
 from gong.history.formats.sessions import SessionTransaction, history_of_sessions
 from gong.history.formats.text import decoded, read_rest
 from gong.history.history import History
+from gong.history.schema.fields import Record
+from gong.history.schema.header import Records
 
 NAME: Final = "awdit"
 
@@ -26,25 +27,30 @@ def recognises(head: str) -> bool:
 
 def read(file: BinaryIO, *, source: str | None = None) -> History:
     """Read a whole file."""
-    transactions: list[SessionTransaction] = []
-    session, is_open = 0, False
-    lines = decoded(read_rest(file, source), source).split("\n")
-    for line, text in enumerate(map(str.strip, lines), start=1):
-        if micro := _MICRO_OPERATION.fullmatch(text):
-            if not is_open:
-                transactions.append(SessionTransaction(line, session, []))
-            part = f'["{micro[1]}",{int(micro[2])},{int(micro[3])}]'
-            transactions[-1].parts.append(part.encode())
-            is_open = True
-        elif set(text) in ({"-"}, {"="}):
-            session, is_open = session + text.startswith("="), False
-        elif text:
+    transactions: dict[int, SessionTransaction] = {}
+    warnings: list[str] = []
+    for line, r in records(decoded(read_rest(file, source), source), source, warnings):
+        new = SessionTransaction(line, r["session"], [])
+        part = f'["{r["f"]}",{r["key"]},{r["value"]}]'
+        transactions.setdefault(r["transaction"], new).parts.append(part.encode())
+    return history_of_sessions(transactions.values(), NAME, source, warnings)
+
+
+def records(text: str, source: str | None, warnings: list[str]) -> Records:
+    """Yield each micro-operation, with the numbers of its session and its transaction."""
+    session = transaction = 0
+
+    def parse(words: str) -> Record | None:
+        nonlocal session, transaction
+        if micro := _MICRO_OPERATION.fullmatch(words := words.strip()):
+            place = {"session": session, "transaction": transaction}
+            return {"f": micro[1], "key": int(micro[2]), "value": int(micro[3]), **place}
+        if set(words) in ({"-"}, {"="}):
+            session, transaction = session + words.startswith("="), transaction + 1
+        elif words:
             raise HistoryError(
-                "expected `r KEY VALUE` or `w KEY VALUE` with integers, `-----` or `=====`",
-                line,
-                source,
+                "expected `r KEY VALUE` or `w KEY VALUE` with integers, `-----` or `=====`"
             )
-    history = history_of_sessions(transactions, NAME, source)
-    if lines[-1][-1:].isalnum():
-        return replace(history, warnings=[*history.warnings, unterminated_line(len(lines))])
-    return history
+        return None
+
+    return parsed_lines(text, parse, source, warnings)

@@ -22,11 +22,12 @@ from typing import Any, BinaryIO, Final
 from msgspec import UNSET
 
 from gong.history.errors import HistoryError
-from gong.history.event import Event, Fail, Info
-from gong.history.files.lines import torn_line, unterminated_line
+from gong.history.event import Event, Fail, Info, Invocation, Ok
 from gong.history.formats import edn, jepsen
+from gong.history.formats.logs import parsed_lines
 from gong.history.formats.text import decoded, read_rest
 from gong.history.history import History, history_of
+from gong.history.schema.header import Records
 from gong.history.schema.keyed import split
 
 NAME: Final = "jepsen-log"
@@ -39,6 +40,8 @@ _TODAY: Final = (
 )
 _MESSAGE: Final = re.compile(rf"(?:{_OLDEST}|{_LATER}|{_TODAY})(?:\[\s*\d+\s*\]\s+)?")
 """The prefix of a log message, to which some versions add a second timestamp."""
+
+_OF_2014: Final = re.compile(r"^[ \t]*+INFO\s+jepsen\.util\s+-\s", re.MULTILINE)
 
 _TYPES: Final = ":invoke|:ok|:fail|:info"
 _BEGIN: Final = re.compile(r"(?::[\w-]+|\d+)\s+:")
@@ -63,8 +66,8 @@ def read(file: BinaryIO, *, source: str | None = None, keyed: bool | None = None
     """Read and pair a whole file; `keyed` as in `gong.history.schema.keyed.split`."""
     text = decoded(read_rest(file, source), source)
     warnings: list[str] = []
-    is_oldest = re.search(r"^[ \t]*+INFO\s+jepsen\.util\s+-\s", text, re.MULTILINE) is not None
-    events = _Lines(text, source, warnings, errors_are_values=is_oldest).events()
+    lines = _Lines(text)
+    events = lines.events(source, warnings)
     history = history_of(
         jepsen.with_written_values(jepsen.without_remarks([*events], warnings), warnings),
         source=source, format=NAME, warnings=warnings, ranked_by_time=False, has_times=False,
@@ -74,40 +77,50 @@ def read(file: BinaryIO, *, source: str | None = None, keyed: bool | None = None
             "the log contains no operations; history.edn in the same folder has all of them"
         )
     history = split(history, keyed)
-    return history if is_oldest else jepsen.as_in_knossos(history)
+    return history if lines.is_oldest else jepsen.as_in_knossos(history)
+
+
+def records(text: str, source: str | None, warnings: list[str]) -> Records:
+    """Yield each event as the map that `history.edn` would have."""
+    for line, event in _Lines(text).events(source, warnings):
+        record = {
+            ":process": event.process if isinstance(event.process, int) else f":{event.process}",
+            ":type": f":{event.__struct_config__.tag}",
+            ":f": f":{event.f}",
+            ":value": None if event.value is UNSET else event.value,
+        }
+        yield line, record if event.error is None else record | {":error": event.error}
 
 
 class _Lines:
-    """Parses the lines of one log in a single pass."""
+    """Parses the lines of one log, in their order."""
 
-    def __init__(
-        self, text: str, source: str | None, warnings: list[str], *, errors_are_values: bool
-    ) -> None:
-        self._lines = text.split("\n")
-        self._source = source
-        self._warnings = warnings
-        self._errors_are_values = errors_are_values
-        self._is_log = any(_MESSAGE.match(line.lstrip()) for line in self._lines)
+    def __init__(self, text: str) -> None:
+        self.is_oldest: Final = _OF_2014.search(text) is not None
+        self._is_log = any(_MESSAGE.match(line.lstrip()) for line in text.split("\n"))
+        self._text = text
+        self._spelling = ""
+        """The column with the value of the latest event."""
+        self._has_error = False
+        """Whether the latest event has an error, which may continue on the next lines."""
         self._value_of = cache(partial(edn.read_one, doubles=True))  # a register's values repeat
 
-    def events(self) -> Iterator[tuple[int, Event]]:
+    def events(self, source: str | None, warnings: list[str]) -> Iterator[tuple[int, Event]]:
         """Yield each event with its line."""
-        has_error = False
-        for line, words in enumerate(self._lines, start=1):
-            columns = self._columns(words.rstrip())
-            if columns is None and (self._is_log or has_error or not words.strip()):
-                continue
-            try:
-                event = self._event(columns or words)
-            except HistoryError as why:
-                if line == len(self._lines):
-                    self._warnings.append(torn_line(line))
-                    return
-                raise HistoryError(why.message, line, self._source) from why
-            if line == len(self._lines) and words[-1].isalnum():
-                self._warnings.append(unterminated_line(line))
-            has_error = event.error is not None  # an error may continue on the next lines
+        spellings: dict[str, int] = {}
+        for line, event in parsed_lines(self._text, self._event_in, source, warnings):
+            if isinstance(event, Invocation | Ok) and isinstance(event.process, int):
+                spellings.setdefault(self._spelling, line)
             yield line, event
+        edn.reject_look_alikes(spellings, source)
+
+    def _event_in(self, words: str) -> Event | None:
+        columns = self._columns(words.rstrip())
+        if columns is None and (self._is_log or self._has_error or not words.strip()):
+            return None
+        event = self._event(columns or words)
+        self._has_error = event.error is not None
+        return event
 
     def _columns(self, words: str) -> str | None:
         """Return the event on a line without the log prefix, or `None` if the line has none."""
@@ -139,7 +152,7 @@ class _Lines:
         value, error = self._value_and_error(
             rest or "nil", has_error=has_error, is_annotation=is_annotation
         )
-        if self._errors_are_values and has_error and not is_annotation and _is_keyword(value):
+        if self.is_oldest and has_error and not is_annotation and _is_keyword(value):
             value, error = UNSET, jepsen.error(value)
         return make(
             process=process[1:] if is_annotation else int(process), f=f, value=value, error=error
@@ -157,6 +170,7 @@ class _Lines:
     ) -> tuple[Any, Any]:
         """Parse the last two columns. The error is free-form, so it need not be valid EDN."""
         value, tab, error = rest.partition("\t")
+        self._spelling = value
         if is_annotation:
             return self._noted(value), jepsen.error(error.strip()) or None
         if tab or not has_error:

@@ -10,7 +10,7 @@ from collections.abc import Generator, Iterator
 from typing import BinaryIO, Final
 
 from gong.history.errors import HistoryError
-from gong.history.files.lines import is_one_record, torn_line
+from gong.history.files.lines import is_one_record, torn_line, unclosed_list
 from gong.history.formats.relined import Objects, read_objects
 from gong.history.formats.text import decoded, read_rest
 from gong.history.formats.wrappers import LIST, NEVER_CLOSED, SCALAR, Wrapper
@@ -127,6 +127,7 @@ class _Reader:
     def _elements(self, begin: int) -> Generator[_Located, None, int]:
         """Yield the objects of the array at `begin`, and return where the array ends."""
         text, at = self._text, skip(self._text, begin + 1)
+        first_line = self._cursor.error_at(begin)
         while not text.startswith(b"]", at):
             is_object = text.startswith(b"{", at)
             if at < len(text) and not is_object:
@@ -137,11 +138,10 @@ class _Reader:
                 )
             end = end_of(text, at) if is_object else None
             if end is None:
-                raise self._error(
-                    "the array is not closed, so the file seems truncated; if it is complete, "
-                    "end it with ]",
-                    at,
-                )
+                if not is_one_record(text[at:].decode()):
+                    raise self._error(NEVER_CLOSED, at)
+                self._warnings.append(unclosed_list("[", first_line))
+                return len(text)
             yield self._cursor.record_at(at), text[at:end]
             at = skip(text, end)
         return at + 1

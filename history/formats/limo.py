@@ -15,9 +15,9 @@ from typing import BinaryIO, Final
 
 from gong.history.errors import HistoryError
 from gong.history.event import Event, Invocation, Ok
-from gong.history.files.lines import torn_line, unterminated_line
-from gong.history.formats.logs import read_log
+from gong.history.formats.logs import parsed_lines, read_log
 from gong.history.history import History
+from gong.history.schema.header import Records
 
 NAME: Final = "limo-hist"
 
@@ -47,46 +47,42 @@ def read(file: BinaryIO, *, source: str | None = None) -> History:
     return read_log(file, _events, format=NAME, source=source)
 
 
+def records(text: str, source: str | None, warnings: list[str]) -> Records:
+    """Yield each event as a dictionary, with the names of gong's models."""
+    for line, event in _events(text, source, warnings):
+        kind = event.__struct_config__.tag
+        yield line, {"type": kind, "process": event.process, "f": event.f, "value": event.value}
+
+
 def _events(text: str, source: str | None, warnings: list[str]) -> Iterator[tuple[int, Event]]:
-    reader = _Reader(text)
-    lines = text.split("\n")
-    for line, words in enumerate(map(str.strip, lines), start=1):
-        try:
-            if words.startswith("#"):
-                reader.comment(words)
-            elif words:
-                yield line, reader.event(words)
-        except HistoryError as why:
-            if line == len(lines) and reader.names is not None:
-                warnings.append(torn_line(line))
-                return
-            raise HistoryError(why.message, line, source) from why
-    if lines[-1][-1:].isalnum():
-        warnings.append(unterminated_line(len(lines)))
+    return parsed_lines(text, _Reader(text).event, source, warnings)
 
 
 class _Reader:
     """Converts lines to events."""
 
     def __init__(self, text: str) -> None:
-        self.names: dict[str, str] | None = None
+        self._names: dict[str, str] | None = None
         """The operation names, once the object has been declared."""
         self._open: dict[int, tuple[int, str, str | None]] = {}
         """The open call of each client: its process, operation and argument."""
         self._unused = 1 + max(map(int, _CLIENT.findall(text)), default=0)
 
-    def comment(self, words: str) -> None:
+    def _comment(self, words: str) -> None:
         """Process a comment, which may declare the object."""
         declared = _OBJECT.fullmatch(words)
         if declared is None:
             return
-        self.names = _OPERATIONS.get(declared[1])
-        if self.names is None:
+        self._names = _OPERATIONS.get(declared[1])
+        if self._names is None:
             known = " or ".join(_OPERATIONS)
             raise HistoryError(f"unknown object {declared[1]}, expected {known}")
 
-    def event(self, words: str) -> Event:
-        """Parse the event on a line."""
+    def event(self, line: str) -> Event | None:
+        """Parse the event on a line, if it has one."""
+        if not (words := line.strip()) or words.startswith("#"):
+            self._comment(words)
+            return None
         if (call := _CALL.fullmatch(words)) is not None:
             return self._call(int(call[1]), call[2], (call[3] or call[4] or "").strip() or None)
         if (returned := _RETURN.fullmatch(words)) is not None:
@@ -94,11 +90,13 @@ class _Reader:
         raise HistoryError("expected `[CLIENT] call NAME` or `[CLIENT] return`")
 
     def _call(self, client: int, name: str, argument: str | None) -> Event:
-        if self.names is None:
+        if self._names is None:
             raise HistoryError("expected `# @object …` before the first event")
-        f = self.names.get(name)
+        f = self._names.get(name)
         if f is None:
-            raise HistoryError(f"unknown operation {name}, expected one of {', '.join(self.names)}")
+            raise HistoryError(
+                f"unknown operation {name}, expected one of {', '.join(self._names)}"
+            )
         if f in _INSERTS and argument is None:
             raise HistoryError(f"{name} has no value")
         process = client

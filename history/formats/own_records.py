@@ -1,22 +1,29 @@
 """`records`: the records of a file as they are written, for a user's reader."""
 
+import os
 import re
 from collections.abc import Callable, Generator, Iterator
 from contextlib import closing
 from contextvars import ContextVar
+from pathlib import Path
 from typing import Any, BinaryIO, Final
 
 from gong.history.errors import HistoryError, ReadingDoubt, log_note
+from gong.history.files.directories import history_in
 from gong.history.files.lines import NonFinite
-from gong.history.files.opening import CBOR_MAGIC, Source, is_cbor, name_of, opened
-from gong.history.formats import json_text, relined, tables, text
+from gong.history.files.opening import CBOR_MAGIC, Source, head_of, is_cbor, name_of, opened
+from gong.history.formats import awdit, jepsen_log, json_text, limo, plume, relined, tables, text
+from gong.history.formats.detect import recognise
 from gong.history.formats.extra_fields import EDN, records_of
 from gong.history.nesting import end_of
 from gong.history.schema.header import Records
 
-_HEAD_BYTES: Final = 1 << 16
 _EDN_MAP: Final = re.compile(rb"(?:[\s,\[(]|;[^\n]*+|#[\w./-]++)*+\{\s*+:")
 _NEXT_LINE: Final = re.compile(rb"[ \t\r]*+\n\s*+\{")
+
+_OF_TEXT: Final[dict[str | None, Callable[[str, str | None, list[str]], Records]]] = {
+    module.NAME: module.records for module in (awdit, jepsen_log, limo, plume)
+}
 
 Watcher = Callable[[str, Records], Records]
 
@@ -27,9 +34,9 @@ warnings_of_reader: Final[ContextVar[list[str] | None]] = ContextVar("warnings",
 
 
 def records(path: Source) -> Iterator[tuple[int, Any]]:
-    """Yield the line and the dictionary of each record in a JSON, CSV, EDN or CBOR file.
+    """Yield the line and the dictionary of each record in a file, or in a run's history.
 
-    The file may be compressed. A cell of a table is None if it is empty, its value if it is valid
+    The file may be JSON, CSV, EDN or CBOR with any fields, or in another format that `load` reads. A cell of a table is None if it is empty, its value if it is valid
     JSON, TRUE or FALSE, and otherwise a string. A keyword of EDN is a string with its colon, such
     as ":invoke".
 
@@ -51,18 +58,20 @@ def records(path: Source) -> Iterator[tuple[int, Any]]:
 
 def records_in(path: Source, warnings: list[str]) -> Generator[tuple[int, Any], None, None]:
     """Yield what `records` does, and only add the doubts and notes about the file to `warnings`."""
+    if isinstance(path, str | os.PathLike) and Path(path).is_dir():
+        path = history_in(Path(path)) or path
     source = name_of(path)
     with opened(path, warnings, is_text=not is_cbor(source)) as file:
         yield from _records_of(file, source, warnings)
 
 
 def _records_of(file: BinaryIO, source: str, warnings: list[str]) -> Records:
-    start = file.tell()
-    head = file.read(_HEAD_BYTES).lstrip()
-    file.seek(start)
+    head = head_of(file).lstrip()
     begin = json_text.skip(head, 0)
     if head.startswith(CBOR_MAGIC) or is_cbor(source):
         found = records_of(file, "cbor", source, warnings)
+    elif (name := recognise(head.decode(errors="replace"))) in _OF_TEXT:
+        return _OF_TEXT[name](text.decoded(text.read_rest(file, source), source), source, warnings)
     elif _EDN_MAP.match(head):
         return records_of(file, EDN, source, warnings)
     elif head and not head.startswith((b"{", b"["), begin):

@@ -9,13 +9,15 @@ key that the file sets to 0 at any other point keeps all its reads and writes of
 """
 
 import re
-from dataclasses import replace
+from itertools import islice
 from typing import BinaryIO, Final
 
 from gong.history.errors import AmbiguousZero, HistoryError
+from gong.history.files.lines import torn_line
 from gong.history.formats.sessions import SessionTransaction, history_of_sessions
 from gong.history.formats.text import read_rest
 from gong.history.history import History
+from gong.history.schema.header import Records
 
 NAME: Final = "plume"
 
@@ -26,6 +28,9 @@ _RUN: Final = re.compile(
     rb"[rw]\(N,N(,(N),(N)\)\n)(?:[rw]\(N,N\1){0,999}|.*\n".replace(b"N", rb"(?:-?[1-9]\d{0,19}+|0)")
 )
 """The successive lines of one transaction, which are converted together, or else any one line."""
+
+_FIELDS: Final = ("key", "value", "session", "transaction")
+_EXPECTED: Final = "expected r or w, and four integers: w(KEY,VALUE,SESSION,TRANSACTION)"
 
 _BLANKS: Final = b" \t\r"
 _ZERO_WRITE: Final = re.compile(rb'\["w",(-?\d+),0],?')
@@ -39,19 +44,36 @@ def recognises(head: str) -> bool:
 
 def read(file: BinaryIO, *, source: str | None = None) -> History:
     """Read a whole file."""
-    data = _without_blanks(read_rest(file, source)) + b"\n"
-    transactions = _transactions(data, source)
-    reset = _interpret_zeros(transactions)
-    history = history_of_sessions((one for one in transactions if one.parts), NAME, source)
-    if not reset:
-        return history
-    key, line = next(iter(reset.items()))
-    doubt = AmbiguousZero(
-        f"the transaction in line {line} writes 0 to key {int(key)}, but 0 is also the initial "
-        "value. gong assumes that a read of 0 saw such a write, whereas Plume ignores the write, "
-        "so the verdict may be wrong; write only values other than 0"
-    )
-    return replace(history, warnings=[*history.warnings, doubt])
+    warnings: list[str] = []
+    transactions = _transactions(_whole_lines(read_rest(file, source), warnings), source)
+    for key, line in islice(_interpret_zeros(transactions).items(), 1):
+        doubt = AmbiguousZero(
+            f"the transaction in line {line} writes 0 to key {int(key)}, but 0 is also the initial "
+            "value. gong assumes that a read of 0 saw such a write, whereas Plume ignores the "
+            "write, so the verdict may be wrong; write only values other than 0"
+        )
+        warnings.append(doubt)
+    return history_of_sessions((one for one in transactions if one.parts), NAME, source, warnings)
+
+
+def records(text: str, source: str | None, warnings: list[str]) -> Records:
+    """Yield each micro-operation as it is written."""
+    for line, words in enumerate(_whole_lines(text.encode(), warnings).split(b"\n"), start=1):
+        if _RUN.match(words + b"\n")[1]:  # type: ignore[index] # it matches any line
+            numbers = map(int, words[2:-1].split(b","))
+            yield line, {"f": chr(words[0]), **dict(zip(_FIELDS, numbers, strict=True))}
+        elif words:
+            raise HistoryError(_EXPECTED, line, source)
+
+
+def _whole_lines(data: bytes, warnings: list[str]) -> bytes:
+    """Return the lines without blanks, each with its newline, and without a torn last line."""
+    data = _without_blanks(data)
+    begin = data.rfind(b"\n") + 1
+    if 0 < begin < len(data) and b")" not in data[begin:]:
+        warnings.append(torn_line(data.count(b"\n") + 1))
+        return data[:begin]
+    return data + b"\n"
 
 
 def _without_blanks(data: bytes) -> bytes:
@@ -81,8 +103,7 @@ def _transactions(data: bytes, source: str | None) -> list[SessionTransaction]:
             part = text.replace(ending, b"],").replace(b"r(", b'["r",').replace(b"w(", b'["w",')
             transaction.parts.append(part[:-1])
         elif text.strip():
-            expected = "expected r or w, and four integers: w(KEY,VALUE,SESSION,TRANSACTION)"
-            raise HistoryError(expected, line, source)
+            raise HistoryError(_EXPECTED, line, source)
         line += text.count(b"\n")
     return [*transactions.values()]
 

@@ -30,10 +30,10 @@ class SessionTransaction(Struct):
 
 
 def history_of_sessions(
-    transactions: Iterable[SessionTransaction], name: str, source: str | None
+    transactions: Iterable[SessionTransaction], name: str, source: str | None, warnings: list[str]
 ) -> History:
     """Return the history of transactions that are in order within each session."""
     objects = ((one.line, one.as_json(index)) for index, one in enumerate(transactions))
-    history = read_objects(objects, source=source, warnings=[], format=name)
+    history = read_objects(objects, source=source, warnings=warnings, format=name)
     header = {"model": "txn-rw-register"}
     return replace(history, header=header, format=name, has_times=False, has_invocations=False)

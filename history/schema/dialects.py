@@ -127,6 +127,8 @@ class Dialect:
         names = self._names or spare
         if names:
             ours["f"] = record["f"] if "f" in names else agreed_value(record, names, "f")
+            if type(ours["f"]) is int:
+                raise HistoryError(f"{names[0]} is {ours['f']}, expected the operation's name")
         # A field such as `lock` may hold the name of a lock, or a flag. A flag is not a key.
         keys = [n for n in self._keys if n == "key" or not isinstance(record[n], bool)]
         if keys:

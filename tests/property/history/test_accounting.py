@@ -10,6 +10,7 @@ from random import Random
 import pytest
 
 import gong
+from gong.checker import CheckerError
 from gong.history import HistoryError
 from gong.history.formats import FORMAT_NAMES, cbor_codec
 from gong.history.formats.own_records import records_in
@@ -104,8 +105,6 @@ WRITERS = {
     "awdit": lambda ops: "---\n".join("{} 1 {}\n".format(*micro(o)) for o in ops),
 }
 
-WITHOUT_RECORDS = ("jepsen-log", "limo-hist", "plume", "awdit")
-
 
 def written(name, operations):
     data = WRITERS[name](operations)
@@ -133,7 +132,7 @@ def recorded(data):
 
 CASES = [
     *(pytest.param(name, loaded, id=name) for name in WRITERS),
-    *(pytest.param(n, recorded, id=f"records of {n}") for n in WRITERS if n not in WITHOUT_RECORDS),
+    *(pytest.param(n, recorded, id=f"records of {n}") for n in WRITERS),
 ]
 
 MAY_BE_REFUSED = ("json with ", "json by", "csv with")
@@ -186,6 +185,68 @@ def test_a_file_that_is_cut_anywhere_invents_nothing_in_silence(name, read):
             assert any(each and each[0][: len(cut[0]) - 1] == cut[0][:-1] for each in shorter)
             is_between = name == "cbor" or whole[end - 1] in b'\n})"- ' or whole[end] in b"\n"
             assert is_between or name == "jepsen-log", (seed, whole[:end])
+
+
+def correct_operations(name):
+    """Return a valid history whose last records are a write that was read, and the read of a prefix."""
+    rows = [("write", "1", 10, 20), ("read", "1", 30, 40), ("write", "12", 50, 60)]
+    rows += [("read", "12", 70, 80), ("write", "123", 90, 100), ("read", "123", 110, 120)]
+    if name in OF_FINISHED:  # the read has returned first, so it has the earlier line
+        rows[-2:] = [("read", "123", 95, 98), ("write", "123", 90, 100)]
+    return [
+        {"process": 1 + (f == "read"), "f": f, "key": "x", "call": call, "return": return_,
+         "output": value if f == "read" else None, "value": value if f == "write" else None}
+        for f, value, call, return_ in rows
+    ]  # fmt: skip
+
+
+OF_FINISHED = ("operations", "cbor", "json", "porcupine", "csv", "plume", "awdit")
+MODELS = {"limo-hist": "fifo-queue", "plume": "txn-rw-register", "awdit": "txn-rw-register"}
+
+
+def outcome_of(data, name):
+    model = MODELS.get(name, "kv")
+    level = "serializable" if model == "txn-rw-register" else None
+    try:
+        return gong.check(gong.load(BytesIO(data)), model, consistency=level, shrink=False).outcome
+    except (HistoryError, CheckerError):
+        return "refused"
+
+
+@pytest.mark.medium
+@pytest.mark.parametrize("name", [*FORMAT_NAMES, "csv of events"])
+def test_a_torn_last_record_never_convicts_a_correct_history(name):
+    operations = correct_operations(name)
+    whole, shorter = written(name, operations), written(name, operations[:-1])
+    assert outcome_of(whole, name) == "passed"
+    # A file that ends between two records shows no sign of the cut.
+    for end in range(max(len(shorter) + 5, len(whole) - 25), len(whole)):
+        assert outcome_of(whole[:end], name) != "failed", whole[:end]
+
+
+@pytest.mark.parametrize("name", ["csv", "csv of events", "jepsen-log", "gong"])
+def test_a_violation_before_a_record_that_may_be_torn_remains(name):
+    operations = correct_operations("gong")
+    operations[3]["output"] = "1"
+    operations.append(operations[1] | {"call": 130, "return": 140, "output": "123"})
+    assert outcome_of(written(name, operations)[: -1 if name == "csv" else -2], name) == "failed"
+
+
+@pytest.mark.parametrize("name", ["jepsen-edn", "kv-edn-lines", "jepsen-log"])
+@pytest.mark.parametrize("read", [loaded, recorded])
+@pytest.mark.parametrize("word", ["a", ":a", "1/3"])
+def test_a_string_is_not_merged_with_a_word_of_edn(name, read, word):
+    operations = [o | {"value": word} for o in correct_operations("gong")[:4:2]]
+    text = written(name, operations)
+    assert read(text)
+    assert read(text.replace(f'"{word}"'.encode(), word.encode()))
+    assert read(text.replace(f'"{word}"'.encode(), word.encode(), 2)) is None
+
+
+def test_a_symbol_outside_the_operations_may_equal_a_string():
+    text = written("jepsen-edn", [correct_operations("gong")[0] | {"value": "a"}])
+    fault = b"{:process :nemesis, :type :info, :f :kill, :value [a 1.5]}\n"
+    assert loaded(text.replace(b"}", b", :exception {:type a}, :error 0.5}") + fault)
 
 
 @pytest.mark.medium

@@ -21,6 +21,8 @@ NIL = WRITE.replace(":value 1", ":value nil").replace("write", "read")
         (WRITE + "{:process 1 :ty", [], 1),
         (f"[{WRITE}", ["truncated file"], 0),
         (f"[{WRITE}{{:process 1 :ty", ["truncated file"], 0),
+        ('[{"type": "invoke", "process": 1, "f": "read"}, {"ty', ["truncated file"], 0),
+        ("w(1,5,1,1)\nr(1,5,2", [], 1),
         ("w(1,5,1,1)\nw(1,0,1,2)\nr(1,0,2,3)\n", ["ambiguous zero"], 0),
     ],
 )

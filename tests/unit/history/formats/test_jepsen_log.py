@@ -159,7 +159,7 @@ def test_an_error_in_a_history_txt_may_have_several_lines() -> None:
 
 def test_a_number_at_the_very_end_may_have_been_longer() -> None:
     text = "0\t:invoke\t:read\tnil\n0\t:ok\t:read\t12"
-    assert "if it was truncated" in read(text).warnings[0]
+    assert "so it may be torn" in read(text).warnings[0]
     assert read(f"{text}\n").warnings == []
 
 

@@ -97,8 +97,6 @@ def test_one_object_a_line_is_left_to_readers_that_need_not_hold_it_all() -> Non
 @pytest.mark.parametrize(
     ("text", "line", "words"),
     [
-        ("[" + ",\n".join(LINES), 4, "seems truncated"),
-        ("[" + ",\n".join(LINES)[:-9], 4, "seems truncated"),
         (json.dumps({"history": EVENTS})[:-30], 1, "never closed"),
         ('[\n["invoke", 1, "read"]]', 2, "elements that are not objects"),
         ('["invoke"]', 1, "elements that are not objects"),
@@ -150,13 +148,7 @@ def test_exceeding_the_depth_limit_is_reported_with_the_line(
     [
         ("<!DOCTYPE html>\n<html><title>Porcupine</title>",
          "Porcupine.*write one object per operation"),
-        ("<html>", "web page"),
-        ("{'type': 'invoke', 'process': 1}", "json.dumps"),
-        ("[{'type': 'invoke', 'process': 1}]", "json.dumps"),
-        ("- type: invoke\n  process: 1\n", "YAML"),
-        ("{\\rtf1\\ansi", "plain text"),
-        ('12:30 INFO {"type": "invoke"}\n', "there is text before the JSON objects"),
-        ('My run\n{"type": "invoke"}\n', "first line is not part of the history"),
+        ("- type: invoke\n  process: 1\n", "begins with '- type: invoke'"),
         ("process 1 " * 99, "begins with 'process 1 "),
     ],
 )  # fmt: skip

@@ -1,5 +1,6 @@
 """`gong.records` takes the files that the built-in readers take."""
 
+import gzip
 import json
 import math
 from io import BytesIO
@@ -49,11 +50,23 @@ def test_an_infinite_value_does_not_become_null(value, way):
         gong.load(BytesIO(lines(operations(value)).encode()), **WAYS[way])
 
 
-@pytest.mark.parametrize(
-    "name", [n for n in FORMATS if n not in ("history.txt", "jepsen-log", "limo-hist")]
-)
+@pytest.mark.parametrize("name", FORMATS)
 def test_each_file_of_records_is_read(name):
     assert len(list(gong.records(BytesIO(FORMATS[name]("green").encode())))) in (3, 6)
+
+
+def test_a_log_of_jepsen_has_the_records_of_its_edn_and_a_run_those_of_its_history(tmp_path):
+    (tmp_path / "history.edn.gz").write_bytes(gzip.compress(FORMATS["jepsen-edn"]("a").encode()))
+    log = BytesIO(FORMATS["jepsen-log"]("a").encode())
+    assert list(gong.records(log)) == list(gong.records(tmp_path))
+
+
+@pytest.mark.parametrize("text", ["w(7,5,0,0)\nr(7,0,1,1)\n", "w 7 5\n=====\nr 7 0\n"])
+def test_the_records_of_transactions_by_session_are_their_micro_operations(text):
+    assert [record for _, record in gong.records(BytesIO(text.encode()))] == [
+        {"f": "w", "key": 7, "value": 5, "session": 0, "transaction": 0},
+        {"f": "r", "key": 7, "value": 0, "session": 1, "transaction": 1},
+    ]
 
 
 def test_an_empty_file_has_no_records():

@@ -32,10 +32,8 @@ def checked(*lines, **options):
 @pytest.mark.parametrize(
     ("lines", "words"),
     [
-        ([line(), line(), "// a remark"], "3: the line has a comment"),
-        ([line(), line() + " # a remark"], "2: the line has a comment"),
-        ([line(), line(), "```"], "3: the line is a Markdown code fence"),
-        (["The history is this.", "```json", line(), "```"], "before a Markdown code fence"),
+        ([line(), line(), "// a remark"], "3: expected one JSON object"),
+        ([line(f=2)], "f is 2, expected the operation's name"),
         ([line(call=None)], "call is empty"),
         ([line(**{"return": ""})], "return is an empty string"),
         ([TABLE, "1,put,1,,2,"], "call is empty"),

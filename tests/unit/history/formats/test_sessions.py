@@ -33,7 +33,7 @@ def test_awdit_separates_transactions_and_sessions():
 @pytest.mark.parametrize(
     ("text", "complaint"),
     [
-        ("w(1,1,0,0)\nr(1,1,0", "four integers"),
+        ("w(1,1,0,0)\nr(1,1,0\n", "four integers"),
         ("w(1,1,0,0)\nr(1,1  1,0,0)\n", "four integers"),
         ("w(1,1,0,0)\nr(1,x,0,0)\n", "four integers"),
         ("w(1,1,0,0)\nr(1,1,1,0)\n", "line 1 puts it in session 0"),

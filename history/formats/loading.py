@@ -1,0 +1,156 @@
+"""`load`: read a history in any format, from one file or from several."""
+
+import os
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from dataclasses import replace
+from pathlib import Path
+from typing import TYPE_CHECKING, Any, BinaryIO, Final, cast
+
+from gong.history.errors import HistoryError
+from gong.history.files.columnar import columns_of
+from gong.history.files.directories import HISTORY_NAMES, history_in
+from gong.history.files.opening import Source, is_cbor, name_of, opened
+from gong.history.formats import completions, extra_fields
+from gong.history.formats.detect import AUTO, CBOR, FORMAT_NAMES, format_of, module_of, unrecognised
+from gong.history.history import History
+from gong.history.schema.keyed import linked, split
+
+if TYPE_CHECKING:
+    from gong.history.schema.mapping import FieldMap
+
+_OF_JEPSEN: Final = frozenset({"jepsen-edn", "jepsen-log"})
+"""Formats whose `read` takes `keyed`, because nil's meaning depends on writes to the same key."""
+
+
+def load(
+    path: Source | Sequence[Source],
+    format: str = AUTO,  # noqa: A002 - named like the command-line option
+    *,
+    keyed: bool | None = None,
+    key_fields: str | Sequence[str] = (),
+    fields: Mapping[str, str] | None = None,
+    reader: Callable[[Any], Iterable[Mapping[str, Any]]] | None = None,
+) -> History:
+    """Read a history from a file, a run directory of gong or Jepsen, or an open binary file.
+
+    The format is detected unless `format` names one. The file may be compressed with gzip, bzip2, xz or
+    zstd, and may use UTF-8, UTF-16 or UTF-32. A list of files is merged into one history; they must
+    have been recorded at the same time by processes of one machine. The report of one of etcd's
+    robustness tests is read from its directory.
+
+    `keyed` says whether values are `[key value]` pairs, as Jepsen writes them; `None` detects this.
+    `key_fields` names the fields that together identify an object, such as `["key", "generation"]`.
+    `reader` reads any other layout: it is called with each path, and yields dictionaries with the
+    fields of gong's operations or events, and optionally `line`. Its exceptions propagate.
+    `fields` only renames the fields of JSON or CSV, as `--field` does: `{"f": "input.type"}`.
+
+    Raises:
+        HistoryError: a file cannot be read or is not a history in that format, or the files cannot
+            be merged.
+    """
+    key_fields = tuple(key_fields.split(",") if isinstance(key_fields, str) else key_fields)
+    is_several = isinstance(path, Sequence) and not isinstance(path, str | os.PathLike)
+    paths = cast("Sequence[Source]", path if is_several else [path])
+    if reader is None:
+        mapping = _mapping(fields, files=len(paths))
+        parts = [_load_one(one, format, keyed, key_fields, mapping) for one in paths]
+    elif fields or key_fields or format != AUTO:
+        raise HistoryError("a reader takes the place of --field, --key-fields and --format")
+    else:
+        from gong.history.formats.reader import read_with  # noqa: PLC0415 - if asked
+
+        parts = [read_with(reader, one, keyed=keyed) for one in paths]
+    if is_several:
+        from gong.history.formats.merge import FILES, merge_histories  # noqa: PLC0415 - only needed for several files
+
+        merged = merge_histories(parts)
+        if all(others := [part.other_reading for part in parts]):
+            merged = replace(merged, other_reading=merge_histories([*filter(None, others)]))
+        return replace(
+            linked(merged),
+            key_fields=key_fields,
+            extra_fields=extra_fields.of_several(parts, merged.header[FILES]),
+            completions=completions.of_several(parts, merged.header[FILES]),
+        )
+    return linked(parts[0])
+
+
+def _mapping(fields: Mapping[str, str] | None, *, files: int) -> "FieldMap | None":
+    if not fields:
+        return None
+    from gong.history.schema.mapping import FieldMap  # noqa: PLC0415 - if asked
+
+    return FieldMap(fields, files=files)
+
+
+def _load_one(
+    path: Source,
+    format: str,  # noqa: A002 - as in `load`
+    keyed: bool | None,
+    key_fields: Sequence[str],
+    mapping: "FieldMap | None",
+) -> History:
+    if isinstance(path, str | os.PathLike) and os.path.isdir(path):  # noqa: PTH112 - it never raises
+        if (file_path := history_in(Path(path))) is None:
+            return _read_directory(Path(path), format)
+        path = file_path
+    source = name_of(path)
+    warnings: list[str] = []
+    if format == AUTO and is_cbor(source):
+        format = CBOR  # noqa: A001 - the argument
+    with opened(path, warnings, is_text=format != CBOR) as file:
+        name = _name_of_format(file, format, mapping)
+        extra = (
+            extra_fields.ExtraFields(path, file, name, mapping)
+            if name in extra_fields.FORMATS
+            else None
+        )
+        if key_fields and name == "porcupine":
+            history = module_of(name).read(file, source=source, key_fields=key_fields)
+        elif key_fields or mapping:
+            history = extra_fields.read_rewritten(
+                file, name, key_fields, source=source, keyed=keyed, mapping=mapping
+            )
+        elif name in _OF_JEPSEN:
+            history = module_of(name).read(file, source=source, keyed=keyed)
+        else:
+            history = split(module_of(name).read(file, source=source), keyed)
+    history = replace(history, key_fields=key_fields, extra_fields=extra)
+    if name in _OF_JEPSEN:
+        from gong.history.formats.jepsen_store import is_in_run  # noqa: PLC0415 - only for Jepsen
+
+        history = replace(history, is_of_jepsen_run=is_in_run(source))
+    if warnings:
+        history = replace(history, warnings=[*warnings, *history.warnings])
+    if history.columns is None:
+        history = replace(history, columns=columns_of(list(history.operations)))
+    if extra is not None:
+        history = replace(history, completions=completions.Completions(extra, history))
+    return history
+
+
+def _name_of_format(file: BinaryIO, given: str, mapping: "FieldMap | None") -> str:
+    if given != AUTO and given not in FORMAT_NAMES:
+        known = ", ".join((AUTO, *FORMAT_NAMES))
+        raise HistoryError(f"unknown format {given!r}, expected one of {known}")
+    name = format_of(file) if given == AUTO else given
+    if mapping is None:
+        if name is None:
+            raise unrecognised(file)
+        return name
+    if name not in ("gong", "operations", "json", "csv", "porcupine", None):
+        raise HistoryError(
+            f"--field applies to JSON and CSV, but the format is {name}; pass --reader"
+        )
+    return "json" if mapping.array or name == "porcupine" else name or "csv"
+
+
+def _read_directory(directory: Path, format_name: str) -> History:
+    """Read a directory that has no history file."""
+    from gong.history.formats import etcd  # noqa: PLC0415 - only for a directory
+
+    if format_name == AUTO and etcd.is_report(directory):
+        return etcd.read(directory)
+    known = " or ".join(HISTORY_NAMES)
+    problem = f"cannot be read: it is a directory without {known}; name the file"
+    raise HistoryError(problem, None, str(directory))
