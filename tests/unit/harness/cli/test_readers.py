@@ -175,13 +175,61 @@ HOSTILE = 'x\nimport os\rimport re\x0c\x85\u2028\x1b[2J"""{comments}\\'
 def test_the_text_of_a_file_stays_in_the_comments_of_the_skeleton(gong, content, loop):
     Path("own").write_text(content)
     code, _, err = gong("check", "own")
-    skeleton = err.partition("--reader reader.py.\n")[2].partition("\nIf calls and returns")[0]
+    skeleton = err.partition("--reader reader.py.\n")[2]
     code_lines = [line for line in skeleton.splitlines() if not line.lstrip().startswith("#")]
     assert code == 254
     assert ast.dump(ast.parse(skeleton)) == ast.dump(ast.parse("\n".join(code_lines)))
     assert f"{loop}(path)" in skeleton
     assert all(line.isprintable() for line in skeleton.split("\n"))
     assert not any("import os" in line for line in code_lines)
+
+
+def porcupine(number, code, value, result):
+    request = {"Op": code, "Key": "x", "Value": value}
+    times = {"Call": 10 * number, "Return": 10 * number + 5}
+    return {"ClientId": 1, "Input": request, "Output": {"Value": result}, **times}
+
+
+def flat(number, code, value, result):
+    times = {"start": 10 * number, "end": 10 * number + 5}
+    return {"client": 1, "kind": code, "key": "x", "value": value, "result": result, **times}
+
+
+@pytest.mark.medium
+@pytest.mark.parametrize("layout", [porcupine, flat])
+@pytest.mark.parametrize(("seen", "expected"), [("", 0), ("a", 1)])
+def test_a_skeleton_for_codes_needs_only_their_names(gong, layout, seen, expected):
+    calls = [(0, "", ""), (1, "a", ""), (0, "", "a"), (2, "", ""), (0, "", seen)]
+    Path("own").write_text(json.dumps([layout(at, *call) for at, call in enumerate(calls)]))
+    skeleton = gong("check", "own").err.partition("--reader reader.py.\n")[2]
+    Path("reader.py").write_text(skeleton)
+    assert "replace each" in gong("check", "own", "--reader", "reader.py").err
+    names = '{0: "get", 1: "put", 2: "delete"}'
+    Path("filled.py").write_text(skeleton.replace("{0: ..., 1: ..., 2: ...}", names))
+    assert gong("check", "own", "--reader", "filled.py").code == expected
+
+
+@pytest.mark.medium
+def test_the_advice_for_a_placeholder_works_after_a_delete(gong):
+    calls = [("put", "a", ""), ("get", "", "a"), ("delete", "", ""), ("get", "", "")]
+    Path("own").write_text(json.dumps([flat(at, *call) for at, call in enumerate(calls)]))
+    rule = gong("check", "own").err.partition("--field ")[2].split()[0]
+    assert gong("check", "own", "--field", rule.replace("FIELD", "result")).code == 0
+
+
+@pytest.mark.medium
+@pytest.mark.parametrize(("last", "expected"), [("b", 0), ("old x", 1)])
+def test_the_advice_for_preloaded_keys_works(gong, last, expected):
+    calls = [
+        ("get", None, "old x"),
+        ("get", None, "old y"),
+        ("put", "b", None),
+        ("get", None, last),
+    ]
+    records = [flat(at, *call) | {"key": "xyxx"[at]} for at, call in enumerate(calls)]
+    Path("own").write_text(json.dumps(records))
+    model = gong("check", "own").out.partition("pass --model ")[2].split()[0]
+    assert gong("check", "own", "--model", model).code == expected
 
 
 def test_a_mistake_in_the_layout_of_gong_gets_no_skeleton(gong):
