@@ -33,6 +33,9 @@ Given = tuple[str | None, Role, Any]
 
 _SCALARS: Final = frozenset({bool, int, float, str})
 
+ATOMS: Final = _SCALARS | {type(None)}
+"""The types of the values that need no copy."""
+
 DEFERRED_RESULTS: Final = (Awaitable, Future, Iterator, AsyncIterator)
 """Types that represent a result that arrives after the method has returned."""
 
@@ -51,6 +54,16 @@ class Signature:
             for name, one in self._signature.parameters.items()
             if one.kind not in (Parameter.VAR_POSITIONAL, Parameter.VAR_KEYWORD)
         }
+        required = [one for one in self.parameters.values() if one.default is Parameter.empty]
+        self._required = [one.name for one in required]
+        self._roles: list[Role] = ["position" for _ in required]
+        self._needs_keyword = any(one.kind is Parameter.KEYWORD_ONLY for one in required)
+        self._defaults: list[Given] = [
+            (one.name, "default", one.default)
+            for one in self.parameters.values()
+            if one.default is not Parameter.empty
+        ]
+        self._optional = {name for name, _, _ in self._defaults}
 
     def __reduce__(self) -> tuple[object, ...]:
         """Pickle the method, because a default may be a sentinel that must keep its identity."""
@@ -58,6 +71,12 @@ class Signature:
 
     def bind(self, args: Sequence[Any], kwargs: Mapping[str, Any]) -> list[Given]:
         """Return the arguments and the defaults, in the order of the parameters."""
+        if len(args) == len(self._required) and not kwargs and not self._needs_keyword:
+            # `inspect` takes longer for this usual call than all the rest of the recording.
+            return [*zip(self._required, self._roles, args, strict=True), *self._defaults]
+        return self._bind(args, kwargs)
+
+    def _bind(self, args: Sequence[Any], kwargs: Mapping[str, Any]) -> list[Given]:
         try:
             bound = self._signature.bind(*args, **kwargs).arguments
         except TypeError:  # the method raises this itself
@@ -82,23 +101,18 @@ class Signature:
         """Return the record of the arguments. Unless the model is a class, plain ones need none."""
         if not is_for_class and all(map(self._is_plain, given)):
             return None
-        return PythonCall(
-            arguments=tuple(
-                (name, role, encoded(value, is_copied=is_for_class and role != "default"))
-                for name, role, value in given
-            ),
-            is_instance=is_instance,
-        )
+        arguments = [
+            (name, role, encoded(value, is_copied=is_for_class and role != "default"))
+            for name, role, value in given
+        ]
+        return PythonCall(arguments=tuple(arguments), is_instance=is_instance)
 
     def _is_plain(self, given: Given) -> bool:
         """Whether this is a required scalar, or a way to wait that was left at its default."""
         name, role, value = given
         if name in WAIT_PARAMETERS:
             return role == "default"
-        is_optional = (
-            name in self.parameters and self.parameters[name].default is not Parameter.empty
-        )
-        return role != "extra" and not is_optional and type(value) in _SCALARS
+        return role != "extra" and name not in self._optional and type(value) in _SCALARS
 
 
 def _unnamed(args: Sequence[Any]) -> list[Given]:
@@ -119,13 +133,17 @@ def listed(given: Sequence[Given]) -> list[Any]:
 
     A list has no names, so a parameter that was skipped has its default.
     """
-    kept = [one for one in given if one[0] not in WAIT_PARAMETERS]
-    declared = [one for one in kept if one[1] != "extra"]
-    while declared and declared[-1][1] == "default":
-        declared.pop()
-    return [value for _, _, value in declared] + [
-        value for _, role, value in kept if role == "extra"
-    ]
+    declared, extra, length = [], [], 0
+    for name, role, value in given:
+        if name in WAIT_PARAMETERS:
+            continue
+        if role == "extra":
+            extra.append(value)
+            continue
+        declared.append(value)
+        if role != "default":
+            length = len(declared)
+    return declared[:length] + extra
 
 
 class PlainData:
@@ -140,11 +158,11 @@ class PlainData:
 
     def of(self, value: Any) -> Any:  # noqa: ANN401 - any value
         """Return the copy."""
-        if value is None or type(value) in _SCALARS:
+        if type(value) in ATOMS:
             return value
         match value:
             case list() | tuple():
-                return [self.of(item) for item in value]
+                return [item if type(item) in ATOMS else self.of(item) for item in value]
             case set() | frozenset():
                 self.has_set = True
                 return sorted(map(self.of, value), key=repr)

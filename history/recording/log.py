@@ -32,7 +32,14 @@ from gong.history.python_calls import (
 )
 from gong.history.ranks import ranks_of
 from gong.history.recording import multiprocess
-from gong.history.recording.calls import DEFERRED_RESULTS, PlainData, Signature, listed
+from gong.history.recording.calls import (
+    ATOMS,
+    DEFERRED_RESULTS,
+    Given,
+    PlainData,
+    Signature,
+    listed,
+)
 from gong.history.recording.recorder import Recorder
 from gong.history.recording.reimports import Reimports
 from gong.history.recording.stamps import StampSlot
@@ -99,7 +106,7 @@ class Entry(StampSlot):
     )
 
     def __init__(self, call: Call, process: int, value: Value, key: Value, free: list[int]) -> None:
-        super().__init__()
+        self.stamp = None
         self.call = call
         self.process = process
         self.value = value
@@ -196,10 +203,10 @@ class CallLog:
         here = self._here
         if here.entries is None:
             here.entries = self._new_list()
-        given = signature.bind(args, kwargs)
+        is_bound = call.value is None or isinstance(call.key, str)
+        given = signature.bind(args, kwargs) if is_bound else []
         if isinstance(call.key, str):
-            key = next((value for name, _, value in given if name == call.key), None)
-            given = [one for one in given if one[0] != call.key]
+            key = _take(call.key, given)
         else:
             key = None if call.key is None else call.key(*args, **kwargs)
         is_for_class = isinstance(call, MethodCall)
@@ -212,7 +219,8 @@ class CallLog:
             )
         else:
             value, pycall = call.value(*args, **kwargs), None
-        value = PlainData(is_for_class=is_for_class).of(value)
+        if type(value) not in ATOMS:
+            value = PlainData(is_for_class=is_for_class).of(value)
         process = here.free.pop() if here.free else self._new_process()
         entry = Entry(call, process, value, key, here.free)
         entry.pycall = pycall
@@ -242,7 +250,8 @@ class CallLog:
         ending: _Ending = _OPEN
         try:
             output = found if entry.call.output is None else entry.call.output(found)
-            self._follow(entry, output if isinstance(entry.call, MethodCall) else found)
+            if self.unseen is not None:
+                self._follow(entry, output if isinstance(entry.call, MethodCall) else found)
             ending = _returned_with(output, entry, end)
         finally:
             self._end(entry, ending)
@@ -302,6 +311,14 @@ class CallLog:
             return self._process_count - 1
 
 
+def _take(name: str, given: list[Given]) -> Value:
+    """Remove an argument, and return its value."""
+    for place, one in enumerate(given):
+        if one[0] == name:
+            return given.pop(place)[2]
+    return None
+
+
 def _write_end(recorder: Recorder, entry: Entry, invocation: Invocation) -> bool:
     """Write the response of a call. Return False if its process must not be used again."""
     _, outcome, output, error, pycall = entry.end
@@ -346,17 +363,19 @@ def _ended_by(error: BaseException, call: Call, end: int) -> _Ending:
 
 def _returned_with(found: Value, entry: Entry, end: int) -> _Ending:
     is_for_class = isinstance(entry.call, MethodCall)
-    data = PlainData(is_for_class=is_for_class)
-    output = data.of(found)
+    output, has_set = found, False
+    if type(found) not in ATOMS:
+        data = PlainData(is_for_class=is_for_class)
+        output, has_set = data.of(found), data.has_set
     is_cas = is_for_class and entry.call.f.lower() == "cas"
     if is_cas and output is not True and cas_output(output, entry.value) is True:
         cas = PythonCall(cas="null" if output is None else "argument")
         return end, Outcome.OK, True, None, cas
-    return end, Outcome.OK, output, None, PythonCall(has_set=True) if data.has_set else None
+    return end, Outcome.OK, output, None, PythonCall(has_set=True) if has_set else None
 
 
 def _output(entry: Entry, output: Value) -> Value:
-    if isinstance(output, DEFERRED_RESULTS):
+    if type(output) not in ATOMS and isinstance(output, DEFERRED_RESULTS):
         raise HistoryError(
             f"{entry.call.f} returned {type(output).__name__}, which is not a result yet; record "
             "a method that waits for the result, or an `async def`"

@@ -32,7 +32,7 @@ from gong.history.python_calls import (
     SOLE_INSTANCE,
 )
 from gong.history.recording import forwarding, multiprocess
-from gong.history.recording.calls import PlainData, Signature
+from gong.history.recording.calls import ATOMS, PlainData, Signature
 from gong.history.recording.log import Call, CallLog, Entry, MethodCall
 from gong.history.recording.stamps import Stamping
 from gong.history.recording.unseen import UnseenChanges
@@ -263,7 +263,8 @@ class Recording(Generic[T]):
             # Some clients have plain methods that return a coroutine, which has not run yet. If it
             # is also an asynchronous context manager, leave it alone: wrapping it would break
             # `async with`.
-            if isinstance(found, Coroutine) and not hasattr(found, "__aenter__"):
+            is_coroutine = type(found) not in ATOMS and isinstance(found, Coroutine)
+            if is_coroutine and not hasattr(found, "__aenter__"):
                 return self._awaited(entry, found)
             self._log.returned(entry, found)
             return found

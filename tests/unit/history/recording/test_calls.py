@@ -26,6 +26,7 @@ from gong.harness.testing.recording import SharedRecording
 from gong.harness.timeline.units import doubt_about_unit
 from gong.history.analysis import Timings
 from gong.history.formats.saving import save
+from gong.history.recording.calls import Signature
 from gong.history.recording.unseen import _refers_to
 from gong.history.typed_values import Decoder, encoded
 from gong.introspection.parts import parts_of
@@ -766,3 +767,23 @@ def test_an_annotation_may_name_a_type_that_was_not_imported():
     recording, echo = by_class(Echo(), Echo)
     echo.echo(1)
     assert gong.check(recording, gong.model_of(Echo))
+
+
+@pytest.mark.parametrize(
+    "method",
+    [
+        lambda: None,
+        lambda key, value: None,
+        lambda key, /, default=0, *, timeout=None: None,
+        lambda key, *rest, limit=3, **others: None,
+        lambda key, *, limit: None,
+        lambda key, default=0, *, limit: None,
+        {}.update,
+    ],
+    ids=range(7),
+)
+def test_the_shortcut_binds_arguments_as_inspect_does(method):
+    signature = Signature(method)
+    for length in range(4):
+        args = tuple(range(length))
+        assert signature.bind(args, {}) == signature._bind(args, {})
