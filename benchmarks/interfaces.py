@@ -114,7 +114,10 @@ def _gong(words: str, *more: str) -> list[str]:
 def rows() -> Iterator[Row]:
     """Yield all interfaces."""
     for name in (*grid_histories.OBJECTS, *models.MODELS, "txn-list-append"):
-        yield Row(f"model {name}", name, _gong("check {}.jsonl --model", name.split()[0]))
+        # The grid's lock without sessions is a semaphore, which any process may release.
+        accepted = ("--known-failure", "foreign release") if name == "mutex" else ()
+        model = name.split()[0]
+        yield Row(f"model {name}", name, _gong("check {}.jsonl --model", model, *accepted))
     for form, module, name in (
         ("class", classes, "Map"),
         ("class", classes, "Register"),

@@ -2,7 +2,8 @@
 
 from collections.abc import Hashable, Iterable, Iterator
 from dataclasses import replace
-from itertools import repeat
+from itertools import compress, count, repeat
+from operator import lt
 
 from msgspec import structs
 
@@ -12,6 +13,8 @@ from gong.checker.doubts import Doubt, DoubtKind
 from gong.checker.errors import CheckerError
 from gong.checker.guarantee import GuaranteeModel
 from gong.checker.input.beginning import LOOKED_AT, first_rows, place_of
+from gong.checker.input.prefix import as_of
+from gong.checker.linearizability.columnar.operations import operations_at
 from gong.checker.model import Model
 from gong.checker.models.built_in import traits_of
 from gong.checker.stages.case import Case
@@ -127,13 +130,14 @@ def _foreign_releases(case: Case, history: History) -> Iterator[Doubt]:
     """Without sessions, any process may release a lock. The other reading makes each process a session."""
     if (pair := _first_foreign_release(history)) is None:
         return
-    owned = [
-        structs.replace(o, session=f"process {o.process}") if o.session is None else o
-        for o in history.operations
-    ]
-    if isinstance(verdict := _verdict(case, owned), Linearizable):
-        return
     acquire, release = (history.operations[at] for at in pair)
+    verdict = None
+    if case.options.consistency == "linearizable":  # the history up to the release usually suffices
+        verdict = _verdict(case, _owned(_until_return(history, release)))
+    if not isinstance(verdict, NotLinearizable):
+        verdict = _verdict(case, _owned(history.operations))
+    if isinstance(verdict, Linearizable):
+        return
     yield Doubt(
         DoubtKind.FOREIGN_RELEASE,
         f"process {show(release.process)} released a lock ({place_of(release)}) that process "
@@ -141,6 +145,21 @@ def _foreign_releases(case: Case, history: History) -> Iterator[Doubt]:
         f"release the lock, {_consequence(verdict, case)}. Record the lock's owner in the field "
         "`session` of every acquire and release",
     )
+
+
+def _until_return(history: History, last: Operation) -> list[Operation]:
+    end, columns = last.return_, history.columns
+    assert end is not None
+    calls = (o.call for o in history.operations) if columns is None else columns.ranks[0]
+    called = compress(count(), map(end.__ge__, calls))
+    return as_of(operations_at(history, [*called]), end)
+
+
+def _owned(operations: Iterable[Operation]) -> list[Operation]:
+    return [
+        structs.replace(o, session=f"process {o.process}") if o.session is None else o
+        for o in operations
+    ]
 
 
 def _first_foreign_release(history: History) -> tuple[int, int] | None:
@@ -171,20 +190,18 @@ def _lock_rows(history: History) -> Iterator[_LockRow]:
     if native.session is not None and not columns.words(native.session, native.names) & {NULL}:
         return
     calls, _, _ = columns.points
-    rows = zip(
-        calls, range(len(columns)), native.f, native.key or repeat(ABSENT), native.process,
-        native.outcome, native.output, native.session or repeat(NULL), strict=False,
+    rows: Iterable[tuple[int, ...]] = zip(
+        count(), native.f, native.key or repeat(ABSENT), native.process, native.outcome,
+        native.output, native.session or repeat(NULL), strict=False,
     )  # fmt: skip
-    names = native.names
-    for _, index, f, key, process, outcome, output, session in sorted(rows):
-        is_lock = names[f] in ("acquire", "release")
-        if (
-            is_lock
-            and session == NULL
-            and output != FALSE
-            and OUTCOMES[outcome] is not Outcome.FAILED
-        ):
-            yield index, names[f] == "acquire", key, process, OUTCOMES[outcome]
+    if not all(map(lt, calls, calls[1:])):
+        rows = sorted(rows, key=lambda row: calls[row[0]])
+    is_acquire = [{"acquire": True, "release": False}.get(name) for name in native.names]
+    failed = OUTCOMES.index(Outcome.FAILED)
+    for index, f, key, process, outcome, output, session in rows:
+        acquires = is_acquire[f]
+        if acquires is not None and session == NULL and output != FALSE and outcome != failed:
+            yield index, acquires, key, process, OUTCOMES[outcome]
 
 
 def _may_change_lock(operation: Operation) -> bool:

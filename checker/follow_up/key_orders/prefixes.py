@@ -7,11 +7,10 @@ The key may have had no valid order long before that.
 from collections.abc import Sequence
 from math import inf
 
-from msgspec.structs import replace
-
 from gong.checker import pipeline
 from gong.checker.budget import Meter
 from gong.checker.errors import OperationError
+from gong.checker.input.prefix import as_of
 from gong.checker.limits import LimitReached, watched
 from gong.checker.model import Model
 from gong.checker.stages.case import Options
@@ -30,12 +29,7 @@ def check_until(
         LimitReached: the check did not decide.
     """
     originals = [o for o in watched(part) if o.call <= end and not _had_no_effect(o, model, end)]
-    beginning = [
-        replace(o, index=number)
-        if o.return_ is None or o.return_ <= end
-        else replace(o, index=number, outcome=Outcome.UNKNOWN, return_=None, output=None)
-        for number, o in enumerate(watched(originals))
-    ]
+    beginning = as_of(originals, end)
     if all(o.outcome is not Outcome.OK for o in beginning):
         return []
     options = Options(shrink=False, distrusts_model=False)

@@ -8,6 +8,7 @@ import pytest
 
 import gong
 from gong.checker import UndecidedError, UnsupportedError
+from gong.checker.doubting import readings
 from gong.checker.doubts import DoubtKind
 from tests.support.command_line import caller
 
@@ -158,3 +159,17 @@ def test_a_misspelt_name_is_refused(value, said, capsys, tmp_path):
 def test_the_manual_lists_each_name(request):
     page = (request.config.rootpath / "docs/histories/checking.md").read_text()
     assert [kind for kind in DoubtKind if f"| `{kind}` |" not in page] == []
+
+
+def test_a_foreign_release_is_doubted_without_checking_the_rest_again(monkeypatch):
+    turns = [done("acquire"), done("release", process=1)] * 100
+    history = gong.load(io.BytesIO(text_of(*turns).encode()))
+    lengths, recheck = [], readings.recheck
+
+    def counted(operations, *rest):
+        lengths.append(len(operations))
+        return recheck(operations, *rest)
+
+    monkeypatch.setattr(readings, "recheck", counted)
+    assert [each.kind for each in gong.check(history, "mutex").doubts] == ["foreign release"]
+    assert lengths == [2]
