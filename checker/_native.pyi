@@ -1,7 +1,7 @@
 # Type stubs for the compiled module, with one section for each folder of checker/native.
 
 # native/search/bindings.cpp, called by checker/linearizability/search/lowering.py
-from typing import TypeAlias
+from typing import Any, TypeAlias
 
 from gong.checker.limits import Watch
 from gong.checker.linearizability.columnar.operations import NativeHistory
@@ -221,3 +221,31 @@ class TransactionAnalysis:
     def attempt(
         self, reads: int, visible: int | None, ordering: int, steps_max: int, watch: Watch, /
     ) -> tuple[bytes | None, _EdgeLists, _EdgeLists]: ...
+
+# native/versioned/bindings.cpp, called by checker/linearizability/versioned/native.py
+
+# The replayed order of the objects that have one, their number, and the operations of the others.
+class OrderedByVersions:
+    @property
+    def order(self) -> memoryview[int]: ...
+    @property
+    def ordered(self) -> int: ...
+    @property
+    def left(self) -> list[int]: ...
+
+def order_by_versions(
+    view: NativeHistory, first: int, shares_versions: bool, watch: Watch, /
+) -> OrderedByVersions | None: ...
+
+# The replay on its own, for tests. Each entry is an operation and the version that it made.
+def replay_versions(
+    view: NativeHistory, first: int, shares_versions: bool, order: list[tuple[int, int]], /
+) -> bool: ...
+
+# native/mvcc/bindings.cpp, called by checker/mvcc/native.py
+
+# The fields of `Coverage` if a log of writes explains the history, and otherwise None. `partial` has the
+# JSON of what each watch that broke had delivered.
+def prove_by_log(
+    view: NativeHistory, partial: dict[int, str], in_real_time: bool, watch: Watch, /
+) -> dict[str, Any] | None: ...

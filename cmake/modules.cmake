@@ -1,4 +1,4 @@
-# The native modules: the engines of `checker`, the file readers of `history`, and the process tuning of `node`.
+# The native modules: the engines of `checker`, the file readers of `history`, and the system calls of `node`.
 find_package(nanobind CONFIG REQUIRED)
 
 # Builds gong.<package>._native from the remaining arguments. STABLE_ABI takes effect only in release wheels, which set
@@ -16,7 +16,7 @@ endfunction()
 
 # -O2 compiles faster, and the searches, which mostly wait for memory, run as fast with it. Code that loops over
 # columns (the readers, zones, the sweeps and the replay) is a quarter to a third slower without the inlining of -O3.
-set(searches exact search sequential transactions)
+set(searches exact search sequential transactions versioned mvcc)
 
 # GCC stops inlining when a large unit has grown by 40 %, which in a unity build leaves even `push_back` as a call.
 set(keep_inlining $<$<CXX_COMPILER_ID:GNU>:--param=inline-unit-growth=300>)
@@ -25,7 +25,7 @@ file(GLOB sources CONFIGURE_DEPENDS history/native/*.cpp)
 gong_module(history ${sources})
 gong_options(history_native -O3 ${keep_inlining})
 
-# This module's allocator relies on the GIL. Without the module, replicas are not tuned.
+# This module's allocator and its borrowed references rely on the GIL. Replicas then use the Python versions.
 if(NOT NB_FREE_THREADED)
   file(GLOB sources CONFIGURE_DEPENDS node/native/*.cpp)
   gong_module(node ${sources})
@@ -42,7 +42,7 @@ gong_options(checker_native -O1)
 
 # The checker's engines do not include Python's headers, so ccache shares them between Python versions.
 # Of the copies of a template, the linker keeps the first, so the order of the folders can affect their speed.
-foreach(folder sweeps exact search sequential zones transactions common)
+foreach(folder sweeps exact search sequential zones transactions versioned mvcc common)
   file(GLOB sources CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} checker/native/${folder}/*.cpp)
   list(REMOVE_ITEM sources ${bindings})
   add_library(checker_${folder} OBJECT ${sources})

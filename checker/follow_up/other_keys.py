@@ -26,6 +26,7 @@ from gong.checker.linearizability.columnar.operations import (
     initial_word,
     is_known,
 )
+from gong.checker.linearizability.versioned.native import order_natively
 from gong.checker.model import Model, defines
 from gong.checker.models.built_in import is_built_in
 from gong.checker.stages.case import Options
@@ -124,12 +125,23 @@ class _Count:
         """Check each remaining key as a history of its own."""
         by_key = indices_by_key(self._history, self._model)
         parts = [indices for key, indices in by_key.items() if key not in self.violated]
+        parts = self._not_ordered_by_versions(parts)
         operations = self._history.operations
         if parts and len(operations) <= _LISTED_MAX:
             operations = list(watched(operations))
         for done, indices in enumerate(watched(sorted(parts, key=len))):
             part = [structs.replace(operations[i], index=n) for n, i in enumerate(watched(indices))]
             self._check(part, self.meter.part(min(_SHARES_MAX, len(parts) - done)).as_budget())
+
+    def _not_ordered_by_versions(self, parts: list[list[int]]) -> list[list[int]]:
+        """Count the keys that the native order by versions shows to be valid, and return the rest."""
+        native = order_natively(self._history, self._model)
+        if native is None:
+            return parts
+        left = set(native.left)
+        rest = [indices for indices in parts if indices[0] in left]
+        self.valid += len(parts) - len(rest)
+        return rest
 
     def _check(self, part: Sequence[Operation], budget: Budget) -> None:
         if all(operation.outcome is not Outcome.OK for operation in part):

@@ -76,10 +76,12 @@ class RowStream:
     """The result of `rows_of`, decoded during iteration, for a model that keeps only parts of it."""
 
     def __init__(self, history: History, model: Model) -> None:
-        self._operations, self._columns = _of_clients(history, model)
+        self._operations, columns = _of_clients(history, model)
+        self.columns: Final = columns
+        """The columns of the history, if it has some and all its operations are the model's."""
 
     def __iter__(self) -> Iterator[Row]:
-        operations, columns = self._operations, self._columns
+        operations, columns = self._operations, self.columns
         if columns is None:
             rows = _from_operations(operations, enumerate(operations))
         else:
@@ -89,15 +91,19 @@ class RowStream:
                 return iter(rows)
         return iter(sorted(watched(rows), key=attrgetter("call")))
 
-    def named(self, f: str) -> list[Row]:
+    def named(self, f: str, *, without_ok: bool = False) -> list[Row]:
         """Return the rows of the operations with this name, without decoding the others."""
-        operations, columns = self._operations, self._columns
+        operations, columns = self._operations, self.columns
         if columns is None:
             indices: Iterable[int] = (
-                index for index, o in enumerate(watched(operations)) if o.f == f
+                index
+                for index, o in enumerate(watched(operations))
+                if o.f == f and not (without_ok and o.outcome is Outcome.OK)
             )
         else:
             indices = columns.of((f,), range(len(columns)))
+            if without_ok:  # the number of that outcome is zero
+                indices = filter(columns.native.outcome.__getitem__, indices)
         return [*_from_operations(operations, ((i, operations[i]) for i in watched(indices)))]
 
 

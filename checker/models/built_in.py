@@ -15,7 +15,7 @@ from typing import Final, TypeVar
 from msgspec import Struct
 
 from gong.checker.model import Model
-from gong.checker.models.routes import OF_ITEMS, OF_REGISTERS, Plan
+from gong.checker.models.routes import OF_ITEMS, OF_REGISTERS, SWEPT, Plan
 from gong.checker.models.traits import Traits
 
 _ModelClass = TypeVar("_ModelClass", bound=type[Model])
@@ -92,15 +92,15 @@ BUILT_IN: Final = {
     ),
     "mutex": Record(
         _elementary(is_lock=True, alternates=True),
-        Plan(per_key=("unowned-mutex", "owned-mutex")),
+        Plan(SWEPT, ("unowned-mutex", "owned-mutex")),
     ),
     "counter": Record(
         _elementary(is_counter=True),
-        Plan(per_key=("equal-steps", "different-steps"), variants="counter-sums"),
+        Plan(SWEPT, ("equal-steps", "different-steps"), "counter-sums"),
     ),
     "append-list": Record(
         _elementary(is_list=True, has_elements=True),
-        Plan(per_key=("appended-list", "prefixes")),
+        Plan(SWEPT, ("appended-list", "prefixes")),
     ),
     # Writes that return a result
     "versioned-kv": Record(_VERSIONED, _BY_VERSIONS, flow=Nesting.VERSIONS),

@@ -25,16 +25,18 @@ from gong.checker.guarantees.rows import Row, RowStream
 from gong.checker.guarantees.tally import Tally
 from gong.checker.input.scope import why_untested
 from gong.checker.limits import watched
+from gong.checker.linearizability.search import REFERENCE
 from gong.checker.models.built_in import BUILT_IN, has_record
 from gong.checker.mvcc.findings import MvccFinding, line
 from gong.checker.mvcc.gaps import unseen_revisions
 from gong.checker.mvcc.guesses import LogSearch
 from gong.checker.mvcc.initial_events import separate_initial_events
+from gong.checker.mvcc.native import prove_natively
 from gong.checker.mvcc.real_time import RevisionFrontier, check_real_time
 from gong.checker.mvcc.records import Records
 from gong.checker.mvcc.replay import Replay
 from gong.checker.mvcc.streams import segments_of
-from gong.checker.mvcc.summary import summarize
+from gong.checker.mvcc.summary import Coverage, coverage_of, summarize
 from gong.checker.mvcc.unlocated import skipped_puts
 from gong.checker.mvcc.writers import Writers
 from gong.checker.values import Value
@@ -69,6 +71,10 @@ class MvccStore(GuaranteeModel):
     def decide(self, history: History, guarantee: str, engine: str) -> Valid | Invalid | Undecided:
         """Check the history, and see whether undeclared initial events would explain a violation."""
         rows, partial_result = RowStream(history, self), partial(_partial_result, history)
+        if engine != REFERENCE and guarantee != _GAPLESS:
+            coverage = prove_natively(rows, self, partial_result, in_real_time=guarantee == _STRICT)
+            if coverage is not None:
+                return self._summarized(Tally(), coverage).verdict(guarantee, 1)
         records = Records(rows, partial_result, needs_revisions=self.needs_revisions)
         separate_initial_events(records, [w for w in records.watches if w.has_initial_events])
         tally = self._check(records, guarantee)
@@ -100,7 +106,10 @@ class MvccStore(GuaranteeModel):
         unseen = unseen_revisions(records, writers, tally) if guarantee == _GAPLESS else None
         if not tally.examples:
             LogSearch(Replay(records, segments, writers, unseen), writers).run(tally)
-        summarize(records, segments, writers, tally)
+        return self._summarized(tally, coverage_of(records, segments, writers))
+
+    def _summarized(self, tally: Tally, coverage: Coverage) -> Tally:
+        summarize(coverage, tally)
         if (reason := self.lacks(tally)) is not None:
             tally.lacks(None, reason)
         return tally

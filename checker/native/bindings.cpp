@@ -7,9 +7,11 @@
 namespace gong { void bind_replay(nanobind::module_& m); }
 namespace gong::exact { void bind(nanobind::module_& m); }
 namespace gong::sequential { void bind(nanobind::module_& m); }
+namespace gong::mvcc { void bind(nanobind::module_& m); }
 namespace gong::search { void bind(nanobind::module_& m); }
 namespace gong::sweeps { void bind(nanobind::module_& m); }
 namespace gong::transactions { void bind(nanobind::module_& m); }
+namespace gong::versioned { void bind(nanobind::module_& m); }
 namespace gong::zones { void bind(nanobind::module_& m); }
 // clang-format on
 
@@ -19,8 +21,10 @@ NB_MODULE(_native, m) {
   gong::bind_replay(m);
   gong::exact::bind(m);
   gong::sequential::bind(m);
+  gong::mvcc::bind(m);
   gong::search::bind(m);
   gong::sweeps::bind(m);
   gong::transactions::bind(m);
+  gong::versioned::bind(m);
   gong::zones::bind(m);
 }

@@ -1,19 +1,20 @@
 """The engine for the models with versions. It declines if it finds neither an order nor an anomaly."""
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from functools import cache
-from itertools import count, repeat
+from itertools import repeat
 from typing import Final
 
 from gong.checker.limits import watched
-from gong.checker.linearizability.columnar.operations import operations_at
+from gong.checker.linearizability.columnar.operations import NativeOrder, operations_at
 from gong.checker.linearizability.engine import HistoryAccepted, HistoryRefuted, Task
 from gong.checker.linearizability.search.partition import partition
 from gong.checker.linearizability.search.prepare import validate_against_model
 from gong.checker.linearizability.versioned.anomalies import find_anomaly
+from gong.checker.linearizability.versioned.native import order_natively
 from gong.checker.linearizability.versioned.order import find_order
 from gong.checker.linearizability.versioned.versions import VersionedModel, Versions
-from gong.checker.linearizability.witness import merge, validate_order
+from gong.checker.linearizability.witness import interleave, merge, validate_order
 from gong.checker.verdict import Statistics
 from gong.history import Operation
 from gong.history.columns import NOWHERE, OUTCOMES, OperationsView
@@ -22,13 +23,31 @@ LABEL: Final = "versions"
 
 
 def run(task: Task) -> HistoryAccepted | HistoryRefuted | None:
-    """Check every object of the history. Each order is replayed."""
+    """Check every object of the history, in C++ if possible. Each order is replayed."""
+    native = order_natively(task.history, task.model)
+    if native is None:
+        return _check(task, _operations(task, range(len(task.history.operations))), decided=0)
+    order = NativeOrder(native.order)
+    rest = _check(task, _operations(task, native.left), decided=native.ordered)
+    if not isinstance(rest, HistoryAccepted):
+        return rest
+    if not rest.order:
+        return HistoryAccepted(order, rest.statistics)
+    calls, _, _ = task.columns.points
+    merged = interleave((one, map(calls.__getitem__, one)) for one in (order, rest.order))
+    return HistoryAccepted(tuple(merged), rest.statistics)
+
+
+def _check(
+    task: Task, operations: Iterable[Operation], decided: int
+) -> HistoryAccepted | HistoryRefuted | None:
+    """Check the objects of these operations. `decided` is the number of the other objects."""
     model = task.model
     assert isinstance(model, VersionedModel)
-    parts = partition(_operations(task), model)
-    total = len(parts)
+    parts = partition(operations, model)
+    total = decided + len(parts)
     orders = []
-    for checked, part in enumerate(parts.values(), start=1):
+    for count, part in enumerate(parts.values(), start=decided + 1):
         _validate(part, task)
         order = find_order(Versions(part, model))
         if order is not None and validate_order(part, model, [o.index for o in order]) is None:
@@ -36,26 +55,34 @@ def run(task: Task) -> HistoryAccepted | HistoryRefuted | None:
             continue
         found = find_anomaly(Versions(whole := _whole(part, task), model))
         if found is not None:
-            statistics = Statistics(partitions=total, engines={LABEL: checked})
+            statistics = Statistics(partitions=total, engines={LABEL: count})
             return HistoryRefuted(found, statistics, operations=whole)
-    if len(orders) < total:
+    if len(orders) < len(parts):
         return None
     return HistoryAccepted(
         tuple(merge(orders)), Statistics(partitions=total, engines={LABEL: total})
     )
 
 
-def _operations(task: Task) -> Iterable[Operation]:
+def _operations(task: Task, indices: Sequence[int]) -> Iterable[Operation]:
     """From columns, create operations without times and lines, which only messages need."""
     if not isinstance(task.history.operations, OperationsView):
-        return task.history.operations
+        return map(task.history.operations.__getitem__, indices)
+    if not indices:
+        return ()  # this saves computing the ranks
     columns = task.history.operations.columns
     native, decode = columns.native, columns.value
     names = native.names
-    keys = repeat(None) if native.key is None else map(cache(decode), native.key)
-    values = map(decode, native.value)
-    outputs = map(decode, native.output)
-    rows = zip(count(), native.f, keys, values, outputs, native.outcome, *columns.ranks)
+
+    def entries(column: Sequence[int]) -> Iterable[int]:
+        return map(column.__getitem__, indices)
+
+    keys = repeat(None) if native.key is None else map(cache(decode), entries(native.key))
+    rows = zip(
+        indices, entries(native.f), keys, map(decode, entries(native.value)),
+        map(decode, entries(native.output)), entries(native.outcome), *map(entries, columns.ranks),
+        strict=False,
+    )  # fmt: skip
     return (
         Operation(
             index=index, process=0, f=names[f], key=key, value=value, output=output, call_time=0,

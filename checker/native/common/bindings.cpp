@@ -1,7 +1,6 @@
 // Builds the native view of a history from Python's columns, and exposes the replay.
 #include "common/bindings.hpp"
 
-#include <nanobind/ndarray.h>
 #include <nanobind/stl/string.h>
 #include <nanobind/stl/vector.h>
 
@@ -19,15 +18,16 @@ namespace {
 // The names are those of `checker/models`.
 constexpr std::pair<std::string_view, Model> MODELS[] = {
     {"fifo-queue", Model::queue}, {"stack", Model::stack},        {"priority-queue", Model::heap},
-    {"set", Model::set},          {"register", Model::register_}, {"cas-register", Model::register_},
+    {"set", Model::set},          {"mutex", Model::mutex},        {"counter", Model::counter},
+    {"append-list", Model::list}, {"register", Model::register_}, {"cas-register", Model::register_},
     {"kv", Model::register_},
 };
 constexpr std::pair<std::string_view, Verb> VERBS[] = {
-    {"enqueue", Verb::insert}, {"push", Verb::insert},       {"insert", Verb::insert}, {"add", Verb::insert},
-    {"dequeue", Verb::take},   {"pop", Verb::take},          {"poll", Verb::take},     {"remove", Verb::take},
-    {"peek", Verb::peek},      {"contains", Verb::contains}, {"read", Verb::read},     {"get", Verb::read},
-    {"append", Verb::append},  {"write", Verb::write},       {"put", Verb::write},     {"delete", Verb::erase},
-    {"cas", Verb::cas},
+    {"enqueue", Verb::insert}, {"push", Verb::insert},  {"insert", Verb::insert}, {"add", Verb::insert},
+    {"acquire", Verb::insert}, {"dequeue", Verb::take}, {"pop", Verb::take},      {"poll", Verb::take},
+    {"remove", Verb::take},    {"release", Verb::take}, {"peek", Verb::peek},     {"contains", Verb::contains},
+    {"read", Verb::read},      {"get", Verb::read},     {"append", Verb::append}, {"write", Verb::write},
+    {"put", Verb::write},      {"delete", Verb::erase}, {"cas", Verb::cas},       {"set", Verb::write},
 };
 
 template <typename Code, std::size_t N>
@@ -62,6 +62,7 @@ History history_of(nb::handle view) {
   for (std::size_t f = 0; f < native.names.size(); ++f) {
     if (std::ranges::count(operations, native.names[f]) == 0) continue;
     history.verbs[f] = look_up(VERBS, native.names[f]);
+    if (history.verbs[f] == Verb::append && history.model == Model::register_) history.model = Model::text;
   }
   history.calls = span_of<std::int32_t>(points[0], native.size());
   history.returns = span_of<std::int32_t>(points[1], native.size());
@@ -69,6 +70,7 @@ History history_of(nb::handle view) {
   history.outcomes = outcomes.is_none() ? span_of(native.outcome) : span_of<std::uint8_t>(outcomes, native.size());
   history.names = span_of(native.f);
   history.keys = span_of(native.key.column());
+  history.sessions = span_of(native.session.column());
   history.values = span_of(native.value);
   history.outputs = span_of(native.output);
   history.pairs = span_of(native.values.pairs);

@@ -13,13 +13,13 @@
 
 namespace gong {
 
-// `heap` is the priority queue. `register_` stands for `register`, `cas-register` and `kv`.
-enum class Model : std::uint8_t { unknown, queue, stack, heap, set, register_ };
+// `heap` is the priority queue. `text` is `kv` with appends, and `register_` is any other register.
+enum class Model : std::uint8_t { unknown, queue, stack, heap, set, mutex, counter, list, text, register_ };
 
-// What an operation does. The model rejects `unknown`.
+// What an operation does. Acquiring a lock is `insert` and releasing it is `take`. The model rejects `unknown`.
 enum class Verb : std::uint8_t { unknown, insert, take, peek, contains, read, append, write, erase, cas };
 
-// What the response to a write or cas says: it took effect, it found another value, or neither is certain.
+// What the response to a write, append or cas says: it took effect, it found another value, or neither is certain.
 enum class Reply : std::uint8_t { done, missed, unclear };
 
 // Stands for a value that has no word: an initial value or a string in a list that no operation mentions by itself.
@@ -33,7 +33,7 @@ class History {
   std::span<const std::int32_t> calls, returns;  // distinct points in time; a missing return is negative
   std::size_t points = 0;                        // every call and return is less than this
   std::span<const std::uint8_t> outcomes, names, text_kinds;
-  std::span<const Word> keys;  // empty if no operation has one
+  std::span<const Word> keys, sessions;  // empty if no operation has one
   std::span<const Word> values, outputs, pairs;
   std::span<const std::int64_t> text_ends;
   std::string_view text_bytes;
@@ -42,6 +42,7 @@ class History {
   [[nodiscard]] Verb verb(std::size_t i) const { return verbs[names[i]]; }
   [[nodiscard]] Outcome outcome(std::size_t i) const { return static_cast<Outcome>(outcomes[i]); }
   [[nodiscard]] Word key(std::size_t i) const { return keys.empty() ? kNull : or_null(keys[i]); }
+  [[nodiscard]] Word session(std::size_t i) const { return sessions.empty() ? kNull : or_null(sessions[i]); }
   [[nodiscard]] Word value(std::size_t i) const { return or_null(values[i]); }
   [[nodiscard]] Word output(std::size_t i) const { return or_null(outputs[i]); }
 

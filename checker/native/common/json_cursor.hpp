@@ -20,6 +20,8 @@ class JsonCursor {
  public:
   explicit JsonCursor(std::string_view text) : rest_(text) {}
 
+  [[nodiscard]] bool is_at(char next) const { return rest_.starts_with(next); }
+
   // Consumes `prefix` if it comes next.
   bool take(std::string_view prefix) {
     if (!rest_.starts_with(prefix)) return false;

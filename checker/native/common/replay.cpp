@@ -1,6 +1,7 @@
 #include "common/replay.hpp"
 
 #include <algorithm>
+#include <memory>
 #include <stdexcept>
 #include <utility>
 #include <vector>
@@ -98,7 +99,58 @@ class SetState {
   std::int64_t size_ = 0;
 };
 
-// A register, or one key of `kv` without appends.
+class MutexState {
+ public:
+  explicit MutexState(const History&) {}
+
+  bool play(const Action& action) {
+    const Word session = action.history.session(action.index);
+    const bool acquires = action.verb == Verb::insert;
+    const bool may_release = holder_ == kNull || session == kNull || holder_ == session;
+    const bool is_possible = acquires ? !is_held_ : is_held_ && may_release;
+    if (is_possible) {
+      is_held_ = acquires;
+      holder_ = session;
+    }
+    return action.may_change(is_possible);
+  }
+
+ private:
+  Word holder_ = kNull;
+  bool is_held_ = false;
+};
+
+class CounterState {
+ public:
+  explicit CounterState(const History&) {}
+
+  bool play(const Action& action) {
+    if (action.verb == Verb::read) return tag_of(action.output) == Tag::number && payload_of(action.output) == sum_;
+    return !__builtin_add_overflow(sum_, payload_of(action.value), &sum_);
+  }
+
+ private:
+  std::int64_t sum_ = 0;
+};
+
+class ListState {
+ public:
+  explicit ListState(const History& history) : reader_(history) {}
+
+  bool play(const Action& action) {
+    if (action.verb == Verb::append) {
+      list_.push_back(action.value);
+      return true;
+    }
+    return action.output == kNull ? list_.empty() : reader_.read(action.output) && reader_.words == list_;
+  }
+
+ private:
+  ListReader reader_;
+  std::vector<Word> list_;
+};
+
+// A register, or one key of `kv`.
 class RegisterState {
  public:
   explicit RegisterState(const History& history) : word_(history.initial) {}
@@ -106,13 +158,18 @@ class RegisterState {
   bool play(const Action& action) {
     const History& history = action.history;
     switch (action.verb) {
-      case Verb::read: return word_ == action.output;
-      case Verb::write: word_ = action.value; return action.may_reply(Reply::done);
-      case Verb::erase: return std::exchange(word_, kNull) == kNull || action.may_change(true);
+      case Verb::read: return holds(history, action.output);
+      case Verb::write: set(action.value); return action.may_reply(Reply::done);
+      case Verb::append: return append(history, action.value) && action.may_reply(Reply::done);
+      case Verb::erase: {
+        const bool was_absent = holds(history, kNull);
+        set(kNull);
+        return was_absent || action.may_change(true);
+      }
       case Verb::cas: {
         if (tag_of(action.value) != Tag::pair) return false;
-        const bool fits = word_ == history.first(action.value);
-        if (fits) word_ = history.second(action.value);
+        const bool fits = holds(history, history.first(action.value));
+        if (fits) set(history.second(action.value));
         return action.may_reply(fits ? Reply::done : Reply::missed);
       }
       default: return false;
@@ -120,7 +177,24 @@ class RegisterState {
   }
 
  private:
-  Word word_;
+  [[nodiscard]] bool holds(const History& history, Word word) const {
+    return appended_ ? history.is_string(word) && history.characters(word) == *appended_ : word == word_;
+  }
+
+  void set(Word word) {
+    word_ = word;
+    appended_.reset();
+  }
+
+  bool append(const History& history, Word piece) {
+    if (!history.is_string(piece) || (word_ != kNull && !history.is_string(word_))) return false;
+    if (!appended_) appended_ = std::make_unique<std::string>(word_ == kNull ? "" : history.characters(word_));
+    appended_->append(history.characters(piece));
+    return true;
+  }
+
+  Word word_;                              // the value that was written last
+  std::unique_ptr<std::string> appended_;  // the whole string, if there were appends since then
 };
 
 std::string reason(std::int64_t operation, const char* what) {
@@ -165,6 +239,10 @@ std::string replay(const History& history, std::span<const std::int32_t> order,
     case Model::stack:
     case Model::heap: return replay_on<CollectionState>(history, order, undecided);
     case Model::set: return replay_on<SetState>(history, order, undecided);
+    case Model::mutex: return replay_on<MutexState>(history, order, undecided);
+    case Model::counter: return replay_on<CounterState>(history, order, undecided);
+    case Model::list: return replay_on<ListState>(history, order, undecided);
+    case Model::text:
     case Model::register_: return replay_on<RegisterState>(history, order, undecided);
     case Model::unknown: break;
   }

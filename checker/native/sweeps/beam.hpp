@@ -294,17 +294,6 @@ Timeline timeline_of(const Object& object, Fits fits) {
   return Timeline(exact::sorted(object.ops, [&](const Op& op) { return op.end != NEVER && fits(op); }));
 }
 
-// Whether there are few values, and a `Timeline` has a place for each concurrent operation and is not too large.
-inline bool is_for_beam(const Object& object) {
-  constexpr std::size_t ENTRIES_MAX = 1 << 27;  // half a gigabyte
-  if (object.words.size() > VALUES_MAX) return false;
-  std::size_t under_way = 0, entries = 0;
-  for (Rank now = 0; now < object.horizon(); ++now) {
-    const Op& op = object.ops[object.events[now]];
-    if (op.end == now) entries += under_way--;
-    if (op.call == now && op.end != NEVER && ++under_way > exact::PLACES) return false;
-  }
-  return entries <= ENTRIES_MAX;
-}
+inline bool is_for_beam(const Object& object) { return object.words.size() <= VALUES_MAX && fits_timeline(object); }
 
 }  // namespace gong::sweeps

@@ -327,6 +327,13 @@ class Stack {
 
 Swept sweep_equal_stack(const Object& object, const Poll& is_over) {
   if (!is_for_beam(object)) return {"", Status::declined};
+  // Try the exact search first only if there are no operations with unknown outcome. Each of those multiplies its work,
+  // whereas they help the beam to repair its guesses.
+  if (!is_crowded(object) && std::ranges::none_of(object.ops, [](const Op& op) { return op.end == NEVER; })) {
+    const auto search = [&](const Poll& should_stop) { return exact::search_stack(object.ops, {}, should_stop); };
+    if (Swept swept = search_bounded("equal-items", object, is_over, search, 200); swept.status != Status::step_limit)
+      return swept;
+  }
   Stack rules(object);
   return Beam(rules, is_over).run("equal-items");
 }

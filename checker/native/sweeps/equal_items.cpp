@@ -1,4 +1,4 @@
-// Queues, stacks and priority queues with equal items: finds violations by counting.
+// Queues, stacks and priority queues with equal items: checks by counting, and the search for priority queues.
 #include "sweeps/sweeps.hpp"
 
 namespace gong::sweeps {
@@ -65,13 +65,24 @@ Rank is_in_turn_until(const Object& object) {
 
 }  // namespace
 
+Swept sweep_equal_priority_queue(const Object& object, const Poll& is_over) {
+  std::vector<Word> ascending = object.words;
+  std::ranges::sort(ascending);
+  std::vector<Item> priorities;
+  for (const Word word : object.words)
+    priorities.push_back(static_cast<Item>(std::ranges::lower_bound(ascending, word) - ascending.begin()));
+  return search_bounded("equal-items", object, is_over, [&](const Poll& should_stop) {
+    return exact::search_priority_queue(object.ops, priorities, {}, should_stop);
+  });
+}
+
 Swept count_items(Model model, const Object& object) {
   if (object.words.size() > COUNTED_MAX) return {"", Status::declined};
   Rank until = NEVER;
   for (std::size_t item = 0; item < object.words.size(); ++item)
     until = std::min(until, adds_up_until(model, object, static_cast<Item>(item)));
   if (until == NEVER && model == Model::queue) until = is_in_turn_until(object);
-  return until == NEVER ? Swept{"", Status::declined} : Swept{"", Status::stuck, {}, object.events[until]};
+  return until == NEVER ? Swept{"", Status::declined} : stuck_at(object.events[until]);
 }
 
 }  // namespace gong::sweeps

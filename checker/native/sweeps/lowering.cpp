@@ -16,7 +16,7 @@ class Lowering {
   bool take(Id index) {
     index_ = index;
     verb_ = history_.verb(index);
-    if (verb_ == Verb::unknown || verb_ == Verb::append) return false;
+    if (verb_ == Verb::unknown) return false;
     value_ = history_.value(index);
     is_crashed_ = history_.outcome(index) == Outcome::unknown;
     output_ = is_crashed_ ? kNull : history_.output(index);
@@ -24,6 +24,10 @@ class Lowering {
     if (is_crashed_ && only_looks) return true;
     switch (history_.model) {
       case Model::set: return of_set();
+      case Model::mutex: return of_toggle(history_.session(index));
+      case Model::counter: return of_counter();
+      case Model::list: return of_list();
+      case Model::text: return of_text();
       case Model::register_: return of_register();
       default: return of_collection();
     }
@@ -75,13 +79,34 @@ class Lowering {
 
   bool of_set() {
     if (verb_ == Verb::read) return output_ != kNull && add_list(Role::read, output_);
-    if (verb_ == Verb::contains) {
-      if (output_ != kTrue && output_ != kFalse) return false;
-      return add_word(output_ == kTrue ? Role::look : Role::miss, value_);
-    }
+    if (verb_ != Verb::contains) return of_toggle(value_);
+    if (output_ != kTrue && output_ != kFalse) return false;
+    return add_word(output_ == kTrue ? Role::look : Role::miss, value_);
+  }
+
+  bool of_toggle(Word thing) {
     if (output_ == tagged(0, Tag::number) && output_ != value_) return false;
-    if (verb_ == Verb::insert) return add_word(is_done() ? Role::insert : Role::look, value_);
-    return add_word(is_done() ? Role::take : Role::miss, value_);
+    if (verb_ == Verb::insert) return add_word(is_done() ? Role::insert : Role::look, thing);
+    return add_word(is_done() ? Role::take : Role::miss, thing);
+  }
+
+  bool of_counter() {
+    if (verb_ == Verb::read) return tag_of(output_) == Tag::number && add_word(Role::look, output_);
+    const bool returns_sum = tag_of(output_) == Tag::number && output_ != value_;
+    return tag_of(value_) == Tag::number && is_done() && !returns_sum && add_word(Role::insert, value_);
+  }
+
+  bool of_list() {
+    if (verb_ == Verb::read) return add_list(Role::read, output_);
+    return is_done() && add_word(Role::append, value_);
+  }
+
+  bool of_text() {
+    if (verb_ == Verb::erase) return add(is_done() ? Role::overwrite : Role::look, NOTHING);
+    if (verb_ == Verb::read && output_ == kNull) return add(Role::look, NOTHING);
+    if (verb_ == Verb::read) return history_.is_string(output_) && add_word(Role::look, output_);
+    if (verb_ == Verb::cas || !history_.is_string(value_) || !is_done()) return false;
+    return add_word(verb_ == Verb::append ? Role::append : Role::overwrite, value_);
   }
 
   // A cas that changes the value has the role `take`.
@@ -114,6 +139,7 @@ class Lowering {
   bool add_word(Role role, Word word) { return history_.is_scalar(word) && add(role, item_of(word)); }
 
   bool add_list(Role role, Word list) {
+    if (list == kNull) return add(role, object_.lists.push({}));
     if (!lists_.read(list)) return false;
     shown_.resize(lists_.kept);
     for (const Word word : std::span(lists_.words).subspan(lists_.kept)) shown_.push_back(item_of(word));

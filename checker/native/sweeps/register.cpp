@@ -1,9 +1,10 @@
-// The beam rules for registers whose values are written repeatedly, as in Jepsen's compare-and-set test.
+// The dive and beam rules for registers whose values are written repeatedly, as in Jepsen's compare-and-set test.
 //
 // Observers take effect as soon as they can, and are then *served*. A write that is in flight when another write takes
 // effect is also served: it can be placed, unobserved, immediately before that write, and remains available for later
 // use. A configuration is cheaper if it has served more observers and used fewer writes.
 #include "sweeps/beam.hpp"
+#include "sweeps/dive.hpp"
 
 namespace gong::sweeps {
 
@@ -163,9 +164,36 @@ class Register {
   Rank moment_ = 0, written_at_ = 0;  // used while the final order is built
 };
 
+// The state is the item of the value.
+struct RegisterDiveRules {
+  std::vector<bool> is_swapped;  // by value: whether a cas with unknown outcome may have replaced it
+
+  static Value after(const Transition& act, Value) { return act.effect; }
+  static bool leads_on(Value, Value, const Transition&) { return false; }
+  [[nodiscard]] bool leads_on_to_crashed(Value to) const { return is_swapped[to]; }
+};
+
+std::optional<Order> dive_register(const Object& object, const Poll& is_over) {
+  const auto act_of = [&](Id number) -> Transition {
+    const Op& op = object.ops[number];
+    const auto item = static_cast<Value>(op.item);
+    if (op.role == Role::overwrite) return {Transition::WRITE, 0, 0, item};
+    if (op.role != Role::take)
+      return {op.role == Role::look ? Transition::LOOK : Transition::MISS, Transition::ALL, item};
+    const std::span<const Item> pair = object.lists[op.item];
+    return {Transition::SWAP, Transition::ALL, static_cast<Value>(pair[0]), static_cast<Value>(pair[1])};
+  };
+  RegisterDiveRules rules{std::vector<bool>(object.words.size())};
+  for (const Op& op : object.ops)
+    if (op.end == NEVER && op.role == Role::take) rules.is_swapped[object.lists[op.item][0]] = true;
+  const auto null = static_cast<Value>(std::ranges::find(object.words, kNull) - object.words.begin());
+  return dive(object, null, std::move(rules), act_of, is_over);
+}
+
 }  // namespace
 
 Swept sweep_register(const Object& object, const Poll& is_over) {
+  if (auto order = dive_register(object, is_over)) return {"native", Status::found, std::move(*order)};
   if (!is_for_beam(object)) return {"", Status::declined};
   Register rules(object);
   return Beam(rules, is_over).run("native");

@@ -6,7 +6,7 @@
 // before the add, unless that takes a choice away from another operation. Otherwise it waits for the remove. If the
 // remove comes too late, the sweep runs another round with the forced choices resolved. When no more choices are
 // forced, some of the waiting operations *insist* on going before the add.
-#include "sweeps/sweeps.hpp"
+#include "sweeps/dive.hpp"
 
 namespace gong::sweeps {
 
@@ -274,12 +274,64 @@ bool settle_choices(const Object& object, Precedences& known, const Order& order
   return settled > 0;
 }
 
+// The state has a bit for each element that is there.
+struct SetDiveRules {
+  static Value after(const Transition& act, Value content) { return content ^ act.looked_at; }
+  static bool leads_on(Value from, Value to, const Transition& due) {
+    return (from ^ to) & (from ^ due.wanted) & due.looked_at;
+  }
+  static bool leads_on_to_crashed(Value) { return false; }
+};
+
+std::optional<Order> dive_set(const Object& object, const Poll& is_over) {
+  if (object.words.size() >= std::numeric_limits<Value>::digits) return std::nullopt;
+  const auto act_of = [&](Id number) -> Transition {
+    const Op& op = object.ops[number];
+    if (op.role == Role::read) {
+      Value content = 0;
+      for (const Item item : object.lists[op.item]) content |= content >> item & 1 ? UNSEEN : Value{1} << item;
+      return {Transition::LOOK, Transition::ALL, content};
+    }
+    const Value bit = Value{1} << op.item;
+    const bool changes = op.role == Role::insert || op.role == Role::take;
+    return {changes ? Transition::SWAP : Transition::LOOK, bit,
+            op.role == Role::look || op.role == Role::take ? bit : 0};
+  };
+  return dive(object, 0, SetDiveRules{}, act_of, is_over);
+}
+
 }  // namespace
 
+Swept sweep_few_elements(const Object& object, const Poll& is_over) {
+  using exact::Content;
+  const auto count = static_cast<Item>(object.words.size());
+  if (count > std::numeric_limits<Content>::digits) return {"", Status::declined};
+  std::vector<Content> contents;
+  HashMap<Word, Item, HashWord> numbers;
+  std::vector<Op> ops = object.ops;
+  for (Op& op : ops) {
+    if (op.role != Role::read) continue;
+    Content content = 0;
+    for (const Item item : object.lists[op.item]) {
+      if (content >> item & 1) return {"", Status::declined};
+      content |= Content{1} << item;
+    }
+    op.item = numbers.at(static_cast<Word>(content), static_cast<Item>(contents.size()));
+    if (numbers.size() > contents.size()) contents.push_back(content);
+  }
+  return search_bounded("few-elements", object, is_over, [&](const Poll& should_stop) {
+    return exact::search_set(ops, contents, 0, count, should_stop);
+  });
+}
+
 Swept sweep_set(const Object& object, const Poll& is_over) {
-  if (object.lists.empty()) return {"", Status::declined};
+  if (object.lists.empty()) return sweep_toggles("set", object);
   Precedences known(object);
   const Status status = known.gather();
+  if (status == Status::declined) {
+    auto order = dive_set(object, is_over);
+    return order ? Swept{"few-elements", Status::found, std::move(*order)} : sweep_each_element(object);
+  }
   if (status != Status::found) return {"set", status};
   std::uint64_t tosses = 0;
   bool is_settling = true;

@@ -9,26 +9,48 @@ namespace gong::sweeps {
 
 namespace {
 
-Swept sweep_one(Model model, const Object& object, const Poll& is_over) {
+// The minimum number of steps that an exact search gets.
+constexpr std::size_t EASY_MIN = 200;
+
+// The maximum number of entries in a timeline, which take half a gigabyte.
+constexpr std::size_t TIMELINE_MAX = 1 << 27;
+
+Swept sweep_one(const History& history, const Object& object, const Poll& is_over) {
   if (is_over()) return {"", Status::stopped};
-  switch (model) {
+  switch (history.model) {
     case Model::set: return sweep_set(object, is_over);
+    case Model::mutex: return sweep_mutex(object);
+    case Model::counter: return sweep_counter(object, is_over);
+    case Model::list: return sweep_list(object);
+    case Model::text: return sweep_text(history, object, is_over);
     case Model::register_: return sweep_register(object, is_over);
-    default: return sweep_collection(model, object, is_over);
+    default: return sweep_collection(history.model, object, is_over);
   }
 }
 
-// Falls back to a beam search if the sweep declines because items are equal.
-Swept sweep_or_search(Model model, const Object& object, const Poll& is_over) {
-  Swept swept = sweep_one(model, object, is_over);
+// Falls back to a search if the sweep declines because items are equal.
+Swept sweep_or_search(const History& history, const Object& object, const Poll& is_over) {
+  Swept swept = sweep_one(history, object, is_over);
   if (swept.status != Status::declined) return swept;
-  if (model == Model::queue) return sweep_equal_queue(object, is_over);
-  if (model == Model::stack) return sweep_equal_stack(object, is_over);
+  switch (history.model) {
+    case Model::set: swept = sweep_few_elements(object, is_over); break;
+    case Model::queue: swept = sweep_equal_queue(object, is_over); break;
+    case Model::stack: swept = sweep_equal_stack(object, is_over); break;
+    case Model::heap: swept = sweep_equal_priority_queue(object, is_over); break;
+    default: break;
+  }
+  // Narrowing this down to suspects would take many more searches.
+  if (swept.status == Status::stuck) swept.status = Status::step_limit;
   return swept;
 }
 
-void name_suspects(Model model, Object object, const Poll& is_over, Findings& found) {
-  const auto is_stuck = [&](const Object& some) { return sweep_one(model, some, is_over).status == Status::stuck; };
+// Whether `checker/linearizability/excerpts` can use a culprit or suspects. It cannot cut up the other objects.
+bool has_excerpts(Model model) {
+  return model != Model::mutex && model != Model::counter && model != Model::list && model != Model::text;
+}
+
+void name_suspects(const History& history, Object object, const Poll& is_over, Findings& found) {
+  const auto is_stuck = [&](const Object& some) { return sweep_one(history, some, is_over).status == Status::stuck; };
   Object few = narrow(std::move(object), is_stuck, is_over);
   if (std::ranges::count(few.words, kUnmentioned)) return;  // Python could not look this item up
   found.suspects = std::move(few.indices);
@@ -36,6 +58,26 @@ void name_suspects(Model model, Object object, const Poll& is_over, Findings& fo
 }
 
 }  // namespace
+
+bool fits_timeline(const Object& object) {
+  std::size_t under_way = 0, entries = 0;
+  for (Rank now = 0; now < object.horizon(); ++now) {
+    const Op& op = object.ops[object.events[now]];
+    if (op.end == now) entries += under_way--;
+    if (op.call == now && op.end != NEVER && ++under_way > exact::PLACES) return false;
+  }
+  return entries <= TIMELINE_MAX;
+}
+
+Swept search_bounded(const char* engine, const Object& object, const Poll& is_over,
+                     const std::function<exact::Result(const Poll&)>& search, std::size_t easy) {
+  if (!fits_timeline(object)) return {engine, Status::declined};
+  const std::size_t most = EASY_MIN + easy * object.size();
+  std::size_t turns = 0;
+  exact::Result result = search([&] { return ++turns > most || is_over(); });
+  if (result.status == Status::stopped) result.status = Status::step_limit;
+  return {engine, result.status, std::move(result.order), result.culprit};
+}
 
 std::optional<Findings> sweep(const History& history, Id narrow_above, const Poll& is_over) {
   if (history.model == Model::unknown || history.initial != kNull) return std::nullopt;
@@ -49,21 +91,21 @@ std::optional<Findings> sweep(const History& history, Id narrow_above, const Pol
     const std::span<const Id> members = objects[number];
     std::optional<Object> object = lower(history, members, is_over);
     if (!object) return std::nullopt;
-    Swept swept = sweep_or_search(history.model, *object, is_over);
+    Swept swept = sweep_or_search(history, *object, is_over);
     if (swept.status == Status::found) {
       for (const Id op : swept.order) merged.add(number, object->indices[op]);
       ++found.engines[swept.engine];
       continue;
     }
     found.left.insert(found.left.end(), members.begin(), members.end());
-    if (has_stuck_object || members.size() <= narrow_above) continue;
+    if (has_stuck_object || members.size() <= narrow_above || !has_excerpts(history.model)) continue;
     // A legal history of a register does not stay legal when all operations on one value are removed.
     const bool is_narrowed = swept.status == Status::stuck && history.model != Model::register_;
     if (swept.culprit == NONE && !is_narrowed) continue;
     found.stuck.assign(members.begin(), members.end());
     radix_sort(found.stuck, [&](Id i) { return history.returns[i]; });
     found.culprit = swept.culprit == NONE ? std::nullopt : std::optional(object->indices[swept.culprit]);
-    if (is_narrowed) name_suspects(history.model, std::move(*object), is_over, found);
+    if (is_narrowed) name_suspects(history, std::move(*object), is_over, found);
     has_stuck_object = swept.status == Status::stuck;
   }
   found.order = merged.take();

@@ -42,6 +42,10 @@ class ItemLists {
     return std::span(items_).subspan(bounds_[number].first, bounds_[number].second);
   }
   [[nodiscard]] bool empty() const { return bounds_.empty(); }
+  // The list of which all others are prefixes, if there is one.
+  [[nodiscard]] std::optional<std::span<const Item>> longest() const {
+    return empty() || bounds_.back().first == 0 ? std::optional(std::span(items_)) : std::nullopt;
+  }
 
  private:
   std::vector<Item> items_;
@@ -67,6 +71,8 @@ struct Swept {
   Id culprit = NONE;  // if there is no order: the operation that the sweep did not get past, if known
 };
 
+inline Swept stuck_at(Id culprit) { return {"", Status::stuck, {}, culprit}; }
+
 // A min-heap.
 template <typename T>
 using Heap = std::priority_queue<T, std::vector<T>, std::greater<>>;
@@ -80,18 +86,36 @@ Order by_moment(std::vector<std::pair<Time, Id>> placed) {
   return order;
 }
 
+// Whether a `Timeline` has enough places for all concurrent operations, and would not be too large.
+bool fits_timeline(const Object& object);
+
+// Runs an exact search for at most `easy` steps per operation. Without backtracking, a search needs one or two.
+Swept search_bounded(const char* engine, const Object& object, const Poll& is_over,
+                     const std::function<exact::Result(const Poll&)>& search, std::size_t easy = 40);
+
 // Returns nothing if the time is up, or if an operation is not plain. Python then interprets or rejects it.
 std::optional<Object> lower(const History& history, std::span<const Id> members, const Poll& is_over);
 
 // These take about linear time, and may be `stuck`.
 Swept sweep_collection(Model model, const Object& object, const Poll& is_over);
 Swept sweep_set(const Object& object, const Poll& is_over);
+Swept sweep_toggles(const char* engine, const Object& object);
+Swept sweep_each_element(const Object& object);  // `declined` if each element on its own has an order
+Swept sweep_mutex(const Object& object);
+Swept sweep_list(const Object& object);
 // Returns `stuck` if counting the equal items shows that there is no order, and otherwise `declined`.
 Swept count_items(Model model, const Object& object);
 
 // These search until they reach their step limit, and then return `step_limit`.
+Swept sweep_equal_priority_queue(const Object& object, const Poll& is_over);
 Swept sweep_equal_queue(const Object& object, const Poll& is_over);
 Swept sweep_equal_stack(const Object& object, const Poll& is_over);
+Swept sweep_few_elements(const Object& object, const Poll& is_over);
+Swept sweep_counter(const Object& object, const Poll& is_over);
+// The items of adds index `amounts`, and those of reads index `sums`. No entry is negative.
+Swept sweep_sums(const Object& object, const std::vector<exact::Amount>& amounts,
+                 const std::vector<exact::Amount>& sums, const Poll& is_over);
+Swept sweep_text(const History& history, const Object& object, const Poll& is_over);
 Swept sweep_register(const Object& object, const Poll& is_over);
 
 // Reduces an object for which `is_stuck` holds to a few items and observers for which it still holds.

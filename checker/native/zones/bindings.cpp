@@ -1,7 +1,6 @@
 // Exposes zones to Python.
 #include "common/bindings.hpp"
 
-#include <nanobind/ndarray.h>
 #include <nanobind/stl/string.h>
 #include <nanobind/stl/vector.h>
 
@@ -18,13 +17,6 @@ const char* name_of(Answer answer) {
   return names[static_cast<std::size_t>(answer)];
 }
 
-// The order as a memoryview that keeps the finding alive.
-nb::ndarray<nb::memview, std::int32_t, nb::ndim<1>> order_of(nb::handle_t<Finding> self) {
-  static std::int32_t nothing = 0;
-  auto& order = nb::cast<Finding&>(self).order;
-  return {order.empty() ? &nothing : order.data(), {order.size()}, self};
-}
-
 }  // namespace
 
 void bind(nb::module_& m) {
@@ -33,7 +25,7 @@ void bind(nb::module_& m) {
       .def_ro("rule", &Finding::rule)
       .def_ro("operations", &Finding::operations)
       .def_ro("has_origins", &Finding::has_origins)
-      .def_prop_ro("order", &order_of)
+      .def_prop_ro("order", &order_of<Finding>)
       .def_ro("objects", &Finding::objects);
   // A negative number of seconds means that there is no time limit.
   m.def("judge_registers", [](nb::handle view, double seconds) {

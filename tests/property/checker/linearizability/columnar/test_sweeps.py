@@ -43,20 +43,18 @@ pytestmark = pytest.mark.skipif(not IS_NATIVE, reason="no native engine in this 
 COUNT = 100 * int(os.environ.get("GONG_BUDGET", "1"))
 
 OF_ITEMS = [f"{how} {name}" for how in ("tangled", "equal") for name in NAMES]
-OF_ELEMENTS = ["few elements", "set-added-to", "set-read"]
+OF_ELEMENTS = ["few elements", "set", "set-added-to", "set-read"]
 ALL = sorted({*KINDS, *SPECIAL, *OF_ITEMS, *OF_ELEMENTS})
-ROUTED = [name for name, kind in (KINDS | SPECIAL).items() if plan_of(kind.model).on_columns]
-UNSWEPT = {"priority-ties", "kv-text", "kv-text-deleted", "set"}
-"""Items with ties are pairs, which are not plain. No sweep takes appends, or a set that is never read whole."""
-SWEPT = sorted({*ROUTED, *OF_ITEMS, *OF_ELEMENTS} - UNSWEPT)
-PARTLY_SWEPT = {
-    "equal priority-queue",
-    "priority-queue",
-    "few elements",
-    "set-added-to",
-    "set-read",
-}
-"""The sweeps leave those of these histories in which an item is inserted repeatedly."""
+SWEPT = sorted(set(ALL) - {"priority-ties"})
+"""Items with ties are pairs, which are not plain."""
+ROUTED = [
+    name for name, kind in (KINDS | SPECIAL).items() if "window" in plan_of(kind.model).on_columns
+]
+WINDOWED = sorted(
+    {*ROUTED, *OF_ITEMS, *OF_ELEMENTS} - {"priority-ties", "kv-text", "kv-text-deleted"}
+)
+"""The sweep of a string names no culprit."""
+EXACT = ("set", "mutex", "counter", "append-list", "list-of-few")
 
 
 def drawn(kind: str) -> Iterator[tuple[list[Operation], Model]]:
@@ -95,17 +93,24 @@ def test_a_sweep_finds_only_valid_orders_and_finds_most_of_them(kind: str) -> No
         assert found is None or validate_order(part, model, found) is None, part
     assert not answers[False, True]
     assert answers[False, False]
-    assert answers[True, True]
-    assert kind in PARTLY_SWEPT or answers[True, False] * 20 < answers[True, True]
-    if kind.startswith("tangled"):
+    assert answers[True, False] * 20 < answers[True, True]
+    if kind.startswith("tangled") or kind in EXACT:
         assert not answers[True, False], "these do not guess"
 
 
 @pytest.mark.medium
 @pytest.mark.parametrize("unknown", [0.0, 0.1])
-@pytest.mark.parametrize("name", ["register", "cas-register", "kv"])
-def test_a_sweep_gets_through_a_long_history_of_five_clients(name: str, unknown: float) -> None:
-    history = history_of(Cell(name, 5, 2_000, "few", unknown, "valid"))
+@pytest.mark.parametrize(
+    ("name", "values"),
+    [
+        *((name, "few") for name in ("register", "cas-register", "kv", "kv append", "set all")),
+        *((name, "distinct") for name in ("kv", "kv append")),
+    ],
+)
+def test_a_sweep_gets_through_a_long_history_of_five_clients(
+    name: str, values: str, unknown: float
+) -> None:
+    history = history_of(Cell(name, 5, 2_000, values, unknown, "valid"))
     columns, model = columns_of(history), find_model(name.split(maxsplit=1)[0])
     assert columns is not None
     assert swept_order(columns, model) is not None
@@ -149,7 +154,7 @@ def test_a_verdict_by_suspects_is_right_and_has_a_certificate(
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("kind", SWEPT)
+@pytest.mark.parametrize("kind", WINDOWED)
 def test_any_window_reports_only_real_violations_and_yields_a_certificate(
     kind: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -172,7 +177,8 @@ def test_any_window_reports_only_real_violations_and_yields_a_certificate(
             assert as_found.window[-1] in verdict.counterexample.steps
             assert verify(part, certify(part, verdict, model=model.name), model) is None, part
             accused += 1
-    assert accused
+    # Only reads of everything tell the state of a set.
+    assert accused or kind == "set"
 
 
 @pytest.mark.medium

@@ -46,8 +46,11 @@ def accepted_orders(history, model):
         ("stack", ("push", 1, None), ("pop", None, 1)),
         ("priority-queue", ("insert", 1, None), ("poll", None, 1)),
         ("set", ("add", 1, True), ("read", None, [1])),
+        ("mutex", ("acquire", None, True), ("release", None, True)),
+        ("counter", ("add", 1, None), ("read", None, 1)),
+        ("append-list", ("append", 1, None), ("read", None, [1])),
         ("register", ("write", 1, None), ("read", None, 1)),
-        ("kv", ("put", "a", None), ("get", None, "a")),
+        ("kv", ("append", "a", None), ("get", None, "a")),
     ],
 )
 def test_each_key_has_its_own_state_and_real_time_holds_across_keys(name, change, observation):
@@ -56,17 +59,20 @@ def test_each_key_has_its_own_state_and_real_time_holds_across_keys(name, change
     assert accepted_orders(history_of(rows, concurrent=False), model) == [(0, 1, 2, 3)]
 
 
-def test_a_cas_continues_from_the_initial_value():
+def test_appends_and_cas_continue_from_the_initial_value():
     rows = [
         ("x", "get", None, "a"),
-        ("x", "cas", ["a", 1], True),
+        ("x", "append", "b", None),
+        ("x", "cas", ["ab", 1], True),
         ("x", "get", None, 1),
     ]
-    assert accepted_orders(history_of(rows), find_model("kv").with_initial("a")) == [(0, 1, 2)]
+    assert accepted_orders(history_of(rows), find_model("kv").with_initial("a")) == [(0, 1, 2, 3)]
     assert accepted_orders(history_of(rows), find_model("kv")) == []
 
 
-@pytest.mark.parametrize(("f", "value", "output"), [("put", 1, False), ("cas", [None, 1], 7)])
+@pytest.mark.parametrize(
+    ("f", "value", "output"), [("put", 1, False), ("append", "a", False), ("cas", [None, 1], 7)]
+)
 def test_an_unclear_response_does_not_count_as_success(f, value, output):
     columns = columns_of(history_of([("x", f, value, output)]))
     assert "cannot have had its result" in native_replay.validate_order(

@@ -7,7 +7,7 @@ from typing import Any
 import pytest
 from msgspec import structs
 
-from benchmarks.built_in_models.grid_histories import Cell, history_of
+from benchmarks.built_in_models.grid_histories import OBJECTS, Cell, history_of
 from gong import load
 from gong.checker import Linearizable, NotLinearizable, find_model
 from gong.checker.budget import Budget, Meter
@@ -51,10 +51,13 @@ def columns(operations: list[Operation]) -> Columns:
         Cell("cas-register", 20, 10_000, "few", 0.02, "valid"),
         Cell("fifo-queue", 100, 10_000, "few", 0.02, "valid"),
         Cell("stack", 20, 10_000, "few", 0.1, "valid"),
+        Cell("stack", 20, 10_000, "few", 0.0, "valid"),
         Cell("stack", 5, 10_000, "few", 0.0, "valid"),
         Cell("stack", 5, 10_000, "few", 0.02, "valid"),
         Cell("stack", 5, 10_000, "distinct", 0.02, "valid"),
         Cell("priority-queue", 20, 10_000, "distinct", 0.02, "valid"),
+        Cell("kv append", 100, 1_000, "few", 0.0, "valid"),
+        Cell("counter amounts", 20, 10_000, "distinct", 0.02, "valid"),
         *(Cell("set all", 100, size, "distinct", 0.1, "valid") for size in range(1_500, 1_505)),
     ],
     ids=str,
@@ -66,15 +69,13 @@ def test_a_sweep_orders_histories_that_mislead_the_search(cell: Cell) -> None:
     assert validate_order(history, model, order) is None
 
 
-@pytest.mark.slow
-def test_a_stack_that_misleads_its_sweep_is_still_decided() -> None:
-    history, model = history_of(Cell("stack", 20, 10_000, "few", 0.0, "valid")), find_model("stack")
-    assert swept_order(columns(history), model) is None
-    assert check(history, model)
-
-
-@pytest.mark.parametrize("name", ["fifo-queue", "stack", "priority-queue", "set add-read"])
-@pytest.mark.parametrize("how", ["valid", "anomaly"])
+@pytest.mark.parametrize(
+    ("name", "how"),
+    [
+        *((name, "valid") for name in OBJECTS),
+        *((name, "anomaly") for name in ("fifo-queue", "stack", "priority-queue", "set add-read")),
+    ],
+)
 def test_only_suspects_become_objects(name: str, how: str, monkeypatch: pytest.MonkeyPatch) -> None:
     found = columns(history_of(Cell(name, 5, 500, "distinct", 0.0, how)))
     made: list[Operation] = []
@@ -223,26 +224,26 @@ def test_a_large_core_of_equal_operations_is_verified(cell: Cell) -> None:
 
 
 def test_keys_that_are_swept_and_keys_that_are_left_have_one_order() -> None:
-    """The second key has too many values for the beam."""
-    values = [value for number in range(40) for value in (0, number)]
-    rows = in_turn(*(("write", value, None) for value in values), ("read", None, 0))
+    """No sweep takes a counter that goes both up and down."""
+    rows = in_turn(
+        ("add", 1, None), ("add", 2, None), ("add", 1, None), ("add", -1, None),
+        ("read", None, 2), ("read", None, 1),
+    )  # fmt: skip
     history = [structs.replace(each, key=each.index % 2) for each in rows]
-    model = find_model("register")
-    swept = sweeps.sweep_all(columns(history), model, Meter(Budget()))
-    assert swept is not None
-    assert swept.left == list(range(1, 80, 2))
-    verdict = check(history, model)
+    verdict = check(history, find_model("counter"))
     assert isinstance(verdict, Linearizable)
-    assert list(verdict.witness.order) == list(range(81))
+    assert list(verdict.witness.order) == list(range(6))
+    assert verdict.statistics.engines == {"counter": 1, "native": 1}
 
 
-def test_strings_in_lists_are_read_with_their_quotes_and_commas() -> None:
+@pytest.mark.parametrize(("name", "f"), [("set", "add"), ("append-list", "append")])
+def test_strings_in_lists_are_read_with_their_quotes_and_commas(name: str, f: str) -> None:
     elements = ['a","b', "\\", "", "ü\n", -7, "-7"]
-    adds = [("add", element, True) for element in elements]
+    adds = [(f, element, True) for element in elements]
 
     def is_ordered(seen: list[Any]) -> bool:
         history = columns(in_turn(*adds, ("read", None, seen)))
-        return swept_order(history, find_model("set")) is not None
+        return swept_order(history, find_model(name)) is not None
 
     assert is_ordered(elements)
     for other in (-7, "7", 2**62 - 7, ["-7"], None):
@@ -261,6 +262,9 @@ def test_strings_in_lists_are_read_with_their_quotes_and_commas() -> None:
         ("set", ("add", 1, 0)),
         ("set", ("contains", 1, None)),
         ("set", ("read", None, None)),
+        ("mutex", ("acquire", None, 0)),
+        ("counter", ("add", "1", None)),
+        ("append-list", ("append", 1, False)),
         ("kv", ("append", 1, None)),
     ],
 )

@@ -1,6 +1,6 @@
-"""The history of a store with revisions gets the same result from a file as from a list.
+"""The native proof for stores with revisions accepts only what Python accepts, with the same figures.
 
-`test_brute_force.py` compares the check with trying every log. `GONG_SEEDS=30000` runs a larger sweep.
+`test_brute_force.py` compares Python with trying every log. `GONG_SEEDS=30000` runs a larger sweep.
 """
 
 import json
@@ -16,11 +16,11 @@ import gong
 from gong.checker.errors import OperationError
 from gong.checker.formal import check
 from gong.checker.linearizability.columnar.operations import IS_NATIVE
-from gong.checker.verdict import Invalid, Valid
+from gong.checker.mvcc import mvcc_kv
 from gong.history.formats import jsonl
 from tests.support.checker.mvcc_histories import Store, history_of, with_wrong_result
 
-pytestmark = pytest.mark.skipif(not IS_NATIVE, reason="this build has no columns")
+pytestmark = pytest.mark.skipif(not IS_NATIVE, reason="no native engines in this build")
 
 SEEDS = int(os.environ.get("GONG_SEEDS", "200"))
 CHECKS = [("mvcc-kv", "strict-serializable"), ("mvcc-kv", "serializable"), ("watch", "reliable")]
@@ -29,6 +29,20 @@ ODD_VALUES = (
     [["a", 1], ["a", 2]], [[["a", 1, 0]]], {}, {"start": 1}, {"start": "a"}, {"end": ""},
     {"limit": 1}, {"limit": -1}, {"revision": 1}, {"initial": True}, {"other": 1},
 )  # fmt: skip
+
+
+@pytest.fixture
+def proofs(monkeypatch):
+    """Count the histories that the native code proves, under True, and the others."""
+    counts, prove = Counter(), mvcc_kv.prove_natively
+
+    def counted(*arguments, **options):
+        coverage = prove(*arguments, **options)
+        counts[coverage is not None] += 1
+        return coverage
+
+    monkeypatch.setattr(mvcc_kv, "prove_natively", counted)
+    return counts
 
 
 def loaded(operations):
@@ -48,9 +62,9 @@ def loaded(operations):
     return history
 
 
-def result_of(history, name, guarantee):
+def result_of(history, name, guarantee, engine):
     try:
-        verdict = check(history, gong.find_model(name), consistency=guarantee)
+        verdict = check(history, gong.find_model(name), consistency=guarantee, engine=engine)
     except OperationError as why:
         return str(why)
     return type(verdict), verdict.findings.summary, verdict.findings.figures
@@ -65,53 +79,50 @@ def small_history(random):
     )  # fmt: skip
 
 
-def agreed_result(operations, name, guarantee, seed):
-    """Return the type of the verdict, or `str` for an error."""
+def require_agreement(operations, name, guarantee, seed):
     history = loaded(operations)
-    expected = result_of(list(history.operations), name, guarantee)
-    assert result_of(history, name, guarantee) == expected, seed
-    return str if isinstance(expected, str) else expected[0]
+    expected = result_of(history, name, guarantee, "reference")
+    assert result_of(history, name, guarantee, "auto") == expected, seed
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize(("name", "guarantee"), CHECKS)
-def test_histories_with_wrong_results_get_the_same_verdict(name, guarantee):
-    seen = Counter()
+def test_histories_with_wrong_results_get_the_same_verdict(name, guarantee, proofs):
     for seed in range(SEEDS):
         random = Random(seed)
         operations = small_history(random)
         for _ in range(seed % 4):
             operations = with_wrong_result(operations, random)
-        seen[agreed_result(operations, name, guarantee, seed)] += 1
-    assert min(seen[Valid], seen[Invalid]) > SEEDS // 10
+        require_agreement(operations, name, guarantee, seed)
+    assert min(proofs[True], proofs[False]) > SEEDS // 10
 
 
 @pytest.mark.slow
-def test_histories_with_a_field_of_another_form_get_the_same_verdict_or_error():
-    seen = Counter()
+def test_histories_with_a_field_of_another_form_get_the_same_verdict_or_error(proofs):
     for seed in range(2 * SEEDS):
         random = Random(seed)
         operations = small_history(random)
         at, field = random.randrange(len(operations)), random.choice(("key", "value", "output"))
         odd = random.choice((None, 1, "a") if field == "key" else ODD_VALUES)
         operations[at] = replace(operations[at], **{field: odd})
-        seen[agreed_result(operations, *random.choice(CHECKS), seed)] += 1
-    assert min(seen[Valid], seen[str]) > SEEDS // 10
+        require_agreement(operations, *random.choice(CHECKS), seed)
+    assert min(proofs[True], proofs[False]) > SEEDS // 10
 
 
 @pytest.mark.medium
 @pytest.mark.parametrize("keys", [8, 300])
 @pytest.mark.parametrize("gaps", [0, 0.5])
-def test_a_long_history_with_timeouts_is_valid(keys, gaps):
+def test_a_long_history_with_timeouts_is_proved_natively(keys, gaps, proofs):
     for seed in range(1 + SEEDS // 1000):
         store = Store(Random(seed), keys=[*range(keys)], gaps=gaps)
         history = loaded(history_of(store, operations=1000, clients=20, unknown=0.03))
         assert check(history, gong.find_model("mvcc-kv"))
+    assert not proofs[False]
 
 
 @pytest.mark.parametrize("kind", ["info", "fail"])
 @pytest.mark.parametrize(("first", "is_valid"), [(1, True), (2, False)])
-def test_the_events_of_a_watch_that_broke_are_checked(kind, first, is_valid, tmp_path):
+def test_the_events_of_a_watch_that_broke_are_checked(kind, first, is_valid, proofs, tmp_path):
     events = [["a", number, number] for number in (1, 2)]
     steps = [("put", "ok", number, number) for number in (1, 2)]
     steps.append(("watch", kind, {"revision": 1}, [events[first - 1 :]]))
@@ -123,3 +134,4 @@ def test_the_events_of_a_watch_that_broke_are_checked(kind, first, is_valid, tmp
     path = tmp_path / "history.jsonl"
     path.write_text("".join(json.dumps(one, separators=(",", ":")) + "\n" for one in records))
     assert bool(check(gong.load(path), gong.find_model("watch"))) == is_valid
+    assert proofs == {is_valid: 1}

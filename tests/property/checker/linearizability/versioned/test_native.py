@@ -1,4 +1,4 @@
-"""The history of a store with versions gets the same result from columns as from a list."""
+"""The native order and replay of stores with versions agree with the Python ones."""
 
 import os
 from collections import Counter
@@ -13,7 +13,11 @@ from gong.checker.budget import Budget
 from gong.checker.errors import OperationError
 from gong.checker.follow_up.other_keys import with_violated_keys
 from gong.checker.formal import check
-from gong.checker.linearizability.columnar.operations import IS_NATIVE
+from gong.checker.linearizability.columnar.operations import IS_NATIVE, NativeHistory
+from gong.checker.linearizability.search.partition import partition
+from gong.checker.linearizability.versioned.native import order_natively
+from gong.checker.linearizability.versioned.order import find_order
+from gong.checker.linearizability.versioned.versions import Versions
 from gong.checker.linearizability.witness import validate_order
 from gong.history import History
 from gong.history.columns import OperationsView
@@ -21,7 +25,7 @@ from gong.history.files.columnar import columns_of
 from tests.support.checker.versioned_histories import versioned_history, with_wrong_result
 
 pytestmark = [
-    pytest.mark.skipif(not IS_NATIVE, reason="this build has no columns"),
+    pytest.mark.skipif(not IS_NATIVE, reason="no native engines in this build"),
     pytest.mark.parametrize("name", ["versioned-kv", "revisioned-kv"]),
 ]
 
@@ -56,7 +60,7 @@ def outcome_of(history, model):
 
 
 @pytest.mark.medium
-def test_verdicts_and_counterexamples_are_those_of_a_list(name):
+def test_verdicts_and_counterexamples_are_those_of_python(name):
     model, seen = gong.find_model(name), Counter()
     for seed, history in histories(name, most=14):
         expected = outcome_of(history, model)
@@ -66,7 +70,23 @@ def test_verdicts_and_counterexamples_are_those_of_a_list(name):
 
 
 @pytest.mark.medium
-def test_the_keys_with_a_violation_are_counted_as_in_a_list(name):
+def test_nearly_every_object_that_python_orders_is_ordered_natively(name):
+    model, in_python, missed = gong.find_model(name), 0, 0
+    for seed, history in histories(name, most=80):
+        native = order_natively(on_columns(history), model)
+        left = set(native.left)
+        decided = [operation for operation in history if operation.index not in left]
+        assert validate_order(decided, model, native.order) is None, seed
+        for part in partition(history, model).values():
+            order = find_order(Versions(part, model))
+            if order and validate_order(part, model, [o.index for o in order]) is None:
+                in_python += 1
+                missed += part[0].index in left
+    assert missed < in_python // 50
+
+
+@pytest.mark.medium
+def test_the_keys_with_a_violation_are_counted_as_in_python(name):
     model, counts = gong.find_model(name), set()
     for seed, history in histories(name, most=14):
         history = with_wrong_result(history, Random(-seed))  # noqa: PLW2901 - a second one
@@ -83,8 +103,30 @@ def test_the_keys_with_a_violation_are_counted_as_in_a_list(name):
 
 
 @pytest.mark.medium
+def test_the_replay_accepts_no_order_that_python_rejects(name):
+    from gong.checker._native import replay_versions  # noqa: PLC0415 - may be missing
+
+    model, seen = gong.find_model(name), Counter()
+    for seed, history in histories(name, most=6):
+        random, view = Random(seed), NativeHistory(on_columns(history).columns, model)
+        for _ in range(10):
+            order = sorted(range(len(history)), key=lambda index: index + random.uniform(0, 2))
+            if random.random() < 0.3:
+                order[random.randrange(len(order))] = random.randrange(len(order) + 1)
+            if random.random() < 0.3:
+                del order[random.randrange(len(order))]
+            entries = [(index, random.randrange(5)) for index in order]
+            is_valid = validate_order(history, model, order) is None
+            accepted = replay_versions(view, 0, model.shares_versions, entries)
+            is_exact = all(operation.outcome is gong.Outcome.OK for operation in history)
+            assert accepted == is_valid if is_exact else accepted <= is_valid, seed
+            seen[accepted] += 1
+    assert min(seen[True], seen[False]) > SEEDS // 2
+
+
+@pytest.mark.medium
 @pytest.mark.parametrize("initial", [[None, 0], ["red", 0], [None, 1], [[1], -3], [0, 2**70]])
-def test_unusual_operations_and_initial_states_are_treated_as_in_a_list(name, initial):
+def test_unusual_operations_and_initial_states_are_treated_as_in_python(name, initial):
     model = gong.find_model(name).with_initial(initial)
     values = [None, True, False, 0, -1, "red", [1], [None, None], ["red", 0], [0, "1"], [[1], 1]]
     for seed in range(SEEDS // 4):
