@@ -40,7 +40,7 @@ def of_readings(case: Case, history: History) -> Iterator[Doubt]:
         yield from _foreign_releases(case, history)
 
 
-def _verdict(case: Case, operations: list[Operation]) -> Verdict:
+def verdict_on(case: Case, operations: list[Operation]) -> Verdict:
     """Check another reading. A declared fact such as a stamp need not hold in it."""
     options = structs.replace(case.options, assumptions=NO_ASSUMPTIONS, shrink=False)
     try:
@@ -74,7 +74,7 @@ def _absences(case: Case, history: History) -> Iterator[Doubt]:
         return
     operations = [*history.operations]
     observed = as_observations(operations, positions)
-    verdict = _verdict(case, observed)
+    verdict = verdict_on(case, observed)
     if isinstance(verdict, Linearizable):
         if not any(_lost_data(case, history)):
             yield from _lost_data(case, replace(history, operations=observed, columns=None))
@@ -99,7 +99,7 @@ def _numbers_as_text(case: Case, history: History) -> Iterator[Doubt]:
             structs.replace(o, key=str(o.key)) if type(o.key) is int and o.key in both else o
             for o in history.operations
         ]
-        if isinstance(verdict := _verdict(case, merged), Linearizable):
+        if isinstance(verdict := verdict_on(case, merged), Linearizable):
             return
         text += f". If they are one, {_consequence(verdict, case)}"
     yield Doubt(DoubtKind.UNCLEAR_KEYS, f"{text}. Record each key with one type")
@@ -133,9 +133,9 @@ def _foreign_releases(case: Case, history: History) -> Iterator[Doubt]:
     acquire, release = (history.operations[at] for at in pair)
     verdict = None
     if case.options.consistency == "linearizable":  # the history up to the release usually suffices
-        verdict = _verdict(case, _owned(_until_return(history, release)))
+        verdict = verdict_on(case, _owned(_until_return(history, release)))
     if not isinstance(verdict, NotLinearizable):
-        verdict = _verdict(case, _owned(history.operations))
+        verdict = verdict_on(case, _owned(history.operations))
     if isinstance(verdict, Linearizable):
         return
     yield Doubt(

@@ -16,8 +16,9 @@ from gong.checker.input.scope import client_history
 from gong.checker.model import Model
 from gong.checker.models.built_in import is_built_in
 from gong.checker.stages.case import Case, HasOperations, well_formed
-from gong.checker.verdict import Linearizable, Undecided, Valid, Verdict
+from gong.checker.verdict import Invalid, Linearizable, NotLinearizable, Undecided, Valid, Verdict
 from gong.history import History, Operation
+from gong.history.errors import OF_TORN_END
 
 
 def doubts_about(
@@ -47,10 +48,21 @@ def doubts_in(case: Case, verdict: Verdict, *, only_invalidating: bool = False) 
     if isinstance(verdict, Undecided):
         return []
     if only_invalidating:
-        return [doubt for doubt in recording.of_reader(case.given) if doubt.invalidates]
+        return [*_invalidating(case, verdict)]
     with trusting_recorder_of(case.given):
         found = [*_doubts(case, clients_of(case), verdict)]
     return sorted(found, key=lambda doubt: (not doubt.invalidates, not doubt.is_suspected_defect))
+
+
+def _invalidating(case: Case, verdict: Verdict) -> Iterator[Doubt]:
+    given = case.given
+    yield from (doubt for doubt in recording.of_reader(given) if doubt.invalidates)
+    if not isinstance(given, History) or not isinstance(verdict, NotLinearizable | Invalid):
+        return
+    if any(isinstance(each, OF_TORN_END) for each in given.warnings):
+        from gong.checker.doubting.torn_end import of_torn_end
+
+        yield from of_torn_end(case, given, verdict.counterexample)
 
 
 def clients_of(case: Case) -> History:

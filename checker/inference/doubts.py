@@ -9,7 +9,9 @@ from typing import Final
 
 from gong.checker.inference.preloaded import is_preloaded
 from gong.checker.model import Model
+from gong.checker.models.built_in import traits_of
 from gong.checker.models.isolation import BaseLevel, Level
+from gong.checker.models.similar import Preloaded
 from gong.checker.transactions.results import Isolation
 from gong.checker.values import token
 from gong.checker.verdict import Invalid, NotLinearizable
@@ -63,6 +65,8 @@ def doubt_about_workload(history: History, model: Model, test: RecordedTest) -> 
     names = {operation.f for operation in history.operations}
     if is_preloaded(history, model):
         reason = "its keys may have begun with values of their own, which it does not record"
+        if traits_of(model).is_register:
+            reason += f"; pass --model {Preloaded.__module__}:{Preloaded.__name__} to allow that"
     elif model.name == "register" and names <= READS:
         reason = "it has only reads, so it may not record the updates"
     elif model.name == "set" and names <= {"add", "remove", *READS}:

@@ -8,6 +8,7 @@ record instead.
 """
 
 import re
+import shlex
 from collections.abc import Callable, Container, Hashable, Iterator, Sequence
 from contextlib import contextmanager
 from contextvars import ContextVar
@@ -233,10 +234,12 @@ def reject_placeholder(read: Operation) -> None:
         return
     if is_faithful():
         return
+    word = read.output if isinstance(read.output, str) else show(read.output)
     raise OperationError(
         f"{place_of(read)}: {read.f} returned {show(read.output)}, which was never written. "
-        "Record a missing value as null and a timeout as info; if this is the initial value, "
-        "pass --initial"
+        "Record a missing value as null and a timeout as info. If it stands for a missing value in "
+        f"JSON or CSV, pass --field {shlex.quote(f'output=FIELD:{word}=null')} with the name of "
+        "the result's field; otherwise, if this is the initial value, pass --initial"
     )
 
 

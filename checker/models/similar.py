@@ -3,19 +3,22 @@
 A user names one as `gong.checker.models.similar:Queue`, and it is checked like a model of their own.
 """
 
+from dataclasses import dataclass
 from typing import ClassVar
 
 from msgspec import structs
 
 from gong.checker.answers import Answer, Answers
 from gong.checker.errors import ModelError
-from gong.checker.model import ILLEGAL, UNKNOWN, Action, State
+from gong.checker.model import ANYWHERE, ILLEGAL, UNKNOWN, Action, State
 from gong.checker.models.collection import Collection
 from gong.checker.models.fifo_queue import FifoQueue
+from gong.checker.models.kv import MODEL as KV, KeyValue
 from gong.checker.models.names import INSERTS, REMOVALS
 from gong.checker.models.priority_queue import PriorityQueue
 from gong.checker.models.starting import BaseModel
 from gong.checker.values import Value, show
+from gong.history import Operation
 
 
 class _WithAnyNames(Collection):
@@ -98,3 +101,46 @@ class Semaphore(BaseModel):
     def describe_state(self, state: State) -> str:
         """`1 of 3 permits held`."""
         return f"{state[0]} of {state[1]} permits held"
+
+
+@dataclass(frozen=True, slots=True)
+class _Unseen:
+    """The value with which a key began, before any result has shown it."""
+
+    excluded: frozenset[State] = frozenset()
+    """The values that a cas has not found."""
+
+
+class Preloaded(BaseModel):
+    """A register or a key-value store, each of whose keys begins with any value, or with none."""
+
+    name = "preloaded store"
+    operations: ClassVar[tuple[str, ...]] = tuple(f for f in KeyValue.operations if f != "append")
+    without_argument = KeyValue.without_argument
+    answers: ClassVar[Answers] = KeyValue.answers
+    initial: State = _Unseen()
+
+    def action(self, operation: Operation) -> Action:
+        """As for `kv`."""
+        return KV.action(operation)
+
+    def step(self, state: State, action: Action) -> State:
+        """The first operation that needs a certain value decides how the key began."""
+        if isinstance(state, _Unseen):
+            if (missed := KV.not_in(action)) is not ANYWHERE:
+                return _Unseen(state.excluded | {missed})
+            if (needed := KV.only_in(action)) is not ANYWHERE:
+                return ILLEGAL if needed in state.excluded else KV.step(needed, action)
+        return KV.step(state, action)
+
+    def problem(self, action: Action) -> str | None:
+        """As for `kv`."""
+        return super().problem(action) or KV.problem(action)
+
+    def describe(self, action: Action) -> str:
+        """As for `kv`."""
+        return KV.describe(action)
+
+    def describe_state(self, state: State) -> str:
+        """`7`, or that no result has shown the value yet."""
+        return "its first value" if isinstance(state, _Unseen) else KV.describe_state(state)

@@ -1,0 +1,60 @@
+"""Doubt a violation that the torn end of a file could explain.
+
+A file of events that is cut anywhere is still the beginning of its history. A list of finished
+operations is not: the record that is lost may be the write whose value an earlier line has read.
+"""
+
+from collections.abc import Iterator, Sequence
+from math import inf
+
+from msgspec import structs
+
+from gong.checker.doubting.readings import verdict_on
+from gong.checker.doubts import Doubt, DoubtKind
+from gong.checker.guarantee import GuaranteeModel
+from gong.checker.stages.case import Case
+from gong.checker.verdict import Counterexample, NotLinearizable
+from gong.history import History, Operation, Outcome
+from gong.history.errors import Torn, TruncatedFile, Unterminated
+from gong.history.formats.merge import FILES
+
+
+def of_torn_end(case: Case, history: History, found: Counterexample) -> Iterator[Doubt]:
+    """Yield a doubt if a record that is lost, or may be cut, could have caused this violation."""
+    has_one_end = history.has_invocations and FILES not in history.header
+    for note in history.warnings:
+        if isinstance(note, Torn | TruncatedFile) and not (has_one_end and history.has_issue_order):
+            text = f"{note}, and a missing operation could explain the violation"
+        elif isinstance(note, Unterminated) and not (
+            has_one_end and _is_earlier(case, history, found)
+        ):
+            text = f"{note}, which could explain the violation; if it is whole, add the newline"
+        else:
+            continue
+        yield Doubt(DoubtKind.TRUNCATED_FILE, text, invalidates=True)
+
+
+def _is_earlier(case: Case, history: History, found: Counterexample) -> bool:
+    """Return whether the history has a violation before the operation of its last line began."""
+    operations = history.operations
+    if history.has_issue_order:  # if the last line is an invocation, no result rests on it
+        began = max(operations, key=lambda o: -inf if o.return_ is None else o.return_).call
+    else:
+        began = max(operations, key=lambda o: (o.line or 0, -o.call)).call
+    returns = (operations[index].return_ for index in found.operations)
+    if max((each for each in returns if each is not None), default=inf) < began:
+        return True
+    if isinstance(case.model, GuaranteeModel):
+        return False
+    clients = case.history.operations if isinstance(case.history, History) else case.history
+    return isinstance(verdict_on(case, _until(clients, began)), NotLinearizable)
+
+
+def _until(operations: Sequence[Operation], rank: int) -> list[Operation]:
+    """Return the history as it was at this moment."""
+    return [
+        structs.replace(o, index=index)
+        if o.return_ is not None and o.return_ < rank
+        else structs.replace(o, index=index, outcome=Outcome.UNKNOWN, return_=None, output=None)
+        for index, o in enumerate(each for each in operations if each.call < rank)
+    ]
