@@ -45,9 +45,8 @@ from gong.harness.run.factories.configuration import (
     with_defaults,
     with_guarantee,
 )
-from gong.harness.run.phases.adapter import AdapterRun
 from gong.harness.run.result import FindingKind, RunResult
-from gong.harness.run.system_under_test import RunContext
+from gong.harness.run.system_under_test import RunContext, SystemUnderTest
 from gong.harness.run.user_tests.definition import Test
 from gong.harness.streams import stream
 from gong.history.analysis import counts
@@ -160,24 +159,25 @@ class Exercise(Adapted):
         return {"model": model, "nodes": options.replicas, "maelstrom": settings}
 
     @asynccontextmanager
-    async def open(self, context: RunContext) -> AsyncIterator[AdapterRun]:
+    async def open(self, context: RunContext) -> AsyncIterator[SystemUnderTest]:
         """Also store the messages, and show the nodes' logs if the settings ask for that."""
         may_exit = Need.KILL in context.needs or Need.DISK in context.needs
         self._reactions = Reactions(expects_exits=may_exit)
         self._availability = self.settings.availability
         if self._availability is None and not (may_exit or context.options.mixes_faults):
             self._availability = self._binding.availability
+        logs = context.directory.path / "logs"
         with self._journal.storing(context.directory.path / JOURNAL):
             async with super().open(context) as running, trio.open_nursery() as showing:
                 for name in self.settings.nodes if self.settings.log_stderr else ():
-                    showing.start_soon(_follow, running.cluster.logs / f"{name}.log")
+                    showing.start_soon(_follow, logs / f"{name}.log")
                 try:
                     yield running
                 finally:
                     self._overflows = self._program.messages.overflows
                 showing.cancel_scope.cancel()
 
-    def _running(self, cluster: SystemCluster, context: RunContext) -> AdapterRun:
+    def _running(self, cluster: SystemCluster, context: RunContext) -> SystemUnderTest:
         return Running(
             cluster,
             context,

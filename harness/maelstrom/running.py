@@ -1,4 +1,4 @@
-"""The phases in which a Maelstrom test differs from a run with any other adapter."""
+"""The phases of a Maelstrom test."""
 
 import time
 from collections.abc import AsyncIterator
@@ -22,10 +22,14 @@ from gong.harness.maelstrom.protocol.network import Messages
 from gong.harness.maelstrom.protocol.services import Body
 from gong.harness.maelstrom.protocol.settings import Settings
 from gong.harness.maelstrom.protocol.workloads import Binding
-from gong.harness.run.phases.adapter import AdapterRun
+from gong.harness.run.phases.adapter_end import collect_ends
+from gong.harness.run.phases.adapter_healing import node_down
+from gong.harness.run.phases.cluster_run import ClusterRun
+from gong.harness.run.phases.load import play_load
+from gong.harness.run.phases.probes import needs_probes, probe, recovery_of_replicas, retry_suspects
 from gong.harness.run.phases.replica_recovery import rotating
 from gong.harness.run.system_under_test import RunContext
-from gong.harness.run.topology import Topology
+from gong.harness.run.topology import REPLICAS
 from gong.harness.workloads import Load, Request, Worker, time_limit
 from gong.harness.workloads.steering import DrillKeys
 from gong.history import Recorder, Response
@@ -41,7 +45,7 @@ _DRILL_KEYS: Final = range(1_000_000, 1_010_000)
 """The load keeps moving on to new keys, but does not get this far."""
 
 
-class Running(AdapterRun):
+class Running(ClusterRun):
     """The nodes of one test, and the clients that send requests to them."""
 
     def __init__(
@@ -54,11 +58,12 @@ class Running(AdapterRun):
         messages: Messages,
         reactions: Reactions,
     ) -> None:
-        super().__init__(cluster, context, Topology())
+        super().__init__(cluster, context)
         self._settings = settings
         self._binding = binding
         self._reactions = reactions
         self._workload = replace(binding.workload, operations=self._binding.operations)
+        self._recovery = recovery_of_replicas(self._workload, context)
         self._final_clients = max(settings.clients, len(settings.nodes))
         self._shared = Shared(
             messages=messages,
@@ -110,13 +115,16 @@ class Running(AdapterRun):
     async def load(self) -> None:
         """Run the load until it is stopped, or until it is pointless to go on."""
         if not self._settings.rate:
-            await self._stop.wait()
+            await self.control.stop.wait()
             return
         workers = [self._worker_for(number) for number in range(self._settings.clients)]
         if self._settings.workload == "lin-kv" and Need.REQUESTS in self._context.needs:
             unused = [f"k{number}" for number in reversed(_DRILL_KEYS)]
-            self._gate.steering.keys = DrillKeys(unused=unused, has_integers=True)
-        await self._play_load(self._workload, self._workload.load, workers)
+            self.control.gate.steering.keys = DrillKeys(unused=unused, has_integers=True)
+        workload, context = self._workload, self._context
+        self._loaded = await play_load(
+            workload, workload.load, workers, context, self.control, recovery=self._recovery
+        )
         await self._notice_exits()
 
     async def _notice_exits(self) -> None:
@@ -137,7 +145,7 @@ class Running(AdapterRun):
             await trio.sleep(self._settings.recovery_s)
         return None
 
-    async def read_finally(self, *, has_faults: bool = False) -> str | None:
+    async def read_finally(self) -> str | None:
         """Let every client perform the final reads, and at least one client for each node."""
         if self._shared.late is not None:
             return await self._require_progress()
@@ -145,28 +153,28 @@ class Running(AdapterRun):
 
         async def read(load: Load, number: int) -> None:
             worker = self._worker_for(number, process=self._settings.clients + number)
-            played = await self._play_final(time_limit(load, FINAL_READS_S), worker)
+            played = await self._reader.play(time_limit(load, FINAL_READS_S), worker)
             if played.failed + played.unknown and not played.ok:
                 silent.append(self._settings.nodes[number % len(self._settings.nodes)])
 
         if self._workload.settles and not self._reactions.crash:
             async with trio.open_nursery() as reading:
                 for number in range(self._final_clients):
-                    reading.start_soon(read, final(self._keys), number)
+                    reading.start_soon(read, final(self.control.keys), number)
         names = ", ".join(name for name in self._settings.nodes if name in silent)
         return f"no final read succeeded on {names} after the recovery time" if names else None
 
     async def _require_progress(self) -> str | None:
         """Return the problem if a majority serves no write. `--availability` replaces that rule."""
         context, settings = self._context, self._settings
-        if settings.availability is not None or not settings.rate or self._node_down():
+        if settings.availability is not None or not settings.rate or node_down(self.cluster):
             return None
         self._shared.messages.limit_latency(_FINAL_LATENCY_S)
         processes = count(settings.clients, self._shared.concurrency)
         progress = FinalProgress(
             self._final_control(),
             lambda node: Client(self._shared, node=node, process=next(processes)),
-            self._keys[-_FINAL_KEYS_MAX:],
+            self.control.keys[-_FINAL_KEYS_MAX:],
             context.options.progress_within_s or bound_for(context.progress),
         )
         return await progress.require(may_partition=Ability.CUT in context.needs)
@@ -174,7 +182,8 @@ class Running(AdapterRun):
     async def probe_recovery(self) -> None:
         """Send the load's requests again, unless `--availability` says how many must succeed."""
         context, settings, nodes = self._context, self._settings, self.cluster.nodes
-        if settings.availability is not None or not self._needs_probes or self._node_down():
+        is_needed = settings.availability is None and needs_probes(self._recovery, context)
+        if not is_needed or node_down(self.cluster):
             return
         self._shared.messages.limit_latency(_FINAL_LATENCY_S)
         timeout_s = max(self._binding.timeout_s, _PROBE_TIMEOUT_S)
@@ -191,7 +200,13 @@ class Running(AdapterRun):
             return rotating([Client(shared, node=node, process=number).perform for node in order])
 
         patience_s = context.options.progress_within_s or bound_for(context.progress)
-        await self._probe([*map(worker, range(settings.clients))], patience_s)
+        recovery, workers = self._recovery, [*map(worker, range(settings.clients))]
+        self._healed = await probe(self._healed, recovery, workers, context, patience_s=patience_s)
+        self._healed = await retry_suspects(self._healed, recovery, workers)
+
+    def end(self) -> None:
+        """Collect the unexpected exits."""
+        self._ends = collect_ends(self.cluster, REPLICAS, self._context.remarks)
 
     def _final_control(self) -> ClusterControl:
         """Return a control whose partitions the history records, but which count as no fault."""
@@ -218,9 +233,9 @@ class Running(AdapterRun):
 
         async def perform(request: Request) -> Response:
             response = await client.perform(request)
-            if reactions.is_hopeless and not self._stop.is_set():
+            if reactions.is_hopeless and not self.control.stop.is_set():
                 self._context.remarks.problem = reactions.mismatch()
-                self._stop.set()
+                self.control.stop.set()
             return response
 
         return perform

@@ -1,7 +1,7 @@
 """What a run notices: `Progress` while it proceeds, and `Observed`, which its checks read.
 
-Each phase has its own frozen part of `Observed`, and changes no other. It keeps that part up to date
-instead of returning it, because Ctrl-C or an alarm may cancel the phase at any moment.
+Each phase returns its own frozen part of `Observed`. Ctrl-C or an alarm may cancel a phase at any
+moment, so a long one is split into steps, or leaves what the checks need where its caller finds it.
 """
 
 from collections.abc import Mapping, Sequence

@@ -22,11 +22,11 @@ from gong.harness.cluster.interface import System
 from gong.harness.cluster.nodes import SystemCluster
 from gong.harness.cluster.session import Session
 from gong.harness.concurrency.waiting import until
-from gong.harness.run.factories.assembly import assembly_for
+from gong.harness.run.factories.assembly import topology_of
 from gong.harness.run.factories.configuration import checked_as
 from gong.harness.run.observations import FinalReads, Healed, Loaded, Observed
 from gong.harness.run.phases.adapter import AdapterRun
-from gong.harness.run.phases.adapter_load import concurrency_of
+from gong.harness.run.phases.adapter_clients import concurrency_of
 from gong.harness.testing.by_hand import CheckedClient, SessionClient
 from gong.harness.testing.errors import Misuse, NoAnswer, NotJudged, ServerEnded
 from gong.harness.testing.loop import LoopThread
@@ -95,8 +95,7 @@ class RunningSystem(ManualFaults):
     @cached_property
     def _without_load(self) -> AdapterRun:
         """What observes the servers of a test that has no load."""
-        topology, run_class = assembly_for(self.cluster.system)
-        return run_class(self.cluster, self.run.context, topology)
+        return AdapterRun(self.cluster, self.run.context, topology_of(self.cluster.system))
 
     @property
     def path(self) -> Path:
@@ -179,7 +178,7 @@ class RunningSystem(ManualFaults):
         self.run.open_loads += 1
         try:
             async with self._loading(tested, clients):
-                yield tested.played
+                yield tested.control.played
             await self._read_finally(tested)
         finally:
             self.run.open_loads -= 1
@@ -206,10 +205,12 @@ class RunningSystem(ManualFaults):
     async def _read_finally(self, tested: AdapterRun) -> None:
         await self.settle()
         self._refuse_ends()
-        has_faults, self._final_reads = self._has_active_fault(), None
+        self._final_reads = stuck = None
         with bare_errors():
-            stuck = None if has_faults else await tested.wait_serving()
-            stuck = stuck or await tested.read_finally(has_faults=has_faults)
+            if self._has_active_fault():
+                await tested.read_during_faults()
+            else:
+                stuck = await tested.wait_serving() or await tested.read_finally()
         self._final_reads = tested.observed().final_reads
         self._refuse_ends()
         self._stuck = self._stuck or stuck
@@ -247,11 +248,11 @@ class RunningSystem(ManualFaults):
         )
         if len(self._processes) < concurrency_of(options):
             raise Misuse(f"the loads of a test can have at most {_CLIENTS_MAX:,} clients")
-        topology, run_class = assembly_for(self.cluster.system)
-        tested = run_class(
+        topology = topology_of(self.cluster.system)
+        tested = AdapterRun(
             self.cluster, context, topology, service=self._service, processes=self._processes
         )
-        tested.played.keeps_latencies = True
+        tested.control.played.keeps_latencies = True
         self._processes = self._processes[concurrency_of(options) :]
         running = set(filter(self.cluster.is_up, self.nodes)) - set(self._paused)
         if problem := await tested.fit(workload, keys=keys, nodes=sorted(running) or [1]):

@@ -21,7 +21,9 @@ import trio
 from gong.harness.applications.antithesis.commands import Command, Kind, drivers_among, of_kind
 from gong.harness.applications.antithesis.load import Pace, load_of, request_for
 from gong.harness.applications.antithesis.stack import TemplateStack, quiet_requests
-from gong.harness.applications.run.phases import StackRun
+from gong.harness.applications.run.early_end import FailureWatch, ending_at_failure
+from gong.harness.applications.run.start import start_stack
+from gong.harness.applications.run.unused_roles import with_unused_roles
 from gong.harness.cluster import assertions
 from gong.harness.cluster.in_image import OUTPUT
 from gong.harness.cluster.log_findings import OF_COMMANDS
@@ -30,7 +32,11 @@ from gong.harness.concurrency.waiting import notify
 from gong.harness.containers.execution import Completed, NotRunning
 from gong.harness.faults.interface import ClientBarrier
 from gong.harness.files.watching import watching_files
-from gong.harness.run.observations import Unserved
+from gong.harness.run.observations import Probed, Unserved
+from gong.harness.run.phases.adapter_end import collect_ends
+from gong.harness.run.phases.adapter_healing import node_down, wait_healthy
+from gong.harness.run.phases.cluster_run import ClusterRun
+from gong.harness.run.phases.load import play_load
 from gong.harness.run.result import FindingKind
 from gong.harness.run.system_under_test import RunContext
 from gong.harness.run.topology import Topology
@@ -66,15 +72,16 @@ class _OpenBarrier:
         """Return at once, because the running drivers would end during a wait."""
 
 
-class TemplateRun(StackRun):
+class TemplateRun(ClusterRun):
     """The containers of one run, and the commands in them."""
 
     def __init__(self, cluster: SystemCluster, context: RunContext, topology: Topology) -> None:
-        super().__init__(cluster, context, topology)
+        super().__init__(cluster, context)
+        self._topology = topology
         assert isinstance(cluster.system, TemplateStack)
         self._stack = cluster.system
         assert context.test.own_workload is not None
-        self.workload = context.test.own_workload
+        self._workload = context.test.own_workload
         names = context.options.commands
         self._commands = [each for each in self._stack.commands if each.name in names]
         self._random = stream(context.options.seed, "commands")
@@ -83,7 +90,7 @@ class TemplateRun(StackRun):
         self._new_processes = count(len(self._process_of))
         self._serials = count(1)
         self._running: dict[int, trio.CancelScope] = {}
-        self._pace = Pace(stream(context.options.seed, "cues"), self._gate.steering)
+        self._pace = Pace(stream(context.options.seed, "cues"), self.control.gate.steering)
         self.cues = self._pace
         self._is_prepared = self._have_all_completed = True
         self._has_driver_finished = self._is_abrupt = False
@@ -94,7 +101,11 @@ class TemplateRun(StackRun):
     @property
     def barrier(self) -> ClientBarrier:
         """A barrier that never closes."""
-        return _OpenBarrier(self._gate.steering)
+        return _OpenBarrier(self.control.gate.steering)
+
+    async def start(self) -> None:
+        """Start all containers; raises StartError."""
+        await start_stack(self.cluster, self._stack, self._context)
 
     async def wait_ready(self) -> str | None:
         """Wait for `setup_complete`, and run the first_ command."""
@@ -103,7 +114,7 @@ class TemplateRun(StackRun):
         limit_s = self._stack.start_timeout_s
         with trio.move_on_after(limit_s) as waiting:
             while not assertions.is_set_up(context.directory.path):
-                if down := self._node_down():
+                if down := node_down(self.cluster):
                     return "; ".join(self.cluster.unexpected_ends) or down
                 await trio.sleep(_SETUP_POLL_S)
         if waiting.cancelled_caught:
@@ -132,12 +143,19 @@ class TemplateRun(StackRun):
                 delay_s=delay_s,
             )
             workers = [partial(self._perform, client) for client in range(options.clients + 1)]
-            async with self._granting_quiet_periods():
-                await self._play_load(self.workload, load, workers, paces=False)
+            workload, control = self._workload, self.control
+            watch = FailureWatch(self.cluster, context, workload)
+            async with (
+                self._granting_quiet_periods(),
+                ending_at_failure(watch, context, control.stop),
+            ):
+                await play_load(
+                    workload, load, workers, context, control, recovery=None, paces=False
+                )
             # `check_commands` says which of them never succeeded.
             self._loaded = replace(self._loaded, asked=())
         if options.nemesis:
-            await self._stop.wait()
+            await self.control.stop.wait()
 
     def stop_loading(self) -> None:
         """Kill the running commands if the run ends with an eventually_ command alone.
@@ -151,7 +169,11 @@ class TemplateRun(StackRun):
         for scope in self._running.values():
             scope.relative_deadline = wait_s
 
-    async def read_finally(self, *, has_faults: bool = False) -> str | None:
+    async def wait_serving(self) -> str | None:
+        """Wait until every container is healthy."""
+        return await wait_healthy(self.cluster, self._context, self._topology, self._workload)
+
+    async def read_finally(self) -> str | None:
         """Run one last command, which may destroy what another one would check."""
         self.cluster.check_alive()
         endings = of_kind(self._commands, Kind.EVENTUALLY)
@@ -165,9 +187,9 @@ class TemplateRun(StackRun):
     async def probe_recovery(self) -> None:
         """Run each driver that has worked once more. A singleton must not run twice."""
         began = trio.current_time()
-        if not self._context.fault_stats.faults or self._node_down():
+        if not self._context.fault_stats.faults or node_down(self.cluster):
             return
-        self._note_unserved(())
+        self._healed = replace(self._healed, probed=Probed())
         for command in of_kind(self._commands, Kind.PARALLEL, Kind.SERIAL):
             errors: list[str] = []
             nodes = [n for n in command.nodes if not self.cluster.has_finished(self._numbers[n])]
@@ -188,7 +210,13 @@ class TemplateRun(StackRun):
                 errors[-1] + after,
                 trio.current_time() - began,
             )
-            self._note_unserved([unserved])
+            self._healed = replace(self._healed, unserved=(*self._healed.unserved, unserved))
+
+    def end(self) -> None:
+        """Collect the unexpected exits, and the roles to which no container has connected."""
+        remarks = self._context.remarks
+        ends = collect_ends(self.cluster, self._topology, remarks)
+        self._ends = with_unused_roles(ends, self.cluster, self._stack, remarks)
 
     async def _try_again(self, command: Command, node: str) -> str:
         """Run a command without a record of it or of its assertions. Describe its failure, if any."""
@@ -203,7 +231,7 @@ class TemplateRun(StackRun):
     async def _run_alone(self, command: Command) -> bool:
         """Run a command while no fault is active, and return whether it has succeeded."""
         request, limit_s = request_for(command, self._random), self._stack.operation_timeout_s
-        response = await self._counted(partial(self._perform, 0, limit_s=limit_s))(request)
+        response = await self.control.counted(partial(self._perform, 0, limit_s=limit_s))(request)
         if not isinstance(response, Ok):
             if str(response.error).startswith(TIMED_OUT):
                 self._context.remarks.problem_kind = FindingKind.HUNG_RUN

@@ -19,6 +19,7 @@ from gong.harness.applications.recipes import FOR_STACKS
 from gong.harness.applications.run.application import Application
 from gong.harness.applications.run.checks import check_services
 from gong.harness.applications.run.factory import Stacked
+from gong.harness.cluster.nodes import SystemCluster
 from gong.harness.faults.aimed import aimed
 from gong.harness.faults.fault import Kind, Need, Placement, is_built_in, variant
 from gong.harness.planning.draft import Draft
@@ -26,6 +27,7 @@ from gong.harness.planning.options import PartialOptions, RunOptions
 from gong.harness.run.checks.evidence import Evidence
 from gong.harness.run.checks.findings import EndedRun, Finding, Level
 from gong.harness.run.result import FindingKind, RunResult
+from gong.harness.run.system_under_test import RunContext, SystemUnderTest
 from gong.harness.run.user_tests.definition import Test
 from gong.harness.streams import stream
 
@@ -93,7 +95,7 @@ class Templated(Stacked):
     def __init__(self, test: Test, adapter: TemplateStack) -> None:
         super().__init__(test, adapter)
         self._commands, self._ignored = adapter.commands, adapter.ignored
-        self.topology, self.run_class = _Peers(adapter), TemplateRun
+        self.topology = _Peers(adapter)
         self.repertoire = replace(FOR_STACKS, steps=(self._draw_commands,), commands=self._drawable)
         self.checks = (
             partial(check_commands, commands=adapter.commands),
@@ -109,6 +111,9 @@ class Templated(Stacked):
         if not all(name in templates for name in wanted):
             return []
         return [each.name for each in self._commands if each.template in wanted]
+
+    def _running(self, cluster: SystemCluster, context: RunContext) -> SystemUnderTest:
+        return TemplateRun(cluster, context, self.topology)
 
     def _draw_commands(self, draft: Draft) -> PartialOptions:
         """Draw the template, its commands and the number of drivers."""

@@ -6,11 +6,13 @@ from typing import Final
 
 from gong.harness.applications.episodes import LEASE_S, plan_for_stack
 from gong.harness.cluster.clients import Client
-from gong.harness.cluster.interface import Node
+from gong.harness.cluster.final_reads import Service
+from gong.harness.cluster.interface import Node, System
 from gong.harness.cluster.lifetimes import Suspect
 from gong.harness.cluster.log_excerpt import excerpt
 from gong.harness.cluster.network.proxies import Proxies
 from gong.harness.cluster.network.socket_tables import receivers_of
+from gong.harness.cluster.nodes import SystemCluster
 from gong.harness.cluster.roles import Layout, WithRoles, stated_settle_s
 from gong.harness.cluster.terms import terms_of
 from gong.harness.faults.aimed import kinds_of_stack
@@ -19,9 +21,7 @@ from gong.harness.faults.plan import Plan
 from gong.harness.formatting.text import quoting
 from gong.harness.planning.episodes.plans import Settings
 from gong.harness.planning.options import RunOptions
-from gong.harness.run.phases.adapter import AdapterRun
-from gong.harness.run.phases.adapter_healing import HEAL_TIMEOUT_S
-from gong.harness.run.topology import Topology
+from gong.harness.run.topology import HEAL_TIMEOUT_S, HealLimits, NotHealthy, Topology
 from gong.harness.workloads import Workload
 from gong.history import Operation, Outcome
 
@@ -31,7 +31,7 @@ _TRACED_MAX: Final = 3
 class Application(Topology):
     """Services with different roles, each of which is needed."""
 
-    errors_spread = advances_clocks = True
+    errors_spread = advances_clocks = serves_when_healthy = True
     is_resizable = False
     slow_recovery = "If the application needs longer to recover, raise the stack's `settle_s`."
 
@@ -68,6 +68,69 @@ class Application(Topology):
         """Return whether there are invariants, any of which may depend on a worker."""
         return workload is not None and bool(workload.invariants)
 
+    def standbys(self, workload: Workload, options: RunOptions) -> int:
+        """Return 0, because each client reaches every role."""
+        return 0
+
+    def heal_limits(self, system: System) -> HealLimits:
+        """A service may have to wait for a lease of its previous process, but it elects no leader."""
+        healthy_s = system.start_timeout_s + system.settle_s
+        return HealLimits(healthy_s=healthy_s, serving_s=HEAL_TIMEOUT_S)
+
+    def not_healthy(
+        self, cluster: SystemCluster, healthy: Sequence[int], limit_s: float
+    ) -> NotHealthy:
+        """Name a node that has not recovered. A dependency is no fault of the application."""
+        layout = cluster.layout
+        late = [node for node in cluster.nodes if node not in healthy]
+        trusted = [node for node in late if layout.role_of(node) in layout.dependencies]
+        node = (trusted or late)[0]
+        said = (
+            f"{layout.names[node - 1]} was not healthy within {limit_s:.0f} s of healing"
+            f"{quoting(cluster.last_words(node))}"
+        )
+        return NotHealthy(said, is_dependency=bool(trusted))
+
+    def final_places(self, cluster: SystemCluster) -> Sequence[Node]:
+        """Return the nodes of the largest role, whose clients reach every server between them."""
+        layout = cluster.layout
+        roles = sorted(layout.roles, key=lambda role: role in layout.dependencies)
+        widest = max(
+            roles, key=lambda role: len(layout.roles[role]) if role in layout.listening else 0
+        )
+        return [cluster.client_places[node - 1] for node in layout.roles[widest]]
+
+    def has_secondaries(self, service: Service, nodes: int) -> bool:
+        """Return False, because every server of a role must serve."""
+        return False
+
+    def blamed(self, client: Client) -> str:
+        """Return the node that the client called last, which need not be its own."""
+        return (client.last_failure and client.last_failure.node) or client.node.name
+
+    def unproven_nodes(self, cluster: SystemCluster) -> Sequence[Suspect]:
+        """Return the services that have exited, or have neither called nor served another."""
+        layout = cluster.layout
+        callers = {caller for caller, _ in layout.calls}
+        suspects = []
+        for node, name in enumerate(layout.names, start=1):
+            role, lifetimes = layout.role_of(node), cluster.lifetimes_of(node)
+            should_call = (role in callers or layout.learns_links) and not layout.has_port(node)
+            is_idle = cluster.has_connected(node) is False and not cluster.has_finished(node)
+            is_silent = should_call and is_idle and not may_serve(cluster, node)
+            if is_silent or lifetimes.exits:
+                suspects.append(
+                    Suspect(
+                        name=name,
+                        role=role,
+                        lifetimes=lifetimes,
+                        is_silent=is_silent,
+                        last_words=excerpt(cluster.log_of(node)),
+                        serves=may_serve(cluster, node),
+                    )
+                )
+        return suspects
+
     def suspects(self, faults: Plan, traced: Plan) -> Plan:
         """Return the likeliest faults and the last one. A run is costly, and one often suffices."""
         return (*traced[:_TRACED_MAX], *faults[-1:])
@@ -83,81 +146,9 @@ class Application(Topology):
         return [*first.values()]
 
 
-class ApplicationRun(AdapterRun):
-    """The services of one run, and the clients of one load. Each client reaches every role."""
-
-    def end(self) -> None:
-        """Also note the services that may never have worked."""
-        super().end()
-        cluster, layout = self.cluster, self.cluster.layout
-        callers = {caller for caller, _ in layout.calls}
-        suspects = []
-        for node, name in enumerate(layout.names, start=1):
-            role, lifetimes = layout.role_of(node), cluster.lifetimes_of(node)
-            should_call = (role in callers or layout.learns_links) and not layout.has_port(node)
-            is_idle = cluster.has_connected(node) is False and not cluster.has_finished(node)
-            is_silent = should_call and is_idle and not self._may_serve(node)
-            if is_silent or lifetimes.exits:
-                words = excerpt(cluster.log_of(node))
-                suspects.append(
-                    Suspect(
-                        name=name,
-                        role=role,
-                        lifetimes=lifetimes,
-                        is_silent=is_silent,
-                        last_words=words,
-                        serves=self._may_serve(node),
-                    )
-                )
-        self._ends = replace(self._ends, suspects=suspects)
-
-    def _may_serve(self, node: int) -> bool:
-        """Return whether a node has accepted a connection, or uses UDP, which gong does not count."""
-        network = self.cluster.network
-        if isinstance(network, Proxies) and any(target == node for _, target in network.connected):
-            return True
-        return any(any(receivers_of([each], "udp")) for each in self.cluster.processes(node))
-
-    def _standbys(self) -> int:
-        return 0
-
-    def _has_secondaries(self) -> bool:
-        return False
-
-    def _blamed(self, client: Client) -> str:
-        """Return the node that the client called last, which need not be its own."""
-        return (client.last_failure and client.last_failure.node) or client.node.name
-
-    def _program(self) -> str:
-        return ""
-
-    def _judge_initial_reads(self, client: Client, error: str) -> str | None:
-        self._early_error = error
-        return f"the client has a bug: {client.defects[0]}" if client.defects else None
-
-    def _heal_limits_s(self) -> tuple[float, float]:
-        # A service may have to wait for a lease of its previous process, but it elects no leader.
-        return self._system.start_timeout_s + self._system.settle_s, HEAL_TIMEOUT_S
-
-    def _not_back(self, healthy: Sequence[int], limit_s: float) -> str:
-        """Name a node that has not recovered. A dependency is no fault of the application."""
-        layout = self.cluster.layout
-        late = [node for node in self.cluster.nodes if node not in healthy]
-        trusted = [node for node in late if layout.role_of(node) in layout.dependencies]
-        node = (trusted or late)[0]
-        said = (
-            f"{layout.names[node - 1]} was not healthy within {limit_s:.0f} s of healing"
-            f"{quoting(self.cluster.last_words(node))}"
-        )
-        if trusted:
-            self._context.remarks.add_problems([f"the dependency {said}"])
-        return said
-
-    def _final_places(self) -> Sequence[Node]:
-        """Return the nodes of the largest role, whose clients reach every server between them."""
-        layout = self.cluster.layout
-        roles = sorted(layout.roles, key=lambda role: role in layout.dependencies)
-        widest = max(
-            roles, key=lambda role: len(layout.roles[role]) if role in layout.listening else 0
-        )
-        return [self.cluster.client_places[node - 1] for node in layout.roles[widest]]
+def may_serve(cluster: SystemCluster, node: int) -> bool:
+    """Return whether a node has accepted a connection, or uses UDP, which gong does not count."""
+    network = cluster.network
+    if isinstance(network, Proxies) and any(target == node for _, target in network.connected):
+        return True
+    return any(any(receivers_of([each], "udp")) for each in cluster.processes(node))

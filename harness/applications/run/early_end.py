@@ -8,8 +8,8 @@ This only ends the load. The run still heals, and its verdict comes from the fin
 """
 
 import time
-from collections.abc import Sequence
-from contextlib import nullcontext
+from collections.abc import AsyncIterator, Sequence
+from contextlib import asynccontextmanager, nullcontext
 from typing import Final
 
 import trio
@@ -20,13 +20,16 @@ from gong.harness.cluster.clients import Client, closing_all
 from gong.harness.cluster.log_findings import scan_logs
 from gong.harness.cluster.network.proxies import Proxies
 from gong.harness.cluster.nodes import SystemCluster
+from gong.harness.concurrency.waiting import notify
 from gong.harness.run.checks.invariants import first_look
-from gong.harness.run.phases.adapter_start import UNUSED_PROCESS
+from gong.harness.run.phases.adapter_clients import UNUSED_PROCESS
 from gong.harness.run.system_under_test import RunContext
+from gong.harness.run.user_tests.references import PYTEST
 from gong.harness.workloads import Request, Workload
 from gong.harness.workloads.effects import Effects
 from gong.history import Event, Ok, Recorder
 from gong.history.history import history_of
+from gong.node.runtime.nursery import bare_errors
 
 _PAUSE_MIN_S, _CONFIRMATION_S = 4.0, 1.0
 _PAUSE_SHARE: Final = 0.2
@@ -42,11 +45,10 @@ class FailureWatch:
         cluster: SystemCluster,
         context: RunContext,
         workload: Workload,
-        *,
-        client: Client,
-        initial_reads: Sequence[tuple[Request, Ok]],
+        client: Client | None = None,
+        initial_reads: Sequence[tuple[Request, Ok]] = (),
     ) -> None:
-        """`initial_reads` are the final reads that succeeded before the load."""
+        """`client` repeats the `initial_reads`, the final reads that succeeded before the load."""
         self._cluster, self._context, self._client = cluster, context, client
         self._invariants = [each for each in workload.invariants if isinstance(each, Effects)]
         lists = {each.effects for each in self._invariants}
@@ -85,7 +87,7 @@ class FailureWatch:
 
     async def _read_effects(self) -> list[Event] | None:
         """Return the events of the reads, or None if there are none or a fault is in their way."""
-        if not self._reads:
+        if self._client is None or not self._reads:
             return None
         scratch = Recorder(None, time.monotonic_ns, keep_events=True)
         client, network = self._client.with_recorder(scratch), self._cluster.network
@@ -106,3 +108,24 @@ class FailureWatch:
         trial = history_of(numbered, source=None, format="gong", warnings=(), ranked_by_time=False)
         complaints = first_look(trial, self._invariants, load_size=0).complaints
         return frozenset(each.message for each in complaints if each.is_excess)
+
+
+@asynccontextmanager
+async def ending_at_failure(
+    watch: FailureWatch, context: RunContext, stop: trio.Event
+) -> AsyncIterator[None]:
+    """Report a failure during the block to the runner, unless the load has been stopped by then."""
+
+    async def report() -> None:
+        failure = await watch.wait_failure()
+        if not stop.is_set():
+            context.progress.early_failure = failure
+            notify()
+
+    options = context.options
+    with bare_errors():
+        async with trio.open_nursery() as watching:
+            if not (options.full_length or options.known_failure or options.test == PYTEST):
+                watching.start_soon(report)
+            yield
+            watching.cancel_scope.cancel()

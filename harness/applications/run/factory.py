@@ -12,6 +12,7 @@ from gong.harness.applications.run.phases import StackRun
 from gong.harness.applications.stack.given_values import variables_of
 from gong.harness.applications.stack.stack import Stack
 from gong.harness.cluster.network.opening import Kind
+from gong.harness.cluster.nodes import SystemCluster
 from gong.harness.containers.images import are_chosen
 from gong.harness.errors import InputError, StartError, as_input_error
 from gong.harness.faults.fault import Lacks, Need
@@ -22,7 +23,7 @@ from gong.harness.run.checks.calls import check_calls
 from gong.harness.run.checks.findings import EndedRun, Finding, Level
 from gong.harness.run.factories.adapter import Adapted
 from gong.harness.run.result import FindingKind, RunResult
-from gong.harness.run.system_under_test import ReusableSetUp
+from gong.harness.run.system_under_test import ReusableSetUp, RunContext, SystemUnderTest
 from gong.harness.run.user_tests.definition import Test
 from gong.harness.run.user_tests.references import PYTEST, UNNAMED
 from gong.harness.virtual import supervisor
@@ -53,7 +54,6 @@ class Stacked(Adapted):
         self.stack = adapter
         self.images = adapter.images
         self.needs_sandbox = adapter.has_containers
-        self.run_class = StackRun
         self.repertoire = FOR_STACKS
         self.checks = (
             check_refusals,
@@ -83,6 +83,9 @@ class Stacked(Adapted):
         if problem and not given.get("virtual_time", True):
             raise InputError(problem)
         return super().configure(given | {"virtual_time": True} if problem else given)
+
+    def _running(self, cluster: SystemCluster, context: RunContext) -> SystemUnderTest:
+        return StackRun(cluster, context, self.topology)
 
     def _remark_on_images(self, _run: EndedRun) -> Iterator[Finding]:
         deployment = self.stack.deployment

@@ -11,10 +11,18 @@ from typing import Final
 import trio
 
 from gong.harness.cluster.network.interface import CLIENTS, Ability
+from gong.harness.cluster.network.proxies import Proxies
+from gong.harness.cluster.nodes import SystemCluster
 from gong.harness.cluster.roles import Layout, Link
+from gong.harness.errors import StartError
 from gong.harness.faults.interface import Cluster
 from gong.harness.faults.traits import Need, Traits
-from gong.harness.timeline.faults import Fault
+from gong.harness.run.phases.adapter_healing import wait_healthy
+from gong.harness.run.system_under_test import RunContext
+from gong.harness.run.topology import Topology
+from gong.harness.timeline.faults import Fault, faults_of
+from gong.harness.workloads import Workload
+from gong.history import load
 from gong.history.analysis import NS_PER_S
 
 _RESTARTING: Final = frozenset({Need.KILL, Need.TERMINATE, Need.DISK})
@@ -105,3 +113,25 @@ def masked_outages(
             elif Ability.BREAK in kind.needs and is_aimed and caller in fault.nodes:
                 outages.reset[link] = 0
     return outages
+
+
+async def repeat_masked_outages(
+    cluster: SystemCluster, context: RunContext, topology: Topology, workload: Workload
+) -> str | None:
+    """Repeat the masked outages of the run so far. Return the problem if a node does not come back."""
+    layout, network = cluster.layout, cluster.network
+    faults = faults_of(load(context.directory.history))
+    stored = network.connected & {*layout.possible_links} if isinstance(network, Proxies) else ()
+    outages = masked_outages(layout, faults, context.fault_stats.traits, stored)
+    if not (described := outages.describe(layout)):
+        return None
+    context.recorder.annotate("nemesis", "repeat-outages", {"outages": described})
+    context.remarks.notes.append(
+        "A restart can hide that a service never reconnects, so gong repeated these outages "
+        f"after healing: {described}."
+    )
+    try:
+        await outages.repeat(cluster)
+    except StartError as error:
+        return str(error)
+    return await wait_healthy(cluster, context, topology, workload)

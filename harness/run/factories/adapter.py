@@ -39,7 +39,7 @@ from gong.harness.planning.recipes.servers import FOR_DATABASES
 from gong.harness.run.checks.findings import IF_FAILED, EndedRun, Finding, Level, findings, hints
 from gong.harness.run.checks.first_loss import long_value_hints
 from gong.harness.run.checks.leftovers import leftover_hint
-from gong.harness.run.factories.assembly import assembly_for
+from gong.harness.run.factories.assembly import topology_of
 from gong.harness.run.factories.configuration import (
     checked_as,
     complete_options,
@@ -49,8 +49,8 @@ from gong.harness.run.factories.configuration import (
 from gong.harness.run.factories.host_requirements import count_nodes, lacks_of_hosts
 from gong.harness.run.observations import Remarks
 from gong.harness.run.phases.adapter import AdapterRun
-from gong.harness.run.phases.adapter_load import concurrency_of
-from gong.harness.run.system_under_test import RunContext, SystemFactory
+from gong.harness.run.phases.adapter_clients import concurrency_of
+from gong.harness.run.system_under_test import RunContext, SystemFactory, SystemUnderTest
 from gong.harness.run.user_tests.definition import Test
 from gong.harness.streams import stream
 from gong.harness.user_code import is_users
@@ -98,9 +98,7 @@ class Adapted(SystemFactory):
         self.adapter = adapter
         self._secrets = Secrets()
         self.checks = (partial(_hints, value_bytes_max=self.adapter.value_bytes_max),)
-        assembly = assembly_for(adapter)
-        self.topology = assembly.topology
-        self.run_class = assembly.run_class
+        self.topology = topology_of(adapter)
         self.operation_timeout_s = self.adapter.operation_timeout_s
         self.cluster_sizes = self.adapter.cluster_sizes
         if image := image_of(adapter):
@@ -240,7 +238,7 @@ class Adapted(SystemFactory):
         return header
 
     @asynccontextmanager
-    async def open(self, context: RunContext) -> AsyncIterator[AdapterRun]:
+    async def open(self, context: RunContext) -> AsyncIterator[SystemUnderTest]:
         """Create the cluster in the run directory."""
         options = context.options
         async with (
@@ -310,8 +308,8 @@ class Adapted(SystemFactory):
             refusals = [first_refusal] if first_refusal else []
             remarks.add_problems([*refusals, *cluster.hook_errors])
 
-    def _running(self, cluster: SystemCluster, context: RunContext) -> AdapterRun:
-        return self.run_class(cluster, context, self.topology)
+    def _running(self, cluster: SystemCluster, context: RunContext) -> SystemUnderTest:
+        return AdapterRun(cluster, context, self.topology)
 
     @asynccontextmanager
     async def _on_hosts(self, context: RunContext) -> AsyncIterator[Network]:

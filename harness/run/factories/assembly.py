@@ -1,25 +1,14 @@
-"""Choose the classes that run an adapter. No other shared module asks whether it is a stack."""
-
-from typing import NamedTuple
+"""Choose the topology that suits an adapter."""
 
 from gong.harness.cluster.interface import System
 from gong.harness.cluster.roles import WithRoles
-from gong.harness.run.phases.adapter import AdapterRun
 from gong.harness.run.topology import REPLICAS, Topology
 
 
-class Assembly(NamedTuple):
-    """The parts of a run that depend on the kind of its system."""
-
-    topology: Topology
-    run_class: type[AdapterRun]
-    """The class that runs a load."""
-
-
-def assembly_for(system: System) -> Assembly:
-    """Return the parts that suit an adapter."""
+def topology_of(system: System) -> Topology:
+    """Return how the nodes of a system relate to each other."""
     if isinstance(system, WithRoles):
         from gong.harness.applications.run import application  # noqa: PLC0415 - only for stacks
 
-        return Assembly(application.Application(system), application.ApplicationRun)
-    return Assembly(REPLICAS, AdapterRun)
+        return application.Application(system)
+    return REPLICAS

@@ -1,121 +1,113 @@
-"""Wait until an adapter's nodes are healthy after the faults, and probe whether they serve again."""
+"""Wait until an adapter's nodes are healthy after the faults, and until they have finished their work."""
 
 import time
-from collections.abc import Sequence
-from dataclasses import replace
-from functools import partial
+from collections.abc import Awaitable, Callable, Sequence
 from typing import Final
 
 import trio
 
 from gong.harness.cluster.clients import Client, closing_all
-from gong.harness.cluster.interface import Node, System
+from gong.harness.cluster.final_reads import read_each_node
+from gong.harness.cluster.interface import System
+from gong.harness.cluster.nodes import SystemCluster
 from gong.harness.cluster.polling import polling
+from gong.harness.run.observations import DRAINING, Quiet
 from gong.harness.run.phases import half_open
-from gong.harness.run.phases.adapter_load import AdapterLoad
-from gong.harness.run.phases.replica_recovery import rotating
-from gong.harness.workloads import (
-    Worker,
-)
-from gong.history import Recorder
+from gong.harness.run.phases.quiet import patience_for, wait_quiet
+from gong.harness.run.phases.readers import Readers
+from gong.harness.run.system_under_test import RunContext
+from gong.harness.run.topology import Topology
+from gong.harness.streams import stream
+from gong.harness.workloads import Load, Played, Workload, play
+from gong.history import Event, Recorder
 
-HEAL_TIMEOUT_S: Final = 30.0
-"""The least time that nodes get to serve requests after healing, before the system is stuck."""
 _HEALTH_PAUSE_S: Final = 0.1
 
 
-def heal_limit_s(system: System) -> float:
-    """Return how long the system may take to serve again after healing.
+def node_down(cluster: SystemCluster) -> str | None:
+    """Say which node has exited, if any. Waiting for it would be pointless."""
+    cluster.check_alive()
+    down = [
+        p.name for p in cluster.places if p.number in cluster.nodes and not cluster.is_up(p.number)
+    ]
+    return f"{down[0]} is not running" if down else None
 
-    A system that is slow to start may be as slow to elect a leader.
+
+async def wait_healthy(
+    cluster: SystemCluster, context: RunContext, topology: Topology, workload: Workload
+) -> str | None:
+    """Wait until every node is healthy. Return the problem if one is not."""
+    await cluster.settle()
+    half_open.hasten_keepalives(cluster, context, has_backlog=topology.waits_for_quiet(workload))
+    limit_s = topology.heal_limits(cluster.system).healthy_s + context.fault_stats.backoff_s
+    healthy: list[int] = []
+    with trio.move_on_after(limit_s), polling(cluster.logs, _HEALTH_PAUSE_S) as pauses:
+        while len(healthy := await cluster.healthy()) < len(cluster.nodes):
+            if down := node_down(cluster):
+                return down
+            await pauses.pause()
+        return None
+    late = topology.not_healthy(cluster, healthy, limit_s)
+    if late.is_dependency:
+        context.remarks.add_problems([f"the dependency {late.text}"])
+    return late.text
+
+
+async def let_settle(system: System, context: RunContext, workload: Workload) -> None:
+    """Wait for as long as the system says, if its final reads need that."""
+    if workload.settles:
+        await trio.sleep(system.settle_s + context.fault_stats.backoff_s)
+
+
+async def no_new_work() -> bool:
+    """Leave a system idle that has become idle."""
+    return False
+
+
+async def wait_until_quiet(
+    cluster: SystemCluster,
+    context: RunContext,
+    topology: Topology,
+    workload: Workload,
+    readers: Readers,
+    *,
+    reads: Callable[[], Load],
+    initial_reads: Sequence[Event],
+    when_idle: Callable[[], Awaitable[bool]],
+) -> tuple[Quiet | None, frozenset[str]]:
+    """Repeat the final `reads` with copies of the readers, which the history does not show.
+
+    `gong.harness.run.phases.quiet.wait_quiet` describes the result and the other arguments.
     """
-    return max(HEAL_TIMEOUT_S, system.start_timeout_s)
 
+    async def read_all(client: Client) -> Played:
+        return await play(reads(), [client.perform], random=stream(context.options.seed, "reads"))
 
-class AdapterHealing(AdapterLoad):
-    """The phases before and after the final reads."""
+    async def read() -> Sequence[Event] | None:
+        scratch = Recorder(None, time.monotonic_ns, keep_events=True)
+        copies = [each.with_recorder(scratch) for each in readers.clients]
+        async with closing_all(copies):
+            problem = await read_each_node(
+                copies, read_all, limit_s=readers.limit_s, has_secondaries=readers.has_secondaries()
+            )
+        return None if problem or node_down(cluster) else scratch.events
 
-    async def wait_serving(self) -> str | None:
-        """Wait until every node is healthy."""
-        await self.cluster.settle()
-        has_backlog = self._topology.waits_for_quiet(self.workload)
-        half_open.hasten_keepalives(self.cluster, self._context, has_backlog=has_backlog)
-        limit_s = self._heal_limits_s()[0] + self._backoff_s
-        healthy: list[int] = []
-        with trio.move_on_after(limit_s), polling(self.cluster.logs, _HEALTH_PAUSE_S) as pauses:
-            while len(healthy := await self.cluster.healthy()) < len(self.cluster.nodes):
-                if down := self._node_down():
-                    return down
-                await pauses.pause()
-            return None
-        return self._not_back(healthy, limit_s)
-
-    @property
-    def _backoff_s(self) -> float:
-        return self._context.fault_stats.backoff_s
-
-    def _heal_limits_s(self) -> tuple[float, float]:
-        """Return the time that the nodes have to become healthy, and then to serve the final reads."""
-        limit_s = heal_limit_s(self._system)
-        return limit_s, limit_s
-
-    def _not_back(self, healthy: Sequence[int], limit_s: float) -> str:
-        names = [place.name for place in self.cluster.places if place.number in healthy]
-        said = (
-            f"not every node was healthy within {limit_s:.0f} s of healing the cluster; "
-            f"healthy nodes: {', '.join(names) or 'none'}"
+    context.progress.phase = DRAINING
+    patience = patience_for(
+        cluster.system,
+        topology,
+        is_virtual=context.options.virtual_time,
+        backoff_s=context.fault_stats.backoff_s,
+    )
+    try:
+        return await wait_quiet(
+            read,
+            context.recorder.events,
+            workload,
+            patience,
+            cluster.advance_clocks,
+            when_idle=when_idle,
+            initial_reads=initial_reads,
         )
-        advice = "if the system needs longer, raise the adapter's start_timeout_s"
-        return "; ".join((said, *(self._system.complaints() or [advice])))
-
-    def _node_down(self) -> str | None:
-        """Say which node has exited, if any. Waiting for it would be pointless."""
-        cluster = self.cluster
-        cluster.check_alive()
-        down = [
-            p.name
-            for p in cluster.places
-            if p.number in cluster.nodes and not cluster.is_up(p.number)
-        ]
-        return f"{down[0]} is not running" if down else None
-
-    async def probe_recovery(self) -> None:
-        """Send the load's requests with new clients, whose operations the history does not show."""
-        if not self._needs_probes or self._node_down() or any(c.defects for c in self._clients):
-            return
-        # The clients of a group have one process number, which an unknown outcome retires.
-        scratch = partial(Recorder, None, time.monotonic_ns, keep_events=True)
-        groups = [
-            [
-                self._client(number, place).with_recorder(scratch())
-                for place in self._places_for(number)
-            ]
-            for number in range(len(self._regulars))
-        ]
-        members = (
-            each for group in groups[:1] for each in group if each.node.number in self.cluster.nodes
-        )
-        by_node = {client.node.name: self._followed(client) for client in members}
-        self._rate_limits.begin_phase()
-        async with closing_all([client for group in groups for client in group]):
-            workers = [*map(self._probing_worker, groups)]
-            await self._probe(workers, self._patience_s(), by_node=by_node)
-        unserved = [*self._healed.unserved]
-        for place, each in enumerate(unserved):
-            if each.state == "broken" and (doubt := await self._rate_limits.doubt(each.includes)):
-                unserved[place] = replace(each, state="unclear", doubt=doubt)
-        self._healed = replace(self._healed, unserved=unserved)
-
-    def _places_for(self, client: int) -> Sequence[Node]:
-        """Return the nodes that a client tries in turn. The new primary may have had no client."""
-        places = self.cluster.client_places
-        first = client % len(places)
-        return (*places[first:], *places[:first])
-
-    def _probing_worker(self, clients: Sequence[Client]) -> Worker:
-        return rotating([*map(self._followed, clients)])
-
-    def _patience_s(self) -> float:
-        """Return for how long after the final reads an operation may still fail."""
-        promised_s = self._context.options.progress_within_s or 0
-        return max(heal_limit_s(self._system), self._system.settle_s, promised_s)
+    finally:
+        context.progress.phase = "final reads"

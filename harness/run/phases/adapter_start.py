@@ -1,185 +1,202 @@
-"""Start an adapter's nodes, and fit the workload to its client."""
+"""Start an adapter's nodes, fit the workload to its client, and try that client before the load."""
 
-from collections.abc import AsyncIterator, Sequence
-from contextlib import asynccontextmanager
-from dataclasses import replace
-from typing import Final
+from collections.abc import Sequence
+from dataclasses import dataclass
+from typing import Final, NamedTuple
 
 import trio
 from msgspec import structs
 
 from gong.harness.adapters.text_clients import CommandClient, TextClient
 from gong.harness.cluster.clients import Client, closing_all
-from gong.harness.cluster.interface import DEFECTS, System
+from gong.harness.cluster.interface import DEFECTS, Node, System
+from gong.harness.cluster.nodes import SystemCluster
 from gong.harness.cluster.terms import terms_of
 from gong.harness.run.checks.mistakes import outline_of
-from gong.harness.run.phases.adapter_healing import HEAL_TIMEOUT_S
-from gong.harness.run.phases.adapter_load import AdapterLoad
-from gong.harness.run.phases.leaders import (
-    note_replicas,
-    record_shards,
-    recording_leaders,
-)
+from gong.harness.run.observations import Progress, Started
+from gong.harness.run.phases.adapter_clients import UNUSED_PROCESS, Clients
+from gong.harness.run.phases.load import write_once_keys
 from gong.harness.run.phases.value_probe import is_absent, longest_value
+from gong.harness.run.system_under_test import RunContext
+from gong.harness.run.topology import HEAL_TIMEOUT_S, Topology
 from gong.harness.streams import stream
 from gong.harness.user_code import with_place
-from gong.harness.workloads import (
-    Request,
-    Workload,
-    WorkloadError,
-    play,
-)
+from gong.harness.workloads import Request, Workload, WorkloadError, play
 from gong.harness.workloads.custom import fitted
 from gong.harness.workloads.effects import record_initial
 from gong.harness.workloads.write_once import VALUE_BYTES, WRITE_ONCE_WORKLOADS
-from gong.history import Ok, Recorder, Response
+from gong.history import Event, Ok, Recorder, Response
 
 _FIRST_REPLY_S: Final = 15.0
 """A cluster that is healthy may still have to elect its first leader."""
-UNUSED_PROCESS: Final = 2**31 - 1
 
 
-class AdapterStart(AdapterLoad):
-    """The phases before the load."""
+async def start_nodes(cluster: SystemCluster, progress: Progress) -> None:
+    """Start all nodes; raises StartError."""
+    try:
+        await cluster.start_all(progress.note_wait)
+    finally:
+        progress.note_wait("")
 
-    async def start(self) -> None:
-        """Start all nodes; raises StartError."""
+
+class Unfit(Exception):
+    """The workload cannot run, because no client can be created or because it lacks a method."""
+
+    def __init__(self, problem: str, started: Started | None = None) -> None:
+        super().__init__(problem)
+        self.started: Final = started or Started()
+        """It describes the adapter's client, if one could be created."""
+
+
+class Fitted(NamedTuple):
+    """A workload as an adapter's client runs it."""
+
+    workload: Workload
+    client: object
+    """One such client, which is closed."""
+    started: Started
+
+
+async def fit_workload(
+    workload: Workload | str,
+    clients: Clients,
+    places: Sequence[Node],
+    *,
+    keys: int | None,
+    consistency: str | None,
+) -> Fitted:
+    """Fit the workload to the methods of the adapter's client. Raises Unfit.
+
+    A secondary may refuse to connect, so each of the nodes is tried.
+    """
+    problems = []
+    for place in places:
+        probe, started = clients.create(0, place), None
+        creating = f"the {terms_of(probe.system).system}'s client()"
+        limit_s = probe.system.start_timeout_s
         try:
-            await self.cluster.start_all(self._context.progress.note_wait)
+            with trio.fail_after(limit_s):
+                methods = await probe.methods()
+                made = (await probe.session()).made
+            started = Started(client=outline_of(made))
+            if consistency == "causal" and workload == "kv":
+                # The check must know which write each result came from, which these leave open.
+                methods -= {"cas", "delete", "append"}
+            return Fitted(fitted(workload, methods, keys=keys), made, started)
+        except WorkloadError as error:
+            raise Unfit(str(error), started) from error
+        except trio.TooSlowError as error:
+            raise Unfit(f"{creating} took more than {limit_s:.0f} s") from error
+        except Exception as error:
+            problems.append(f"{creating} raised {with_place(error)}")
+            if isinstance(error, DEFECTS):
+                raise Unfit(problems[-1], started) from error
         finally:
-            self._context.progress.note_wait("")
-            self._started = replace(self._started, program=self._program())
+            await probe.close()
+    raise Unfit(problems[0])
 
-    def _program(self) -> str:
-        return self.cluster.program
 
-    @asynccontextmanager
-    async def watched(self) -> AsyncIterator[None]:
-        """Record the changes of leader during the block, and then the shards of its keys."""
-        await note_replicas(self.cluster, self._context)
-        async with recording_leaders(self.cluster, self._context):
-            yield
-        await record_shards(self.cluster, self._context)
+class TriedValues(NamedTuple):
+    """What an adapter's client has shown about keys and values before the load."""
 
-    async def wait_ready(self) -> str | None:
-        """Prepare the workload of the run. Return the reason if that fails."""
-        options, custom = self._context.options, self._context.test.own_workload
-        problem = await self.fit(custom or options.workload, keys=options.keys)
-        if problem is not None:
-            return problem
-        has_plain_keys = not custom and options.keys and options.workload in WRITE_ONCE_WORKLOADS
-        if len(keys := self._write_once_keys(self.workload)) > 1:
-            await self._limit_values(keys[-1])
-        elif has_plain_keys and isinstance(self.client, TextClient | CommandClient):
-            await self._read_unwritten_key()
-        return await self.read_initially()
+    knows_absent: bool
+    """Whether it has reported a key as absent."""
+    bytes_max: int | None
+    """The limit for the values of write-once keys, or None if it cannot store such keys."""
 
-    async def read_initially(self) -> str | None:
-        """Perform the final reads before the load, to see which effects exist. Describe a bug in them.
 
-        Another error may only mean that there is no data yet, so it is kept for later.
-        """
-        if not self._topology.waits_for_quiet(self.workload):
-            return None
-        scratch = Recorder(None, keep_events=True)
-        client, errors = self._client(0).with_recorder(scratch), list[str]()
-
-        async def perform(request: Request) -> Response:
-            if not isinstance(response := await client.perform(request), Ok):
-                errors.append(f"the final read {request.f} failed with {response.error}")
-                trying.cancel()
-            else:
-                self._served_initially.append((request, response))
-                self._context.progress.worked.add(request.f)
-            return response
-
-        async with closing_all([client]):
-            with trio.move_on_after(HEAL_TIMEOUT_S) as trying:
-                await play(self.workload.final(()), [perform], random=stream(0, "initial reads"))
-        if problem := self._judge_initial_reads(client, "".join(errors[:1])):
-            return problem
-        if not trying.cancelled_caught and not errors:
-            # They stand in for the final reads, when the load may have retired their process.
-            self._initial_reads = [
-                structs.replace(e, process=UNUSED_PROCESS) for e in scratch.events
-            ]
-        return record_initial(self.workload.invariants, scratch.events, self._context.recorder)
-
-    def _judge_initial_reads(self, client: Client, error: str) -> str | None:
-        """Ignore their errors, because a cluster may still be electing its first leader."""
-        return None
-
-    @property
-    def _election_s(self) -> float:
-        return min(_FIRST_REPLY_S, self._context.options.time_limit_s)
-
-    async def _read_unwritten_key(self) -> None:
-        """See whether the client knows an absent key. A load may write its few keys before any read."""
-        read = self.workload.operations[0]
-        knows_absent = await is_absent(self.cluster, "k0", read=read, wait_s=self._election_s)
-        self._started = replace(self._started, knows_absent=knows_absent)
-
-    async def _limit_values(self, spare_key: str) -> None:
-        """Restrict the write-once keys to what the adapter can store. A declared limit is trusted."""
-        is_declared = self._system.value_bytes_max != System.value_bytes_max
-        sizes = [0] if is_declared else sorted(set(VALUE_BYTES))
-        read, write = self.workload.operations[:2]
+async def try_values(
+    cluster: SystemCluster, context: RunContext, workload: Workload, client: object
+) -> TriedValues:
+    """Find out which write-once keys the adapter can store. A declared limit is trusted."""
+    options, declared = context.options, cluster.system.value_bytes_max
+    wait_s = min(_FIRST_REPLY_S, options.time_limit_s)
+    if len(keys := write_once_keys(workload, options)) > 1:
+        sizes = [0] if declared != System.value_bytes_max else sorted(set(VALUE_BYTES))
+        read, write = workload.operations[:2]
         longest = await longest_value(
-            self.cluster, spare_key, sizes, read=read, write=write, wait_s=self._election_s
+            cluster, keys[-1], sizes, read=read, write=write, wait_s=wait_s
         )
-        self._started = replace(self._started, knows_absent=longest is not None)
         if longest == sizes[-1]:
-            return
-        self._value_bytes_max = longest
-        self._context.remarks.notes.append(
+            return TriedValues(knows_absent=True, bytes_max=declared)
+        context.remarks.notes.append(_note_on_values(keys[-1], sizes, longest))
+        return TriedValues(knows_absent=longest is not None, bytes_max=longest)
+    is_built_in = not context.test.own_workload
+    has_plain_keys = is_built_in and options.keys and options.workload in WRITE_ONCE_WORKLOADS
+    if has_plain_keys and isinstance(client, TextClient | CommandClient):
+        # A load may write its few keys before any read.
+        knows_absent = await is_absent(cluster, "k0", read=workload.operations[0], wait_s=wait_s)
+        return TriedValues(knows_absent=knows_absent, bytes_max=declared)
+    return TriedValues(knows_absent=False, bytes_max=declared)
+
+
+def _note_on_values(spare_key: str, sizes: Sequence[int], longest: int | None) -> str:
+    if longest is None:
+        return (
             f"Before the load, gong tried to write the new key {spare_key} and read it back, "
             "without success. The run therefore had no write-once keys, which look for lost "
             "writes. The adapter may have a fixed set of keys, or the server may have served a "
             "stale read."
-            if longest is None
-            else f"Values of {sizes[sizes.index(longest) + 1]:,} bytes were not tested, because "
-            "gong could not write one and read it back before the load. Set the adapter's "
-            "`value_bytes_max` to the length that the system supports."
         )
+    return (
+        f"Values of {sizes[sizes.index(longest) + 1]:,} bytes were not tested, because "
+        "gong could not write one and read it back before the load. Set the adapter's "
+        "`value_bytes_max` to the length that the system supports."
+    )
 
-    async def fit(
-        self, workload: Workload | str, *, keys: int | None, nodes: Sequence[int] = ()
-    ) -> str | None:
-        """Fit the workload to the methods of a client. Return the reason if that fails.
 
-        A secondary may refuse to connect, so each of the nodes is tried, by default all.
-        """
-        problems = []
-        for node in nodes or self.cluster.nodes:
-            probe = self._client(0, self.cluster.client_places[node - 1])
-            try:
-                await self._fit_to(probe, workload, keys)
-            except WorkloadError as error:
-                return str(error)
-            except trio.TooSlowError:
-                limit_s = self._system.start_timeout_s
-                return (
-                    f"the {terms_of(self._system).system}'s client() took more than {limit_s:.0f} s"
-                )
-            except Exception as error:
-                problems.append(
-                    f"the {terms_of(self._system).system}'s client() raised {with_place(error)}"
-                )
-                if isinstance(error, DEFECTS):
-                    return problems[-1]
-            else:
-                return None
-            finally:
-                await probe.close()
-        return problems[0]
+@dataclass(frozen=True, slots=True, kw_only=True)
+class InitialReads:
+    """The final reads as they went before the load."""
 
-    async def _fit_to(self, probe: Client, workload: Workload | str, keys: int | None) -> None:
-        with trio.fail_after(self._system.start_timeout_s):
-            methods = await probe.methods()
-            self.client = (await probe.session()).made
-        self._started = replace(self._started, client=outline_of(self.client))
-        if self._context.options.consistency == "causal" and workload == "kv":
-            # The check must know which write each result came from, which these leave open.
-            methods -= {"cas", "delete", "append"}
-        self.workload = fitted(workload, methods, keys=keys)
-        self._loaded = replace(self._loaded, asked=self.workload.operations)
+    served: Sequence[tuple[Request, Ok]] = ()
+    events: Sequence[Event] = ()
+    """If all succeeded, their events. They stand in for the final reads during the wait for effects."""
+    error: str = ""
+    """How one of them failed, if that counts. It may only mean that there is no data yet."""
+    problem: str | None = None
+    """A bug in the reads or in the invariants, which ends the run."""
+
+
+async def read_initially(
+    workload: Workload, clients: Clients, context: RunContext, topology: Topology
+) -> InitialReads:
+    """Perform the final reads before the load, if the invariants count the effects that exist."""
+    if not topology.waits_for_quiet(workload):
+        return InitialReads()
+    scratch = Recorder(None, keep_events=True)
+    client = clients.create(0).with_recorder(scratch)
+    served, error = await _read_until_error(workload, client, context.progress)
+    if topology.serves_when_healthy and client.defects:
+        return InitialReads(problem=f"the client has a bug: {client.defects[0]}")
+    # The load may retire their process.
+    events = [structs.replace(each, process=UNUSED_PROCESS) for each in scratch.events]
+    return InitialReads(
+        served=served,
+        events=events if error is None else (),
+        error=(error or "") if topology.serves_when_healthy else "",
+        problem=record_initial(workload.invariants, scratch.events, context.recorder),
+    )
+
+
+async def _read_until_error(
+    workload: Workload, client: Client, progress: Progress
+) -> tuple[list[tuple[Request, Ok]], str | None]:
+    """Return the reads that succeeded, and the error. That is "" if they did not end in time."""
+    served, errors = list[tuple[Request, Ok]](), list[str]()
+
+    async def perform(request: Request) -> Response:
+        if not isinstance(response := await client.perform(request), Ok):
+            errors.append(f"the final read {request.f} failed with {response.error}")
+            trying.cancel()
+        else:
+            served.append((request, response))
+            progress.worked.add(request.f)
+        return response
+
+    async with closing_all([client]):
+        with trio.move_on_after(HEAL_TIMEOUT_S) as trying:
+            await play(workload.final(()), [perform], random=stream(0, "initial reads"))
+    if errors:
+        return served, errors[0]
+    return served, "" if trying.cancelled_caught else None

@@ -225,8 +225,9 @@ def test_errors_are_reported_with_the_line_of_the_test(suite: pytest.Pytester) -
 
 def test_a_server_that_never_works_again_fails_the_test(suite: pytest.Pytester) -> None:
     suite.makeconftest(
-        "from gong.harness.run.phases import adapter_healing, rate_limits\n"
-        "adapter_healing.heal_limit_s = lambda _: 1.0\n"
+        "from gong.harness.run import topology\n"
+        "from gong.harness.run.phases import rate_limits\n"
+        "topology.Topology.heal_limits = lambda *_: topology.HealLimits(1.0, 1.0)\n"
         "rate_limits.REST_S = 1.0"
     )
     suite.makepyfile(

@@ -7,7 +7,7 @@ import pytest
 
 import gong
 from gong.harness.applications.run.factory import Stacked
-from gong.harness.run.factories.assembly import assembly_for
+from gong.harness.run.factories.assembly import topology_of
 from gong.harness.run.preparation import prepare
 from gong.harness.run.topology import REPLICAS, Topology
 from gong.harness.timeline.fault_context import faults_in_words
@@ -58,6 +58,7 @@ def test_a_flag_of_the_topology_decides_only_one_thing():
         "advances_clocks": 2,
         "has_short_operations": 1,
         "is_resizable": 1,
+        "serves_when_healthy": 1,
     }
 
 
@@ -73,7 +74,7 @@ def test_stored_runs_find_their_stack_by_its_name():
 
 def test_only_replicas_must_serve_without_a_minority():
     assert [REPLICAS.spare_nodes(nodes) for nodes in range(1, 6)] == [0, 0, 1, 1, 2]
-    assert assembly_for(Shop()).topology.spare_nodes(3) == 0
+    assert topology_of(Shop()).spare_nodes(3) == 0
 
 
 def test_a_fault_that_is_known_to_have_hit_the_request_is_listed_first(tmp_path):

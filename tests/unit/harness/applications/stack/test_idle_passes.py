@@ -8,7 +8,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from gong.harness.applications.run.application import ApplicationRun
+from gong.harness.applications.run.application import may_serve
 from gong.harness.applications.run.checks import why_suspect
 from gong.harness.cluster.lifetimes import Lifetimes, OwnExit, Suspect
 from gong.harness.run.checks.findings import Level
@@ -99,13 +99,13 @@ def test_a_timeout_needs_a_fault_that_explains_it(operation, faults, has_hung):
 
 
 def test_a_service_with_a_udp_socket_is_not_called_idle():
-    def may_serve(*sockets):
+    def serves_with(*sockets):
         descriptors = [each.fileno() for each in sockets]
         with subprocess.Popen(["cat"], stdin=subprocess.PIPE, pass_fds=descriptors) as process:
             cluster = SimpleNamespace(network=None, processes=lambda _: [process.pid])
-            return ApplicationRun._may_serve(SimpleNamespace(cluster=cluster), 1)
+            return may_serve(cluster, 1)
 
     with socket.socket(type=socket.SOCK_DGRAM) as server:
         server.bind(("127.0.0.1", 0))
-        assert may_serve(server)
-        assert not may_serve()
+        assert serves_with(server)
+        assert not serves_with()
