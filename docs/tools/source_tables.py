@@ -30,7 +30,7 @@ _THRESHOLDS: Final = {
     "faults.execution.progress:_LONG_S": "The shortest fault that waits for a write",
     "faults.execution.progress:_BRIEF_S": "The same with `--progress-within`",
     "faults.execution.trials:_OVERTIME_MAX_S": "The extra time for the trials that a run still lacks",
-    "run.phases.adapter_healing:HEAL_TIMEOUT_S": "The least time to recover, and for data to reappear",
+    "run.topology:HEAL_TIMEOUT_S": "The least time to recover, and for data to reappear",
     "timeline.suspects:AFTERMATH_S": "How long some requests may keep failing between faults",
     "run.phases.rate_limits:REST_S": "The pause after which gong expects a rate limit to be over",
     "search.tally:_RUNS_MIN": "The runs that a search needs to pass without a note",
