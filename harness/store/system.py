@@ -11,16 +11,21 @@ from typing import Any, Final
 import trio
 
 from gong.clients import Client, KvClient, RecordingClient, open_client
+from gong.harness.cluster.interface import System
 from gong.harness.cluster.network.interface import Ability, Network
 from gong.harness.cluster.network.opening import Kind, open_network
 from gong.harness.errors import InputError, as_input_error
+from gong.harness.faults.cues import Cues
 from gong.harness.faults.fault import Lacks, Need
 from gong.harness.formatting.plurals import count_of
 from gong.harness.planning.faults import NO_MESSAGES, OF_PACKETS, best_network, lacks_of_network
 from gong.harness.planning.options import OWN_OPTIONS, PartialOptions, RunOptions
 from gong.harness.run.factories.configuration import checked_as, complete_options
-from gong.harness.run.observations import Ends
-from gong.harness.run.phases.loading import Loading
+from gong.harness.run.observations import Ends, Healed, Loaded, Observed
+from gong.harness.run.phases.control import LoadControl
+from gong.harness.run.phases.final_reader import FinalReader
+from gong.harness.run.phases.load import play_load, with_write_once_keys
+from gong.harness.run.phases.probes import needs_probes, probe, recovery_of_replicas, retry_suspects
 from gong.harness.run.system_under_test import NodePlace, RunContext, SystemFactory, SystemUnderTest
 from gong.harness.store import certificates
 from gong.harness.store.bursts import MEAN, in_bursts
@@ -169,12 +174,12 @@ class OwnReplicas(SystemFactory):
             yield _Own(cluster, context, network)
 
 
-class _Own(Loading):
+class _Own:
     """gong's own replicas, and the clients that run the workload against them."""
 
     def __init__(self, cluster: LocalCluster, context: RunContext, network: Network | None) -> None:
-        super().__init__(context)
-        self._local = cluster
+        self._context, self._local = context, cluster
+        self._loaded, self._healed = Loaded(), Healed()
         self._ends = Ends(last_words=cluster.reported, launches=cluster.launches)
         self._options = options = context.options
         custom = context.test.own_workload
@@ -184,11 +189,16 @@ class _Own(Loading):
             else fitted(custom, METHODS, keys=options.keys)
         )
         self._has_sessions = cluster.config.rules.orders_sessions and custom is None
+        rate = options.rate
         if self._has_sessions:
             self._workload = in_bursts(
                 self._workload, options.keys, appends_and_deletes=options.appends_and_deletes
             )
-            self._rate = options.rate and options.rate / MEAN
+            rate = rate and rate / MEAN
+        self._control = LoadControl(context.progress, rate=rate)
+        self._recovery = recovery_of_replicas(self._workload, context)
+        self._reader = FinalReader(self._control, context.random)
+        self.barrier, self.cues = self._control.gate, Cues()
         self._observer = Observer(cluster.config, self._on_leader)
         self.cluster = Replicas(cluster, self._observer, network)
         self._node_names: dict[Address | None, str] = {
@@ -225,16 +235,30 @@ class _Own(Loading):
 
     async def load(self) -> None:
         """Run all clients until `stop_loading` is called."""
-        options, load = self._options, self._workload.load
-        if self._workload.any_client:
+        options, context, control = self._options, self._context, self._control
+        workload, load = self._workload, self._workload.load
+        if workload.any_client:
             load = seeded(load, seed=options.seed, clients=options.clients)
-        load = self._with_write_once_keys(self._workload, load)
+        limit = System.value_bytes_max
+        load = with_write_once_keys(workload, load, context, control, value_bytes_max=limit)
         keep_open = self._keep_sessions_open if self._has_sessions else self._keep_open
         ended = trio.Event()
         async with trio.open_nursery() as clients:
             workers = [await clients.start(keep_open, n, ended) for n in range(options.clients)]
-            await self._play_load(self._workload, load, workers, counts=not self._has_sessions)
+            self._loaded = await play_load(
+                workload,
+                load,
+                workers,
+                context,
+                control,
+                recovery=self._recovery,
+                counts=not self._has_sessions,
+            )
             ended.set()
+
+    def stop_loading(self) -> None:
+        """Stop sending new requests."""
+        self._control.stop.set()
 
     async def _keep_open(
         self, number: int, ended: trio.Event, task_status: trio.TaskStatus[Worker]
@@ -322,22 +346,22 @@ class _Own(Loading):
                     reading.cancel()
                 return response
 
-            keys = sorted(self._keys, key=str)
+            keys = sorted(self._control.keys, key=str)
             with trio.CancelScope() as reading:
                 getting = partial(read, self._worker(client, number), "read")
-                await self._play_final(self._workload.final(keys), getting)
+                await self._reader.play(self._workload.final(keys), getting)
                 if (
                     self._options.lists_keys
                     and self._context.test.own_workload is None
                     and not unread
                 ):
                     listing = partial(read, self._worker(client, number, ListingClient), "listed")
-                    await self._play_final(self._workload.final(keys[:_LISTED_MAX]), listing)
+                    await self._reader.play(self._workload.final(keys[:_LISTED_MAX]), listing)
         return unread and f"{unread} after the cluster was healed"
 
     async def probe_recovery(self) -> None:
         """Send the load's requests again, and single operations in place of bursts."""
-        if not self._needs_probes:
+        if not needs_probes(self._recovery, self._context):
             return
         if self._has_sessions:
             self._follow_single_operations()
@@ -348,13 +372,17 @@ class _Own(Loading):
                 RecordingClient(KvClient(client), scratch, process=each, concurrency=number)
                 for each in range(number)
             ]
-            await self._probe([partial(perform, each) for each in recordings], patience_s)
+            recovery, workers = self._recovery, [partial(perform, each) for each in recordings]
+            self._healed = await probe(
+                self._healed, recovery, workers, self._context, patience_s=patience_s
+            )
+            self._healed = await retry_suspects(self._healed, recovery, workers)
 
     def _follow_single_operations(self) -> None:
         """A burst has a response even if its operations fail, so the history must say what worked."""
         options = self._options
         single = store_workload(options.keys, appends_and_deletes=options.appends_and_deletes)
-        self._recovery = self._new_recovery(single)
+        self._recovery = recovery_of_replicas(single, self._context)
         self._recovery.rest = single.load
         operations = self._context.history().operations
         served = {(o.f, o.key): o.value for o in operations if o.outcome is Outcome.OK}
@@ -365,6 +393,11 @@ class _Own(Loading):
         """Record the servers that exited unexpectedly."""
         self._local.check_alive()
         self._ends = replace(self._ends, unexpected_ends=[*self._local.unexpected_ends])
+
+    def observed(self) -> Observed:
+        """Return the results of the phases, as far as they have come."""
+        reads = self._reader.result
+        return Observed(load=self._loaded, healing=self._healed, final_reads=reads, ends=self._ends)
 
     def halt(self) -> None:
         """Kill all replicas."""
