@@ -140,6 +140,13 @@ class Schedule:
         """
         self._startup_s = startup_s
         self._target = dataclasses.replace(self._target, end=end)
+        try:
+            await self._inject_all(end)
+        finally:  # after a restart that has failed, `end_early` must not wait for its fault
+            self._running.clear()
+            notify()
+
+    async def _inject_all(self, end: float) -> None:
         began = self._origin = trio.current_time()
         self._length_max_s = min(_LENGTH_MAX_S, (end - began) / 2)
         async with trio.open_nursery() as faults:

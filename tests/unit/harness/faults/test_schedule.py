@@ -5,6 +5,8 @@ from math import inf
 import pytest
 import trio
 
+from gong.harness.errors import StartError
+from gong.node.runtime.nursery import bare_errors
 from tests.support.harness.fault_schedule import Cluster, Run, fault
 
 
@@ -263,3 +265,16 @@ async def test_kill_voters_heals_its_partition_although_a_restart_takes_long(aut
     await run.schedule.run(60)
     assert cluster.graces_s == [pytest.approx(1 + 10 + 2, abs=0.1)] * 2
     assert [f for _, f, _ in run.events[-3:]] == ["heal-partition-bridge", "restart", "restart"]
+
+
+async def test_an_early_end_does_not_wait_for_a_restart_that_has_failed(autojump_clock):
+    async def refuse(*_, **__):
+        raise StartError("n1 did not start")
+
+    cluster = Cluster()
+    cluster.start = refuse
+    run = Run(cluster, fault("kill", 0, 1, 1))
+    with pytest.raises(StartError), bare_errors(StartError):
+        await run.schedule.run(60)
+    with trio.fail_after(1):
+        await run.schedule.end_early()
