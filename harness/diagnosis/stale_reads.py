@@ -8,9 +8,10 @@ from gong.checker.explain.explanation import Anomaly
 from gong.checker.follow_up.lost_writes import RegisterHistory, holds_values, on_key_of
 from gong.checker.input.interpretation import interpreted
 from gong.harness.diagnosis.failure import end_of
+from gong.harness.diagnosis.families import CRASH, DISK_FAULT, POWER_CUT, family_of_action
 from gong.harness.diagnosis.fingerprint import Place, Signature
 from gong.harness.timeline.bands import Leader, node_number
-from gong.harness.timeline.faults import Fault
+from gong.harness.timeline.faults import Fault, annotations_of, cluster_size
 from gong.harness.timeline.timeline import Timeline
 from gong.history import History, Operation
 from gong.history.analysis import NS_PER_S
@@ -24,9 +25,23 @@ def signature_of_read(found: Counterexample, timeline: Timeline, model: Model | 
     if found.anomaly != Anomaly.STALE_READ:
         return Signature()
     history = timeline.history
-    return Signature(
-        reappears=model is not None and _reappears(found, history, model),
-        place=place_of(history.operations[found.operation], timeline.leaders, timeline.faults),
+    place = place_of(history.operations[found.operation], timeline.leaders, timeline.faults)
+    if model is None or (place in {"", "restarted follower"} and _follows_crash(found, history)):
+        return Signature(place=place)
+    return Signature(reappears=_reappears(found, history, model), place=place)
+
+
+def _follows_crash(found: Counterexample, history: History) -> bool:
+    """Return whether one of several nodes may have lost the write in a crash.
+
+    Whether such a write reappears says nothing about the bug: another node may happen to have a copy.
+    """
+    operations = [history.operations[index] for index in found.operations]
+    first, last = min(each.call_time for each in operations), max(map(end_of, operations))
+    return cluster_size(history) > 1 and any(
+        family_of_action(band) in {CRASH, POWER_CUT, DISK_FAULT}
+        for band in annotations_of(history).bands
+        if band.end is not None and first < band.end and band.start < last
     )
 
 

@@ -1,11 +1,15 @@
 """Two failures differ only if a part differs that is known for both."""
 
+from itertools import count
+
 import pytest
 
+from gong.checker import check, find_model
 from gong.harness.diagnosis.fingerprint import Fingerprint, Signature
-from gong.harness.diagnosis.stale_reads import place_of
+from gong.harness.diagnosis.stale_reads import place_of, signature_of_read
 from gong.harness.timeline.bands import Leader
 from gong.harness.timeline.faults import Fault
+from gong.harness.timeline.timeline import Timeline
 from gong.history import Recorder, load
 
 S = 10**9
@@ -71,3 +75,22 @@ def test_the_place_of_a_stale_read_is_the_role_of_its_node(tmp_path, node, at_s,
     fault = Fault(name="any", nodes=("n1",), value={}, is_crash=is_crash, **times)
     leaders = [Leader(name="n1", time=0), Leader(name="n2", time=11 * S)]
     assert place_of(read, leaders, [fault]) == place
+
+
+@pytest.mark.parametrize(
+    ("nodes", "fault", "reappears"), [(3, "kill", False), (1, "kill", True), (3, "pause", True)]
+)
+def test_a_write_that_survives_a_crash_on_another_node_may_as_well_have_been_lost(
+    tmp_path, nodes, fault, reappears
+):
+    path, model = tmp_path / "history.jsonl", find_model("register")
+    with Recorder(path, count(S, S).__next__, header={"nodes": nodes}) as recorder:
+        for value in (1, 2):
+            recorder.ok(recorder.invoke(0, "write", value))
+        recorder.annotate("nemesis", fault, {"node": "n1", "starts": 1})
+        recorder.annotate("nemesis", "heal", {"node": "n1", "ends": 1})
+        for value in (1, 2):
+            recorder.ok(recorder.invoke(0, "read"), value)
+    history = load(path)
+    found = check(history, model).counterexample
+    assert signature_of_read(found, Timeline(history), model).reappears == reappears
