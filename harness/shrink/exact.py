@@ -239,9 +239,10 @@ def read_parts(
     if result.anomaly in {"unavailable", "no progress"}:
         starts = [each.start_s for each in faults if result.anomaly == "no progress"]
         evidence = frozenset(r.name for r in requests if r.end_s >= min(starts, default=0))
+    # A failure may have ended the load early, and trials may have prolonged it.
     usual_s = RunDirectory(run).read_options().time_limit_s
-    if any(fault.trial for fault in faults):  # trials may have gone on for longer
-        usual_s = max(usual_s, result.seconds)
+    if result.seconds and (result.seconds < usual_s or any(fault.trial for fault in faults)):
+        usual_s = result.seconds
     return Parts(
         changes=changes,
         faults=faults,

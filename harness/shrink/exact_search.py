@@ -48,9 +48,9 @@ class ExactSearch:
 
     @property
     def needs_its_faults(self) -> bool:
-        """Whether the best run has not failed without any one of its faults and steps."""
+        """Whether the best run has not failed without any one of its kinds of fault and step."""
         return self.stopped_by is None or all(
-            any(map(each.includes, self._rejected)) for each in self.best.single_faults
+            any(map(each.includes, self._rejected)) for each in self.best.kinds
         )
 
     def _schedules(self, removal: Removal) -> int:
@@ -62,7 +62,8 @@ class ExactSearch:
         """Return a removal and the number of its schedule for each job."""
         # A run that lacks more than one that did not fail is unlikely to fail.
         hopeful = (r for r in self.best.removals() if not any(map(r.includes, self._rejected)))
-        first = dict.fromkeys(islice(hopeful, self.jobs + _PATIENCE * self.schedules_max))
+        untried = (r for r in hopeful if self._tries[r] < self._schedules(r))
+        first = dict.fromkeys(islice(untried, self.jobs + _PATIENCE * self.schedules_max))
         if self.best.is_load_free:
             requests = {each.name for each in self.best.requests}
             first = dict.fromkeys(takewhile(lambda r: not r.parts & requests, first)) or first

@@ -16,6 +16,8 @@ _STEP_S: Final = 0.1
 """The load ends at a multiple of this time."""
 _AROUND_S: Final = 3.0
 """A fault that is tried alone keeps the requests from this long before it until this long after."""
+_LEAD_S: Final = 2.0
+"""Faults that come much later are tried at this time, which makes all further runs cheaper."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -26,12 +28,15 @@ class Removal:
     """The names of requests, of faults, and of the steps of strategies."""
     end_s: float = inf
     """The time at which the load ends."""
+    is_hurried: bool = False
+    """Whether the remaining faults move to the beginning of the run."""
     is_guess: bool = field(default=False, compare=False)
     """Whether it is so unlikely to work that it gets only one schedule."""
 
     def includes(self, other: "Removal") -> bool:
         """Return whether this removes everything that `other` does."""
-        return other.parts <= self.parts and self.end_s <= other.end_s
+        is_as_short = self.end_s <= other.end_s and self.is_hurried >= other.is_hurried
+        return other.parts <= self.parts and is_as_short
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -77,7 +82,13 @@ class Parts:
         """Return the part of a removal that this run still has."""
         names = {*(each.name for each in self.requests), *map(_name, self.faults), *self._steps}
         end_s = removal.end_s if self._is_early(removal) else inf
-        return Removal(removal.parts & names, end_s, removal.is_guess)
+        is_hurried = removal.is_hurried and self._wait_s(removal.parts) > _LEAD_S
+        return Removal(removal.parts & names, end_s, is_hurried, removal.is_guess)
+
+    def _wait_s(self, removed: Collection[Hashable]) -> float:
+        """Return how much earlier the other faults could start."""
+        starts = (each.start_s for each in self.faults if _name(each) not in removed)
+        return min(starts, default=0) - _LEAD_S
 
     def _is_early(self, removal: Removal) -> bool:
         return removal.end_s < self.load_s - _STEP_S / 2
@@ -99,10 +110,16 @@ class Parts:
         return self.changes.kept is None and not self.suspects
 
     @property
-    def single_faults(self) -> Iterator[Removal]:
-        """The removals that must all have been rejected before each fault counts as necessary."""
-        steps = (n for each in self.faults if len(each.steps or ()) > 1 for n in _step_names(each))
-        return (Removal(frozenset([name])) for name in (*map(_name, self.faults), *steps))
+    def kinds(self) -> Iterator[Removal]:
+        """For each kind of fault or step, the removal of all of them. The later kinds come first."""
+        names: dict[Hashable, list[Hashable]] = {}
+        for fault in self.faults:
+            names.setdefault(fault.kind, []).append(_name(fault))
+            kinds = [(s.kind, (s.options or {}).get("how")) for s in fault.steps or ()]
+            if len({*kinds}) > 1:
+                for kind, name in zip(kinds, _step_names(fault), strict=True):
+                    names.setdefault(kind, []).append(name)
+        return (Removal(frozenset(each)) for each in reversed(names.values()))
 
     @property
     def _first_request(self) -> frozenset[Hashable]:
@@ -132,10 +149,15 @@ class Parts:
         faults = [_name(each) for each in self.faults]
         yield Removal(frozenset(faults))
         # A lost write may be noticed much later, but the first fault after it is the usual cause.
-        cause = [_name(each) for each in self.faults if each.end_s >= self.cause_after_s][:1]
-        yield Removal(frozenset(faults) - frozenset(cause or faults[-1:]))
-        yield Removal(frozenset(name for each in self.faults for name in _step_names(each)[1:]))
+        later = (f for f in self.faults if self.ends_s.get(f, f.end_s) >= self.cause_after_s)
+        others = frozenset(faults) - frozenset([*map(_name, later)][:1] or faults[-1:])
+        if self.is_load_free and self._wait_s(others) > _LEAD_S:
+            yield Removal(others, is_hurried=True, is_guess=True)
+        yield Removal(others)
         yield from _halves(faults)
+        if self.is_load_free:
+            yield Removal(is_hurried=True, is_guess=True)
+        yield from self.kinds
         yield from _halves(
             [n for each in self.faults if len(each.steps or ()) > 1 for n in _step_names(each)]
         )
@@ -147,10 +169,12 @@ class Parts:
         names = [each.name for each in requests]
         if self.suspects:
             yield from self._guesses()
-        if self.failed_at_s is not None:
-            yield _ending(self.failed_at_s)
+        endings = [] if self.failed_at_s is None else [_ending(self.failed_at_s)]
         if self.is_load_free:
+            # Each of these candidates ends soon after the failure anyway.
+            yield from (e for e in endings if any(f.start_s > e.end_s for f in self.faults))
             yield from self._of_faults()
+        yield from endings
         yield Removal(frozenset(names))
         yield Removal(frozenset(names) - self.related)
         yield from self._of_faults()
@@ -185,14 +209,17 @@ class Parts:
         changes, names = self.changes, removal.parts
         if removal.end_s < inf:
             changes = replace(changes, load_s=removal.end_s, overtime_s=0.0)
+        if removal.is_hurried:
+            return self._hurried(names)
         if not names:
             return changes
         removed = tuple(each for each in self.requests if each.name in names)
         kept = tuple(each for each in self.requests if each.name not in names)
         if removed or not self.is_load_free:
             changes = replace(changes, kept=kept, removed=changes.removed + removed)
-        elif changes.load_s:  # a step may now wait longer for its event
-            changes = replace(changes, load_s=round(changes.load_s + _AROUND_S, 3))
+            changes = replace(changes, load_s=changes.load_s or round(self.load_s + _AROUND_S, 3))
+        else:  # a step may now wait longer for its event
+            changes = replace(changes, load_s=round(self._needed_s + _AROUND_S, 3))
         times = [each.response_time or self.began for each in removed]
         if hit := [each for each in self.faults if {_name(each), *_step_names(each)} & names]:
             changes = replace(changes, faults=tuple(_remaining(self.faults, names)))
@@ -201,6 +228,20 @@ class Parts:
             return changes
         branch = Branch(at=min(times), seed=seed, is_only_schedule=True)
         return replace(changes, branches=(*changes.branches, branch))
+
+    @property
+    def _needed_s(self) -> float:
+        """How much of the load came before the failure."""
+        return max(0, min(self.load_s, inf if self.failed_at_s is None else self.failed_at_s))
+
+    def _hurried(self, names: Collection[Hashable]) -> Changes:
+        by_s = self._wait_s(names)
+        faults = tuple(
+            replace(each.fixed(), start_s=round(each.start_s - by_s, 3))
+            for each in _remaining(self.faults, names)
+        )
+        load_s = max(self._needed_s - by_s, _LEAD_S) + _AROUND_S
+        return replace(self.changes, faults=faults, load_s=round(load_s, 3))
 
 
 def _name(fault: PlannedFault) -> Hashable:

@@ -114,6 +114,35 @@ async def test_a_fault_is_tried_again_once_the_requests_are_fixed(autojump_clock
     assert [each.seed for each in (await shrunk(fails)).faults] == [7]
 
 
+def test_the_fault_during_which_a_write_was_lost_is_tried_alone_and_early():
+    # A drill is planned for a moment, and lasts until its steps are done.
+    ends_s = {each: each.start_s + 0.9 for each in GIVEN.faults}
+    parts = dataclasses.replace(GIVEN, ends_s=ends_s, cause_after_s=6.7, failed_at_s=8.5)
+    none, early, in_place, *_ = map(parts.without, parts.removals())
+    assert (none.faults, none.load_s) == ((), 11.5)
+    assert ([(f.seed, f.start_s) for f in early.faults], early.load_s) == ([(5, 2)], 7.5)
+    assert in_place.faults == (GIVEN.faults[5],)
+
+
+def test_all_steps_of_a_kind_are_removed_at_once():
+    kinds = ["pause", "kill", "pause", "kill"]
+    steps = tuple(Step(kind=kind, seed=seed) for seed, kind in enumerate(kinds))
+    storm = PlannedFault(kind="storm", start_s=1, length_s=1, steps=steps)
+    parts = dataclasses.replace(GIVEN, faults=(storm,))
+    left = [[s.seed for f in parts.without(each).faults for s in f.steps] for each in parts.kinds]
+    assert left == [[0, 2], [1, 3], []]
+
+
+def test_a_candidate_ends_soon_after_a_failure_that_has_ended_the_load(tmp_path):
+    run = RunDirectory.create(RunOptions(out=tmp_path, time_limit_s=180))
+    run.history.write_text("")
+    run.write_plan(GIVEN.faults[:1])
+    times = [{"kind": "kill", "planned_s": 1.0, "start_s": 1.0, "end_s": 5}]
+    result = RunResult.of({"outcome": "failed", "fault_times": times, "seconds": 5.0})
+    parts = read_parts(run.path, result)
+    assert parts.without(next(parts.removals())).load_s == 8
+
+
 def has_the_cause(parts):
     return {1, 3} <= {f.seed for f in parts.faults} and {r.name for r in parts.requests} >= NEEDED
 
