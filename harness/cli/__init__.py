@@ -23,6 +23,8 @@ from gong.on_demand import submodules_of
 if not TYPE_CHECKING:
     __getattr__ = submodules_of(__name__)
 
+ARGUMENTS: Final = "gong.arguments"
+"""The key in `Context.meta` of the words that follow `gong`."""
 _PACKAGES: Final = {
     **dict.fromkeys(("node", "master", "simplesvr"), "gong.node.commands"),
     **dict.fromkeys(("kv", "admin"), "gong.clients.commands"),
@@ -151,6 +153,7 @@ class _LazyGroup(click.Group):
             if known := hint_for_command(args[0]):
                 hint = f"; {known}"
             ctx.fail(f"there is no command {args[0]!r}{hint}")
+        ctx.meta[ARGUMENTS] = [*args]
         return super().resolve_command(ctx, args)
 
     def format_commands(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:

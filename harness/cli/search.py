@@ -12,6 +12,7 @@ import click
 import msgspec
 import trio
 
+from gong.harness.cli import ARGUMENTS
 from gong.harness.cli.common_options import is_verbose, jobs_option
 from gong.harness.cli.numbers import SECONDS
 from gong.harness.cli.scheduler import connect, scheduler_options
@@ -26,6 +27,7 @@ from gong.harness.run.stored.directory import RunDirectory
 from gong.harness.run.supervised.inputs import import_path_of
 from gong.harness.search.cpu_meter import CpuMeter
 from gong.harness.search.keeping import keep_failure
+from gong.harness.search.next_command import CommandLine
 from gong.harness.search.planning import changed_variables, try_check, try_out
 from gong.harness.search.replacements import Replacements, calls_in
 from gong.harness.search.retries import Retry
@@ -170,12 +172,28 @@ def perform_search(
             failures=params["failures"],
             record=params["record"],
             checked=checked,
+            command_line=_command_line(context, given, checked),
         ).run(partial(_show_progress, tally))
     text = summary(result, is_verbose=is_verbose())
     echo(msgspec.json.encode(result.as_json()) if params["as_json"] else text)
     if params["as_json"] and result.replay:
         echo(f"  replay       {result.replay}", err=True)
     return CODES[result.outcome]
+
+
+def _command_line(
+    context: click.Context, given: Mapping[str, Any], checked: Retry | None
+) -> CommandLine:
+    def resolved(word: str) -> str:
+        flag = "--replay=" if word.startswith("--replay=") else ""
+        is_run = checked and Path(word.removeprefix(flag)) == context.params["replay"]
+        return f"{flag}{checked.source}" if checked and is_run else word
+
+    return CommandLine(
+        arguments=[*map(resolved, context.meta[ARGUMENTS])],
+        settings=given.get("settings") or (),
+        failures=str(folder) if (folder := context.params["failures"]) else None,
+    )
 
 
 def _real_time_limit_s(context: click.Context) -> float:
@@ -200,7 +218,7 @@ def _to_check(run: Path, given: dict[str, Any], *, is_local: bool) -> tuple[Retr
     first = Job(replay=run, has_own_environment=True) if is_exact else None
     replaced = Replacements(calls_in(RunDirectory(run).read_result()))
     options = {name: value for name, value in (named | {"seed": seed}).items() if value is not None}
-    return Retry(run, scenario, first, replaced), options
+    return Retry(run, scenario, first, replaced, named=named), options
 
 
 async def _show_progress(tally: Tally) -> None:

@@ -114,14 +114,14 @@ def summary(result: Mapping[str, Any]) -> str:
             "budget": "The budget ran out. Raise --budget.",
             "interrupt": "The search was interrupted.",
         }
-        if not result["attempts"]:
-            return f"NOT REPRODUCED: no attempt was completed\n  {advice[result['stopped_by']]}"
+        heading = f"{anomaly} did not occur again in {attempts}"
         return "\n".join(
             [
-                f"NOT REPRODUCED: {anomaly} did not occur again in {attempts}",
+                f"NOT REPRODUCED: {heading if result['attempts'] else 'no attempt was completed'}",
                 *(f"  {count:>4}  {outcome}" for outcome, count in result["outcomes"].items()),
                 f"  {advice[result['stopped_by']]}",
                 *_other_failures(result),
+                *_row("next", result.get("next")),
             ]
         )
     rate = f"in {result['failures']} of {count_of(result['measured'], 'fresh attempt')}"

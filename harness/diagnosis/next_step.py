@@ -1,10 +1,8 @@
-"""Name the command that leads on from a failure: shrink it, check its fix, and keep it."""
+"""Name the command that leads on from a run."""
 
 import shlex
+from math import ceil
 from pathlib import Path
-from typing import Final
-
-_FOLDER: Final = "failures"
 
 
 def to_shrink(run: Path | str) -> str:
@@ -12,11 +10,16 @@ def to_shrink(run: Path | str) -> str:
     return shlex.join(["gong", "shrink", str(run)])
 
 
+def to_shrink_again(run: Path | str, flag: str, value: float) -> str:
+    """Return the command for a failure that shrinking has not reproduced with this limit."""
+    return f"{to_shrink(run)} {flag} {ceil(4 * value)}"
+
+
 def to_check(run: Path | str) -> str:
     """Return the command for a failure that is small enough to fix. It follows the fix."""
     return shlex.join(["gong", "replay", str(run), "--search", "2m"])
 
 
-def to_keep(run: Path | str) -> str:
-    """Return the command for a failure that is fixed."""
-    return shlex.join(["gong", "replay", str(run), "--failures", _FOLDER])
+def to_judge(run: Path | str, limit_s: float) -> str:
+    """Return the command for a run whose check has not ended within this time."""
+    return shlex.join(["gong", "judge", str(run), "--check-time-limit", f"{ceil(limit_s / 6)}m"])

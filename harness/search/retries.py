@@ -1,7 +1,7 @@
 """Try the steps of an earlier failure again, and say what that has shown."""
 
 from collections import Counter
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Final
@@ -42,6 +42,8 @@ class Retry:
     """Whether it belongs to this test. Otherwise gong only guesses that the test was renamed."""
     changed_variables: Sequence[str] = ()
     """Those that differ from the failed run's. One of them may have switched on the faulty code."""
+    named: Mapping[str, str | None] = field(default_factory=dict)
+    """In the check of a fix, the options "test" and "system" of the run."""
     started: int = 0
     outcomes: Counter[str] = field(default_factory=Counter)
     has_recurred: bool = False
@@ -138,6 +140,12 @@ class Retry:
             return runs >= self._started_before_aiming + _RUNS_PER_REACH * needed
         # By the third run, one has had extra time to reach the steps.
         return runs >= _RUNS_PER_REACH * (REACHED_MIN if self.times_reached else 1)
+
+    @property
+    def needs_more_runs(self) -> bool:
+        """Whether the code still reaches each step and check, but too few runs have done so."""
+        lacks_check = bool(self._skipped) and not self._passes
+        return not (self._has_enough_runs or lacks_check) and {*self.scenario.goals} <= self._seen
 
     @property
     def needs_run(self) -> bool:

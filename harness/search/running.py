@@ -16,7 +16,6 @@ from msgspec.structs import replace
 
 from gong.harness.concurrency.futures import processors
 from gong.harness.concurrency.interrupts import until_signal
-from gong.harness.diagnosis.next_step import to_check, to_keep
 from gong.harness.errors import InputError, WorkLost, as_input_error
 from gong.harness.files.scratch import scratch_directory
 from gong.harness.formatting.plurals import count_of
@@ -27,6 +26,7 @@ from gong.harness.run.result import DistinctFailure, FindingKind, Found, RunResu
 from gong.harness.run.stored.directory import RunDirectory
 from gong.harness.run.user_tests.references import UNNAMED
 from gong.harness.search.gaps import declaration_for, gap, hint, with_gaps
+from gong.harness.search.next_command import CommandLine
 from gong.harness.search.planning import Trial
 from gong.harness.search.record.recorder import Recorder, recording
 from gong.harness.search.retries import Retry
@@ -72,6 +72,8 @@ class Search:
     """The directory of the record to continue. By default, the search begins one in `out`."""
     checked: Retry | None = None
     """The failure whose fix is checked. The search then performs no other runs."""
+    command_line: CommandLine | None = None
+    """A search from Python has none."""
     signal: int | None = None
     """The signal that has interrupted the search."""
     recorder: Recorder = field(init=False)
@@ -104,6 +106,7 @@ class Search:
                 trio.run(self._try_seeds, folder, show)
             except WorkLost as why:
                 tally.problem = str(why)
+            lacks_time = not (tally.problem or tally.runs)
             tally.problem = tally.problem or self._why_too_short()
             for failure in reversed(tally.failures[1:]):
                 failure.result = self._move(failure.result, folder)
@@ -118,7 +121,14 @@ class Search:
                 places[example.run] = str(self._move(example, folder, is_latest=False).run)
                 write_run_report(Path(places[example.run]))
         gaps = [*tally.gaps()] if deciding is None else []
-        return self._concluded(tally.result(deciding, places), gaps)
+        result = self._concluded(tally.result(deciding, places), gaps)
+        if self.command_line is None:
+            return result
+        lacks_time |= not tally.problem and any(
+            each.is_required and each.needs_run for each in self.trial.retries
+        )
+        following = self.command_line.after(result, tally, self.checked, lacks_time=lacks_time)
+        return replace(result, next=following)
 
     async def _try_seeds(self, out: Path, show: Callable[[], Awaitable[None]]) -> None:
         tally = self.tally
@@ -364,19 +374,15 @@ class Search:
         return self._with_fix(result if result.outcome == "failed" else self._with_answer(result))
 
     def _with_fix(self, result: RunResult) -> RunResult:
-        """Add the answer of the check of a fix, and the command that follows from it."""
+        """Add the answer of the check of a fix."""
         checked, searched = self.checked, result.search
         if not (checked and checked.scenario.anomaly and searched) or result.outcome == "undecided":
             return result
         if result.outcome == "passed":
-            command = None if self.failures else to_keep(checked.source)
             answer = f"Fixed ({checked.scenario.fingerprint}). {result.answer}"
-            return replace(
-                result, answer=answer, next=command, search=replace(searched, fix="fixed")
-            )
+            return replace(result, answer=answer, search=replace(searched, fix="fixed"))
         if checked.has_recurred:
-            searched = replace(searched, fix="not fixed")
-            return replace(result, next=to_check(checked.source), search=searched)
+            return replace(result, search=replace(searched, fix="not fixed"))
         return replace(result, search=replace(searched, fix="a different failure"))
 
     def _why_untested(self, retry: Retry) -> str:

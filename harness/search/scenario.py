@@ -306,6 +306,8 @@ def _goals(steps: Plan) -> Iterator[str]:
 
 def _seen_s(history: History, result: RunResult, began: int) -> float | None:
     """Return when the counterexample was complete. An invariant need not name all of its evidence."""
+    if result.anomaly and not result.counterexample:  # such a failure may have ended the load early
+        return result.seconds or None
     if result.verdict != "not-linearizable" or not result.counterexample:
         return None
     operations, named = history.operations, {*result.counterexample.operations}

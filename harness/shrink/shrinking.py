@@ -14,7 +14,7 @@ import trio
 from gong.checker.budget import sharing_memory
 from gong.harness.concurrency.futures import processors
 from gong.harness.concurrency.interrupts import until_signal
-from gong.harness.diagnosis.next_step import to_check
+from gong.harness.diagnosis.next_step import to_check, to_shrink_again
 from gong.harness.errors import InputError
 from gong.harness.faults.when import is_standing
 from gong.harness.formatting.text import visible
@@ -77,6 +77,12 @@ def shrink(
             attempts=attempts,
             measure=measure or _MEASUREMENTS,
         )
+    if found["stopped_by"] == "budget" and not found["reproduced"]:
+        found["next"] = to_shrink_again(run, "--budget", budget_s)
+    elif not (found["reproduced"] or found["stopped_by"]):
+        # In virtual time, more attempts would only repeat the first. A search may find the failure again.
+        is_exact = prepared.options.virtual_time
+        found["next"] = to_check(run) if is_exact else to_shrink_again(run, "--attempts", attempts)
     result = {"run": str(run), "directory": str(directory), **found}
     (directory / "shrink.json").write_bytes(msgspec.json.encode(result) + b"\n")
     return result

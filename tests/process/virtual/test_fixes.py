@@ -8,6 +8,7 @@ import sys
 
 import pytest
 
+from gong.harness.cluster.disk import mount
 from gong.harness.virtual.supervisor import why_not
 
 pytestmark = pytest.mark.process
@@ -162,3 +163,43 @@ def test_steps_that_are_not_reached_show_no_fix(job, tmp_path):
     code, result = gong_run(folder, "--replay", job[2], "--search=0.01", "--jobs=1")
     assert code == 2
     assert "no longer reaches" in result["reason"]
+
+
+RENAMING = """
+import json, os, socket, sys
+
+values = json.load(open("store")) if os.path.exists("store") else {}
+server = socket.create_server((sys.argv[1], int(sys.argv[2])))
+while True:
+    with server.accept()[0] as client:
+        key, _, value = client.recv(100).decode().partition(" ")
+        if value:
+            values[key] = value
+            with open("next", "w") as file:
+                json.dump(values, file)
+                file.flush()
+                os.fsync(file.fileno())
+            os.rename("next", "store")
+            # sync
+        if key:
+            client.send(values.get(key, "null").encode())
+"""
+
+
+def test_a_fix_that_renames_the_crash_point_is_tried_at_the_new_ones(tmp_path):
+    if why := why_not() or mount.why_not(tmp_path):
+        pytest.skip(why)
+    (tmp_path / "store_test.py").write_text(TEST)
+    (tmp_path / "server.py").write_text(RENAMING)
+    search = "store_test.py", "--faults=crash-points", "--vary", "--search=600", "--jobs=1"
+    code, found = gong_run(tmp_path, *search)
+    assert code == 1, found["reason"]
+
+    def check(fix):
+        (tmp_path / "server.py").write_text(RENAMING.replace("# sync", fix))
+        return gong_run(tmp_path, "--replay", found["run"], "--search=1", "--jobs=1", "--seed=1")
+
+    code, result = check('os.fsync(os.open(".", os.O_RDONLY))')
+    assert (code, result["search"]["fix"]) == (0, "fixed"), result["reason"]
+    assert "no longer has the crash point after `rename next store`" in result["answer"]
+    assert check('os.write(os.open("note", os.O_WRONLY | os.O_CREAT), b"saved")')[0] == 1

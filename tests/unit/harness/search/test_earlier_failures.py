@@ -19,6 +19,7 @@ from gong.harness.run.result import RunResult
 from gong.harness.run.stored.changes import CHANGES, Changes, Sent
 from gong.harness.run.stored.directory import RunDirectory
 from gong.harness.search.keeping import keep_failure
+from gong.harness.search.next_command import CommandLine
 from gong.harness.search.retries import Retry
 from gong.harness.search.scenario import Scenario, _hurried, _overtime_s, scenario_of
 from tests.support.command_line import caller
@@ -334,3 +335,47 @@ def test_a_shrunk_failure_replaces_the_one_from_which_it_was_made(search):
     file = keep_failure(run.path, Path("failures"))
     assert (len(stored()), file in before) == (2, False)
     assert {json.loads(each.read_text())["subject"] for each in stored()} == {"a", "b"}
+
+
+MISSED = PASSED | {"reached": []}
+
+
+@pytest.mark.parametrize(
+    ("results", "more", "command"),
+    [
+        ([failed()], [], "replay {run} --search 2m"),
+        ([PASSED] * 4, [], "run --replay={run} --jobs=1 --search 1 --failures failures"),
+        ([PASSED] * 4, ["--failures=kept"], "search --system {system} --failures kept"),
+        ([*[PASSED] * 3, *[MISSED] * 9], [], "run --replay={run} --jobs=1 --search 2m"),
+        ([MISSED] * 3, [], "search --system {system}"),
+    ],
+    ids=["not fixed", "fixed", "kept", "seldom reached", "never reached"],
+)
+def test_a_check_ends_with_the_next_command(search, results, more, command):
+    search([failed()], *SEARCH)
+    run = f"runs/{Path('runs/latest').readlink()}"
+    last = search(results, *CHECK, *more).out.splitlines()[-1]
+    assert last == f"  next         gong {command.format(run=run, system=SYSTEM)}"
+
+
+def test_a_search_that_lacked_time_names_a_longer_one(runs, capsys):
+    runs.results = [PASSED]
+    done = caller(capsys)(
+        "search", *SEARCH[1:4], "--time", "1.5", "--cpu=60", "--rounds=1", "--jobs=1"
+    )
+    assert done.out.endswith("--rounds=1 --jobs=1 --time 2m --cpu 4m\n")
+
+
+def test_the_next_command_repeats_no_secret():
+    line = CommandLine(arguments=["search"], settings=["password=open42sesame"])
+    assert line.after(RunResult(outcome="undecided"), None, None, lacks_time=True) is None
+
+
+def test_the_check_of_a_failed_restart_does_not_wait_for_the_time_limit(tmp_path):
+    run = RunDirectory.create(RunOptions(out=tmp_path, time_limit_s=180))
+    run.history.write_text("")
+    run.write_plan((PlannedFault(kind="kill", start_s=3, length_s=1),))
+    fields = {"fault_times": [{"kind": "kill", "planned_s": 3, "start_s": 3, "end_s": 4}]}
+    run.write_result(RunResult.of(failed() | fields | {"seconds": 4.0, "faults": {"kill": 1}}))
+    job = Retry(Path(), scenario_of(run.path, {})).next_job(Job(options={"seed": 1}))
+    assert (len(job.plan), job.changes.load_s) == (1, 9)
