@@ -7,7 +7,11 @@ one, and searches both with the kept file. The unrepaired servers of the scorebo
 than in the failed run, so that an exact replay cannot answer. Of a pair of bugs, first only one is repaired,
 and then the other: the check must pass or name a different failure for one, and say "not fixed" for the other.
 
-Each loop that has ended is kept in `--out`, so the same command continues an interrupted measurement.
+All limits are CPU times, so a busy machine does not change the results. Shrinking is ended as by Ctrl-C.
+The check of a repair ends at its first answer, and that of an unrepaired server goes on until a run fails.
+
+Each search and each loop that has ended is kept in `--out`, so the same command continues an interrupted
+measurement. To repeat a loop with the same failed run, delete its JSON file.
 With `--blind`, only the totals are printed. The exit status is 1 if an unrepaired server has passed.
 """
 
@@ -15,10 +19,13 @@ import argparse
 import json
 import os
 import shutil
+import signal
 import subprocess
 import sys
 from collections.abc import Sequence
+from contextlib import suppress
 from dataclasses import dataclass
+from math import inf
 from pathlib import Path
 from typing import Any, Final
 
@@ -29,6 +36,9 @@ from benchmarks.blind import catalogue as blind
 from benchmarks.cpu_time import children_cpu_s
 from benchmarks.scoreboard.__main__ import BUGS
 from benchmarks.tables import format_table
+from gong.harness.diagnosis.families import families_in
+from gong.harness.search.cpu_meter import tree_cpu_s
+from gong.history import load
 
 _GONG: Final = Path(sys.executable).with_name("gong")
 _ROOT: Final = Path(__file__).resolve().parents[2]
@@ -37,6 +47,8 @@ _CPU_GOAL_S: Final = 120
 _FAMILIES_MAX: Final = {
     **dict.fromkeys(("follower-reads", "hashicorp-local-reads", "wallet-check-then-act"), 0),
     **dict.fromkeys(("forgotten-term", "forgotten-vote", "buffered-catch-up"), 2),
+    # The other nodes repair what one has lost, unless they were cut off.
+    **dict.fromkeys(("early-checkpoint", "replay-checkpoint", "large-record"), 2),
 }
 """How many families of faults each bug needs by its design. The others need one."""
 _ADAPTER: Final = """\
@@ -60,14 +72,17 @@ class Loop(Struct, kw_only=True):
 
     fingerprint: str | None = None
     """That of the shrunk run, or None if the search has found nothing."""
-    families: int | None = None
+    families: tuple[str, ...] = ()
+    """Those of the faults in the shrunk run."""
+    has_finished: bool = False
+    """Whether shrinking ended by itself."""
     unrepaired: str = ""
     repaired: str = ""
     half_repaired: list[str] = []
     is_kept: bool = False
     """Whether a search with the kept file fails by that file before the repair, and passes after it."""
     cpu_s: float = 0.0
-    """That of shrinking and of the check of the repair."""
+    """That of shrinking and of the longer check, with or without the repair."""
 
 
 @dataclass(slots=True)
@@ -80,7 +95,9 @@ class Subject:
     switch: str
     """How it learns its bugs: from a "file", a "setting" or a "variable"."""
 
-    def gong(self, bugs: Sequence[str], *arguments: str, delay_s: float = 0.001) -> dict[str, Any]:
+    def gong(
+        self, bugs: Sequence[str], *arguments: str, delay_s: float = 0.001, cpu_s: float = inf
+    ) -> dict[str, Any]:
         """Return the JSON of a command, with only these bugs. Raises RuntimeError."""
         names = ",".join(bugs)
         variables = blind.environment(names) if self.switch == "variable" else {**os.environ}
@@ -91,31 +108,37 @@ class Subject:
             command.append(f"--setting=BUG={names.partition('-')[2] or 'none'}")
         with (self.folder / "log.txt").open("a") as log:
             print("$", *command, file=log, flush=True)
-            done = subprocess.run(  # noqa: S603
-                command,
-                cwd=self.folder,
-                env=variables,
-                stdout=subprocess.PIPE,
-                stderr=log,
-                check=False,
-            )
-            print(done.stdout.decode(), file=log)
+            with subprocess.Popen(  # noqa: S603
+                command, cwd=self.folder, env=variables, stdout=subprocess.PIPE, stderr=log
+            ) as done:
+                output = _output_within(done, cpu_s)
+            print(output.decode(), file=log)
         if done.returncode not in {0, 1, 2}:
             raise RuntimeError(f"gong exited with status {done.returncode}; see {log.name}")
-        result: dict[str, Any] = json.loads(done.stdout)
+        result: dict[str, Any] = json.loads(output)
         return result
 
-    def check(self, run: str, bugs: Sequence[str], cpu_s: float) -> str:
-        """Return the answer of the check of a fix."""
-        limits = ("--search=24h", f"--cpu={cpu_s}", "--own-environment")
+    def check(self, run: str, bugs: Sequence[str], cpu_s: float) -> tuple[str, float]:
+        """Return the answer of the check of a fix, and its CPU time."""
+        limits = (f"--search={'24h' if bugs else 1}", f"--cpu={cpu_s}", "--own-environment")
+        began_s = children_cpu_s()
         result = self.gong(bugs, "replay", run, *limits, delay_s=0.037)
-        return str(result["search"]["fix"] or "undecided")
+        return str(result["search"]["fix"] or "undecided"), children_cpu_s() - began_s
+
+
+def _output_within(process: subprocess.Popen[bytes], cpu_s: float) -> bytes:
+    """Wait for a command, and interrupt it once it has used this much CPU time."""
+    while tree_cpu_s(process.pid) < cpu_s:
+        with suppress(subprocess.TimeoutExpired):
+            return process.communicate(timeout=1)[0]
+    process.send_signal(signal.SIGINT)
+    return process.communicate()[0]
 
 
 def _subject(name: str, folder: Path) -> Subject:
     bugs = name.split("+")
-    shutil.rmtree(folder, ignore_errors=True)
-    folder.mkdir(parents=True)
+    shutil.rmtree(folder / "kept", ignore_errors=True)
+    folder.mkdir(parents=True, exist_ok=True)
     if name in blind.BUGS:
         test = blind.first_test(_GONG, blind.BUGS[name], folder.parent)
         return Subject(bugs, folder, [str(test)], "variable")
@@ -130,29 +153,36 @@ def _subject(name: str, folder: Path) -> Subject:
     return Subject(bugs, folder, ["--system=adapter.py:System"], "file")
 
 
+def _search(subject: Subject, options: argparse.Namespace) -> str | None:
+    """Return the run that has failed, unless the search finds nothing."""
+    if not (file := subject.folder / "found.json").exists():
+        limits = (f"--seed={options.seed}", f"--cpu={options.cpu}")
+        file.write_text(json.dumps(subject.gong(subject.bugs, "search", *subject.test, *limits)))
+    found = json.loads(file.read_text())
+    return str(found["run"]) if found["outcome"] == "failed" else None
+
+
 def _loop(subject: Subject, options: argparse.Namespace) -> Loop:
-    bugs, search = subject.bugs, ("search", *subject.test, f"--seed={options.seed}")
-    found = subject.gong(bugs, *search, f"--cpu={options.cpu}")
-    if found["outcome"] != "failed":
+    if (found := _search(subject, options)) is None:
         return Loop()
-    began_s = children_cpu_s()
-    shrunk = subject.gong(
-        bugs, "shrink", found["run"], f"--budget={options.budget}", "--failures=kept"
-    )
-    run = shrunk["shrunk"] or found["run"]
-    repaired = subject.check(run, [], options.check_cpu)
-    cpu_s = children_cpu_s() - began_s
-    needs = json.loads((subject.folder / run / "result.json").read_text())["signature"]["needs"]
+    bugs, began_s = subject.bugs, children_cpu_s()
+    shrink = ("shrink", found, "--budget=24h", "--failures=kept")
+    shrunk = subject.gong(bugs, *shrink, cpu_s=options.shrink_cpu)
+    shrink_s, run = children_cpu_s() - began_s, shrunk["shrunk"] or found
+    repaired, repaired_s = subject.check(run, [], options.check_cpu)
+    unrepaired, unrepaired_s = subject.check(run, bugs, options.check_cpu)
     halves = [[bug] for bug in bugs] if len(bugs) > 1 else []
-    before, after = (subject.gong(on, *search, "--time=1", "--failures=kept") for on in (bugs, []))
+    search = ("search", *subject.test, f"--seed={options.seed}", "--time=1", "--failures=kept")
+    before, after = (subject.gong(on, *search) for on in (bugs, []))
     return Loop(
         fingerprint=shrunk["fingerprint"] or "not reproduced",
-        families=None if needs is None else len(needs),
-        unrepaired=subject.check(run, bugs, options.check_cpu),
+        families=families_in(load(subject.folder / run / "history.jsonl")),
+        has_finished=shrunk["reproduced"] and shrunk["stopped_by"] is None,
+        unrepaired=unrepaired,
         repaired=repaired,
-        half_repaired=[subject.check(run, left, options.check_cpu) for left in halves],
+        half_repaired=[subject.check(run, left, options.check_cpu)[0] for left in halves],
         is_kept="kept/" in (before["answer"] or "") and after["outcome"] == "passed",
-        cpu_s=cpu_s,
+        cpu_s=shrink_s + max(repaired_s, unrepaired_s),
     )
 
 
@@ -164,13 +194,16 @@ def _has_passed_unrepaired(loop: Loop) -> bool:
 def _totals(loops: dict[str, Loop]) -> str:
     found = {name: loop for name, loop in loops.items() if loop.fingerprint}
     minimal = sum(
-        loop.families is not None
-        and loop.families <= max(_FAMILIES_MAX.get(bug, 1) for bug in name.split("+"))
+        len(loop.families) <= max(_FAMILIES_MAX.get(bug, 1) for bug in name.split("+"))
         for name, loop in found.items()
     )
     counts = {
         "unrepaired servers passed": sum(map(_has_passed_unrepaired, found.values())),
         "shrunk runs had no more families of faults than the bug needs": minimal,
+        "fingerprints said what the failure needs": sum(
+            "; needs " in str(each.fingerprint) for each in found.values()
+        ),
+        "shrinks ended by themselves": sum(each.has_finished for each in found.values()),
         "repairs were confirmed": sum(each.repaired == "fixed" for each in found.values()),
         "kept files failed before the repair and passed after it": sum(
             each.is_kept for each in found.values()
@@ -184,16 +217,24 @@ def _totals(loops: dict[str, Loop]) -> str:
 
 
 def _table(loops: dict[str, Loop]) -> str:
-    columns = ["Bug to fix", "Shrunk failure", "Unrepaired", "One repaired", "Repaired", "Kept"]
+    columns = [
+        "Bug to fix",
+        "Shrunk failure",
+        "Its faults",
+        "Unrepaired",
+        "One repaired",
+        "Repaired",
+    ]
     rows = [
         [
-            *(f"`{name}`", loop.fingerprint, loop.unrepaired, "; ".join(loop.half_repaired)),
+            *(f"`{name}`", loop.fingerprint, ", ".join(loop.families)),
+            *(loop.unrepaired, "; ".join(loop.half_repaired)),
             *(loop.repaired, "yes" if loop.is_kept else "no", f"{loop.cpu_s:.0f}"),
         ]
         for name, loop in loops.items()
         if loop.fingerprint
     ]
-    return format_table([*columns, "CPU seconds"], rows)
+    return format_table([*columns, "Kept", "CPU seconds"], rows)
 
 
 def _options() -> argparse.Namespace:
@@ -204,8 +245,8 @@ def _options() -> argparse.Namespace:
     parser.add_argument("--blind", action="store_true", help="take the bugs of the blind set")
     parser.add_argument("--seed", type=int, default=10_000)
     parser.add_argument("--cpu", type=float, default=240, help="CPU seconds for each search")
-    parser.add_argument("--budget", type=float, default=90, help="real seconds for each shrink")
-    parser.add_argument("--check-cpu", type=float, default=30, help="CPU seconds for each check")
+    parser.add_argument("--shrink-cpu", type=float, default=40, help="CPU seconds for each shrink")
+    parser.add_argument("--check-cpu", type=float, default=50, help="CPU seconds for each check")
     parser.add_argument("--out", type=Path, default=Path("runs/fix-loop"))
     options = parser.parse_args()
     if unknown := [name for name in options.names if name not in names]:
