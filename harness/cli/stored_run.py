@@ -26,7 +26,7 @@ def with_run_result(report: FileReport, file: str) -> FileReport:
         report = _as_before_masking(report, path)
     if not is_of_run or report.code not in (ExitCode.VALID, ExitCode.UNDECIDED):
         return report
-    from gong.harness.files.stored_json import read_json  # noqa: PLC0415
+    from gong.harness.files.upgrade import read_result  # noqa: PLC0415
     from gong.harness.formatting.text import visible_lines  # noqa: PLC0415 - only for a run
 
     def amended(outcome: str | None, reason: str, headline: str) -> FileReport:
@@ -35,7 +35,7 @@ def with_run_result(report: FileReport, file: str) -> FileReport:
         return report._replace(result=result, words=words)
 
     try:
-        stored = read_json(path, dict[str, Any], expected="the result of a run")
+        stored = read_result(path.parent, expected="the result of a run")
     except InputError as why:
         reason = str(why) if path.exists() else "it ended before it wrote result.json"
         return amended(None, reason, f"The outcome of the run is unknown: {reason}")
@@ -54,21 +54,17 @@ def with_run_result(report: FileReport, file: str) -> FileReport:
         return amended("failed", reason, f"The run FAILED: {reason}")
     if not (reason := str(stored.get("reason") or "")):
         return report
-    # Results of early releases have no `outcome`.
-    if stored.get("outcome") == "failed" or stored.get("verdict") != "undecided":
+    if stored["outcome"] != "undecided":
         return amended("failed", reason, f"The run FAILED: {reason}")
     return amended("undecided", reason, f"The run was UNDECIDED: {reason}")
 
 
 def _as_before_masking(report: FileReport, path: Path) -> FileReport:
     """Return the run's verdict if it has made the same check with the real values, and differs."""
-    from gong.harness.files.stored_json import read_json  # noqa: PLC0415 - only for a run
+    from gong.harness.files import upgrade  # noqa: PLC0415 - only for a run
 
     try:
-        stored, run = (
-            read_json(each, dict[str, Any], expected="a file of a run")
-            for each in (path, path.with_name("run.json"))
-        )
+        stored, run = upgrade.read_result(path.parent), upgrade.read_description(path.parent)
     except InputError:
         return report
     code = _CODES.get(str(stored.get("verdict")))

@@ -12,6 +12,7 @@ from gong.history.nesting import TOO_DEEP, is_too_deep
 MEGABYTES_MAX: Final = 64
 DELIMITERS_MAX: Final = 3_000_000
 """A decoded value can need 30 times the memory of its text, so a limit on bytes is not enough."""
+_PROBLEM_MAX: Final = 300
 
 _T = TypeVar("_T")
 
@@ -37,6 +38,18 @@ def read_json(path: Path, kind: type[_T], *, expected: str) -> _T:
     if is_too_deep(text):
         raise refusal(TOO_DEEP)
     try:
-        return msgspec.json.decode(text, type=kind, dec_hook=lambda to, value: to(value))
+        return msgspec.json.decode(text, type=kind, dec_hook=_constructed)
     except (msgspec.DecodeError, UnicodeDecodeError) as error:
-        raise refusal(str(error)[:300]) from error
+        raise refusal(str(error)[:_PROBLEM_MAX]) from error
+
+
+def converted(content: object, kind: type[_T], *, path: Path, expected: str) -> _T:
+    """Convert the JSON values from a file to `kind`. Raises InputError, as `read_json` does."""
+    try:
+        return msgspec.convert(content, kind, dec_hook=_constructed)
+    except msgspec.ValidationError as error:
+        raise InputError(f"{path}: {str(error)[:_PROBLEM_MAX]}; expected {expected}") from error
+
+
+def _constructed(kind: type, value: object) -> object:
+    return kind(value)

@@ -195,7 +195,7 @@ def recipe_of(made: Mapping[str, bool]) -> str | None:
 
 def shown_choices(made: Mapping[str, bool]) -> dict[str, bool]:
     """Leave out the entries that only keep track of turns and links."""
-    internal = DRAWN, _LINKS, " out of turn"  # only the results of earlier versions have the last
+    internal = DRAWN, _LINKS
     return {name: made[name] for name in made if not name.partition(": ")[0].endswith(internal)}
 
 

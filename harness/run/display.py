@@ -558,7 +558,7 @@ def _errors(groups: Sequence[ErrorGroup], tracebacks: str | None, limit: int) ->
         return []
     lines = [f"  client errors{f' (tracebacks are in {tracebacks})' if tracebacks else ''}"]
     for group in groups[:limit]:
-        message = visible(" ".join((group.label or group.message).split()))
+        message = visible(" ".join(group.label.split()))
         cut = "…" if len(message) > MESSAGE_MAX else ""
         lines.append(f"  {group.count:>9,}  {message[:MESSAGE_MAX]}{cut}")
     if len(groups) > limit:

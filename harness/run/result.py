@@ -13,6 +13,7 @@ from gong.harness.exit_codes import ExitCode
 from gong.harness.faults.coverage.handover import Handover
 from gong.harness.faults.interface import Kill
 from gong.harness.faults.plan import FaultTimes
+from gong.harness.files.upgrade import upgraded_result
 from gong.harness.formatting.plurals import count_of
 from gong.harness.timeline.client_errors import ErrorGroup
 from gong.harness.timeline.coverage import Coverage
@@ -86,8 +87,10 @@ class Found(Struct, frozen=True, kw_only=True):
 
     level: str
     """How serious the finding is. From the most serious on, the levels are "meaningless",
-    "violation", "incomplete", "failure", "suspect", "inconclusive" and "note". Results that were
-    stored by 0.10.0 or earlier also have "warning"."""
+    "violation", "incomplete", "failure", "suspect", "inconclusive" and "note".
+
+    A stored result may also have "warning".
+    """
     kind: str
     """What the finding is about: a `FindingKind`, or one that a later version has added."""
     subject: str = ""
@@ -324,7 +327,7 @@ class Layout(Struct, frozen=True, kw_only=True, omit_defaults=True):
 
 
 class RunResult(Struct, frozen=True, kw_only=True):
-    """The docstrings of the fields become `docs/running/json.md`. Older results lack some fields."""
+    """The docstrings of the fields become `docs/running/json.md`."""
 
     outcome: Outcome
     """The outcome of the run: "passed", "failed" or "undecided"."""
@@ -479,17 +482,14 @@ class RunResult(Struct, frozen=True, kw_only=True):
     @classmethod
     def of(cls, stored: Mapping[str, Any]) -> Self:
         """Read the JSON form of any version. Raises msgspec.ValidationError."""
+        stored = upgraded_result(stored)
         if "replay_command" in stored:
-            stored = {**stored, "replay": stored["replay_command"]}
-            del stored["replay_command"], stored["digest"]
+            stored["replay"] = stored.pop("replay_command")
+            stored.pop("digest", None)
         details = {
             name: stored[name] for name in stored if name not in cls.__struct_encode_fields__
         }
-        outcome = stored.get("outcome") or _outcome_in_first_version(stored)
-        if "findings" not in stored and outcome == "failed":
-            stored = {**stored, "findings": [_failure_in_early_versions(stored)]}
-        result = msgspec.convert({**stored, "outcome": outcome, "details": details}, cls)
-        return replace(result, findings=[*result.findings, *_remarks_without_findings(result)])
+        return msgspec.convert(stored | {"details": details}, cls)
 
     def with_findings(self, findings: Iterable[Found]) -> Self:
         """Replace the findings. This is the only way to change `failures`, `warnings` and `notes`."""
@@ -538,34 +538,3 @@ class RunResult(Struct, frozen=True, kw_only=True):
     def subject(self) -> str:
         """What tells failures with one `anomaly` apart, such as the message of an assertion."""
         return self.findings[0].subject if self.findings and self.outcome == "failed" else ""
-
-
-def _remarks_without_findings(result: RunResult) -> list[Found]:
-    """Return the warnings and notes that earlier versions stored only as text."""
-    known = {each.message for each in result.findings}
-    # A search of 0.6.0 stored the gaps of its runs as findings, and again with a prefix as warnings.
-    gaps = tuple(each.text for each in result.findings if each.untested)
-    warnings = (t for t in result.warnings if t not in known and not t.endswith(gaps))
-    return [
-        *(Found(level="warning", kind=FindingKind.REMARK.value, text=text) for text in warnings),
-        *(Found.note(text) for text in result.notes if text not in known),
-    ]
-
-
-def _failure_in_early_versions(stored: Mapping[str, Any]) -> dict[str, str]:
-    """Recover the kind of a failure from the wording of the versions that stored no findings."""
-    if isinstance(found := stored.get("counterexample"), Mapping):
-        is_own = str(found.get("anomaly")).startswith("broken invariant ")
-        return {"level": "violation", "kind": "broken invariant" if is_own else "violation"}
-    reason = str(stored.get("reason") or "")
-    kind = reason.partition(":")[0]
-    kind = kind if kind in tuple(FindingKind) else FindingKind.SERVER_EXITED.value
-    return {"level": "failure", "kind": kind, "text": reason}
-
-
-def _outcome_in_first_version(stored: Mapping[str, Any]) -> Outcome:
-    verdict, reason = stored.get("verdict"), stored.get("reason")
-    if verdict == "linearizable" and reason is None:
-        return "passed"
-    is_stuck = str(reason).startswith("stuck")
-    return "undecided" if verdict in ("undecided", None) and not is_stuck else "failed"

@@ -22,9 +22,10 @@ from msgspec import Meta, Struct
 
 from gong.harness.faults.plan import Plan, Seconds
 from gong.harness.files.stored_json import read_json
+from gong.harness.files.upgrade import EXPECTED
 from gong.harness.planning.options import RunOptions
 from gong.harness.run.observations import Progress
-from gong.harness.run.stored.directory import EXPECTED, RunDirectory
+from gong.harness.run.stored.directory import RunDirectory
 from gong.harness.streams import reseed_streams, stream
 from gong.harness.timeline.access import Accesses
 from gong.harness.workloads import Played, Request, Worker

@@ -23,7 +23,7 @@ import re
 import shutil
 from collections.abc import Mapping
 from contextlib import suppress
-from dataclasses import asdict, replace
+from dataclasses import asdict
 from datetime import UTC, datetime
 from hashlib import sha256
 from importlib.metadata import version
@@ -34,14 +34,13 @@ import msgspec
 
 from gong.harness.errors import as_input_error
 from gong.harness.faults.plan import Plan
-from gong.harness.files.stored_json import read_json
+from gong.harness.files.stored_json import converted, read_json
+from gong.harness.files.upgrade import EXPECTED, read_description, read_result
 from gong.harness.planning.options import RunOptions
 from gong.harness.run.result import RunResult
 from gong.harness.run.stored.relocation import Relocation, relocation_for
 from gong.history.files.atomic_file import written_whole
 
-EXPECTED: Final = "a run directory as gong writes it"
-"""What the error about a damaged file says was expected."""
 _NAME_MAX: Final = 40
 _REFERENCE: Final = re.compile(r"(?P<file>[^/]+)\.py(?::(?:test|workload)|(?P<variable>:\w+))?$")
 _PYTEST_FUNCTION: Final = re.compile(r"[^\[]*::(?P<function>\w+)")
@@ -161,20 +160,21 @@ class RunDirectory:
 
     def relocation(self) -> Relocation:
         """Return the run's working directory, and where its test is now. Raises InputError."""
-        stored = self._read("run.json", _StoredRun)
+        stored = self._read_description()
         return relocation_for(self.path, stored.options, stored.directory or Path.cwd())
 
     def read_options(self) -> RunOptions:
         """Return the stored options, with the present paths of their files. Raises InputError."""
-        options = self.relocation().options(self._read("run.json", _StoredRun).options)
-        # The disks of earlier versions lost everything that POSIX allows.
-        has_model = "disk_model" in self._read("run.json", dict[str, Any])["options"]
-        return options if has_model else replace(options, disk_model="posix")
+        return self.relocation().options(self._read_description().options)
+
+    def _read_description(self) -> _StoredRun:
+        stored = read_description(self.path)
+        return converted(stored, _StoredRun, path=self.path / "run.json", expected=EXPECTED)
 
     def read_result(self) -> RunResult:
         """Return the stored result. Raises InputError."""
         with as_input_error(msgspec.ValidationError, where=str(self.path / "result.json")):
-            return RunResult.of(self._read("result.json", dict[str, Any]))
+            return RunResult.of(read_result(self.path))
 
     def write_result(self, result: RunResult) -> None:
         """Store the object that `gong run --json` prints."""

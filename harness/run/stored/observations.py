@@ -14,9 +14,10 @@ import msgspec
 from gong.harness.errors import InputError, as_input_error
 from gong.harness.faults.obstacle import Obstacle
 from gong.harness.files.stored_json import read_json
+from gong.harness.files.upgrade import EXPECTED
 from gong.harness.formatting.secret_values import Secrets
 from gong.harness.run.observations import Observed
-from gong.harness.run.stored.directory import EXPECTED, RunDirectory
+from gong.harness.run.stored.directory import RunDirectory
 from gong.harness.run.stored.masking import masked_observations
 from gong.history import History, Outcome
 from gong.history.files.atomic_file import written_whole

@@ -44,7 +44,7 @@ def restated(options: RunOptions, given: PartialOptions) -> PartialOptions:
     stored = options.as_partial()
     if stored["network"] == "direct":  # this is a result of the other options, and not a choice
         del stored["network"]
-    stored["write_once_keys"] = stored["write_once_keys"] or 0  # earlier versions had none
+    stored["write_once_keys"] = stored["write_once_keys"] or 0  # None would leave it open
     if "time_limit_s" in given:
         stored["extends_load"] = False
     if "nemesis_interval_s" in given:

@@ -13,10 +13,11 @@ from typing import Final
 import msgspec
 
 from gong.harness.files.stored_json import read_json
+from gong.harness.files.upgrade import EXPECTED
 from gong.harness.files.user_cache import variables_to_share
 from gong.harness.run.preparation import PreparedRun
 from gong.harness.run.stored import secret_settings
-from gong.harness.run.stored.directory import EXPECTED, RunDirectory
+from gong.harness.run.stored.directory import RunDirectory
 from gong.harness.run.supervised import child
 from gong.harness.virtual import listings, supervisor
 from gong.harness.virtual.fingerprint import (

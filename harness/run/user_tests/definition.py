@@ -34,7 +34,7 @@ class Test(Options):
     The other fields are the options of `gong run`, such as `time_limit_s`, and the command line
     overrides them. A field that is not given is None, and takes the adapter's recommendation, or
     else the option's default. `nodes` and `fault_interval_s` are other names for `replicas` and
-    `nemesis_interval_s`, and the `_s` of a duration may be left out.
+    `nemesis_interval_s`.
 
     Args:
         system: an adapter class or instance, or a name as for `--system`.

@@ -52,6 +52,10 @@ def test_a_broken_invariant_fails(tmp_path: Path, capsys: pytest.CaptureFixture[
         ({"verdict": "linearizable", "reason": "n1 exited"}, "The run FAILED: n1 exited\n"),
         ({"outcome": "failed", "verdict": "undecided", "reason": "stuck"}, "The run FAILED: stuck"),
         ({"verdict": "undecided", "reason": "too quiet"}, "The run was UNDECIDED: too quiet\n"),
+        (
+            {"outcome": "undecided", "verdict": "linearizable", "reason": "put stopped working"},
+            "The run was UNDECIDED: put stopped working\n",
+        ),
         ({"verdict": "not-linearizable", "consistency": "mdl"}, "The run FAILED: its check"),
         (None, "The outcome of the run is unknown"),
     ],

@@ -28,7 +28,8 @@ BUSY = {
     "replay": "gong run --replay runs/x",
     "faults": {f"kill:role{n}": 2 for n in range(20)},
     "coverage": [ROW] * 40,
-    "errors": [ErrorGroup(pattern="", message="refused", count=1, fail=1, info=0)] * 20,
+    "errors": [ErrorGroup(pattern="", message="refused", label="refused", count=1, fail=1, info=0)]
+    * 20,
     "faults_skipped": {"power-cut": "no FUSE"},
     "notes": [
         "a log has a panic",

@@ -1,0 +1,108 @@
+"""Read a run's `result.json` and `run.json` as today's gong would have written them.
+
+This module knows how each earlier release differed, so that other code knows one format. It rewrites
+no file. A value of the wrong type is left as it is, for the caller's validation to report.
+"""
+
+from collections.abc import Iterator, Mapping
+from pathlib import Path
+from typing import Any, Final, TypeAlias
+
+from gong.harness.files.stored_json import read_json
+
+Json: TypeAlias = dict[str, Any]
+
+EXPECTED: Final = "a run directory as gong writes it"
+"""What the error about a damaged file says was expected."""
+_NAMED_FAILURES: Final = frozenset(
+    {"stuck", "log pattern", "dead thread", "broken assertion", "unavailable", "no progress"}
+)
+"""Up to 0.3.0, the reason for a failure began with one of these, unless a server had exited."""
+
+
+def read_description(run: Path, *, expected: str = EXPECTED) -> Json:
+    """Return the options, the versions and the machine of a run. Raises InputError."""
+    stored = read_json(run / "run.json", Json, expected=expected)
+    if isinstance(options := stored.get("options"), dict):
+        options.setdefault("disk_model", "posix")  # the only model, before it became an option
+    return stored
+
+
+def read_result(run: Path, *, expected: str = EXPECTED) -> Json:
+    """Return the result of a run. Raises InputError."""
+    return upgraded_result(read_json(run / "result.json", Json, expected=expected))
+
+
+def upgraded_result(stored: Mapping[str, Any]) -> Json:
+    """Return today's form of a result. One that has this form already stays as it is."""
+    result = {**stored, "outcome": stored.get("outcome") or _outcome(stored)}
+    if "findings" not in result and result["outcome"] == "failed":
+        result["findings"] = [_failure(stored)]
+    if isinstance(findings := result.get("findings", []), list) and (more := [*_remarks(result)]):
+        result["findings"] = [*findings, *more]
+    for name, upgraded in (("errors", _with_label), ("anomalies", _with_summary)):
+        if isinstance(items := result.get(name), list):
+            result[name] = [upgraded(each) if isinstance(each, dict) else each for each in items]
+    if isinstance(choices := result.get("choices"), dict):
+        result["choices"] = {name: made for name, made in choices.items() if not _is_turn(name)}
+    return result
+
+
+def _outcome(stored: Mapping[str, Any]) -> str:
+    """0.1.0 stored only a verdict and a reason."""
+    verdict, reason = stored.get("verdict"), stored.get("reason")
+    if verdict == "linearizable" and reason is None:
+        return "passed"
+    is_stuck = str(reason).startswith("stuck")
+    return "undecided" if verdict in ("undecided", None) and not is_stuck else "failed"
+
+
+def _failure(stored: Mapping[str, Any]) -> Json:
+    """Up to 0.3.0 there were no findings, so the kind of a failure follows from its wording."""
+    if isinstance(found := stored.get("counterexample"), Mapping):
+        is_own = str(found.get("anomaly")).startswith("broken invariant ")
+        kind = "broken invariant" if is_own else "violation"
+        return {"level": "violation", "kind": kind, "text": ""}
+    reason = str(stored.get("reason") or "")
+    kind = reason.partition(":")[0]
+    kind = kind if kind in _NAMED_FAILURES else "server exited"
+    return {"level": "failure", "kind": kind, "text": reason}
+
+
+def _remarks(result: Json) -> Iterator[Json]:
+    """Yield findings for the warnings and notes that were stored only as text."""
+    findings = [each for each in _items(result, "findings", dict) if "text" in each]
+    known = {str(each["text"]) for each in findings}
+    # The message of a search's finding begins with the runs that have had it.
+    of_runs = tuple(f": {each['text']}" for each in findings if each.get("runs"))
+    # A search of 0.6.0 stored the gaps of its runs as findings, and again with a prefix as warnings.
+    gaps = tuple(str(each["text"]) for each in findings if each.get("untested"))
+    for field, level, ends in (("warnings", "warning", of_runs + gaps), ("notes", "note", of_runs)):
+        for text in _items(result, field, str):
+            if text not in known and not text.endswith(ends):
+                yield {"level": level, "kind": "remark", "text": text}
+
+
+def _items(stored: Json, name: str, kind: type) -> list[Any]:
+    listed = stored.get(name)
+    return [each for each in listed if isinstance(each, kind)] if isinstance(listed, list) else []
+
+
+def _with_label(errors: Json) -> Json:
+    """A group of errors used to have only its first message."""
+    return errors if errors.get("label") else errors | {"label": errors.get("message", "")}
+
+
+def _with_summary(anomaly: Json) -> Json:
+    """Up to 0.7.0, an anomaly of transactions had only its whole text, with a line for each."""
+    if "summary" in anomaly or not isinstance(transactions := anomaly.get("transactions"), list):
+        return anomaly
+    name, text = anomaly.get("name"), str(anomaly.get("explanation"))
+    text = text.removeprefix(f"{name} ({anomaly.get('meaning')}): ").removeprefix(f"{name}: ")
+    summary, *rest = text.split("\n")
+    return anomaly | {"summary": summary, "reason": "\n".join(rest[len(transactions) :])}
+
+
+def _is_turn(choice: str) -> bool:
+    """Searches used to keep track of their turns in choices such as "clients out of turn: 4"."""
+    return choice.partition(": ")[0].endswith(" out of turn")
