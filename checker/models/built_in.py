@@ -15,7 +15,7 @@ from typing import Final, TypeVar
 from msgspec import Struct
 
 from gong.checker.model import Model
-from gong.checker.models.routes import OF_ITEMS, OF_REGISTERS, SWEPT, Plan
+from gong.checker.models.routes import OF_ITEMS, OF_REGISTERS, OF_SUMS, SWEPT, Plan
 from gong.checker.models.traits import Traits
 
 _ModelClass = TypeVar("_ModelClass", bound=type[Model])
@@ -96,7 +96,7 @@ BUILT_IN: Final = {
     ),
     "counter": Record(
         _elementary(is_counter=True),
-        Plan(SWEPT, ("equal-steps", "different-steps"), "counter-sums"),
+        Plan(OF_SUMS, ("equal-steps", "different-steps"), "counter-sums"),
     ),
     "append-list": Record(
         _elementary(is_list=True, has_elements=True),

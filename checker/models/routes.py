@@ -26,4 +26,5 @@ class Plan(Struct, frozen=True):
 OF_REGISTERS: Final = ("zones", "contradiction", "sweep", "window")
 SWEPT: Final = ("sweep",)
 """For the objects that no excerpt can cut up, a key without an order goes to the per-key engines."""
+OF_SUMS: Final = ("sweep", "window")
 OF_ITEMS: Final = ("sweep", "few-suspects", "window", "many-suspects")

@@ -15,7 +15,7 @@ from itertools import islice
 from typing import Final
 
 from gong.checker.budget import Meter
-from gong.checker.explain.findings import Scope, mention
+from gong.checker.explain.findings import CounterDecreased, Scope, mention
 from gong.checker.explain.wording import explanation_of
 from gong.checker.linearizability.columnar.operations import operations_at
 from gong.checker.linearizability.engine import HistoryRefuted, Task
@@ -65,6 +65,14 @@ def run(task: Task) -> HistoryRefuted | None:
         work = min(work, _WORK_MIN + _SUSPECT_WORK * len(suspects))
     share = meter.part(_SHARE).allowing(work)
     return _Windows(history, task.model, hint.stuck, hint.culprit).decide(share)
+
+
+def _went_back(first: Operation, read: Operation) -> bool:
+    """Whether a later read is closer to zero, although a swept counter only moves away from zero.
+
+    An engine would explain this as if the counter had started with the window.
+    """
+    return read.f == "read" and read.output * first.output < first.output**2
 
 
 class _Windows:
@@ -159,8 +167,14 @@ class _Windows:
         if not isinstance(found, Refuted):
             return found if isinstance(found, Accepted) else None
         assert found.finding is not None
-        scope = Scope(is_part=True, since=mention(first, model))
-        details = explanation_of(found.finding, first.key, scope)
+        culprit, before = facts.originals[found.counterexample.operation], mention(first, model)
+        if traits_of(model).is_counter and _went_back(first, culprit):
+            fall = CounterDecreased(
+                mention(culprit, model), before, 0, first.output, first.output < 0
+            )
+            details = explanation_of(fall, first.key)
+        else:
+            details = explanation_of(found.finding, first.key, Scope(is_part=True, since=before))
         told = replace(
             found.counterexample.explained(details), is_brief=True, window=(until, since)
         )

@@ -78,6 +78,7 @@ class Problem {
   std::vector<Class> twin;  // by class: the lowest class with the same effect
 
   std::vector<Crashed> crashed;                 // by first arrival
+  bool is_cheap_to_ask = false;                 // whether computing a transition is cheaper than caching it
   std::vector<std::uint32_t> crashed_anywhere;  // the crashed groups that are not confined to one state
   std::vector<Uses> uses;                       // by state
   bool effects_known = true;                    // every mutator overwrites, or has a known effect in one state

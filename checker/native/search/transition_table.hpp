@@ -51,6 +51,7 @@ class Table {
       const State only = problem_.only_in[kind];
       return only == ANYWHERE || only == state ? target : ILLEGAL;
     }
+    if (problem_.is_cheap_to_ask) return ask_(state, kind);
     State& known = known_.at(static_cast<std::size_t>(state), kind);
     if (known == NOT_ASKED) known = ask_(state, kind);
     return known;

@@ -4,6 +4,7 @@
 #include "common/key_groups.hpp"
 #include "common/merged_order.hpp"
 #include "common/replay.hpp"
+#include "search/registers.hpp"
 
 namespace gong::sweeps {
 
@@ -44,10 +45,24 @@ Swept sweep_or_search(const History& history, const Object& object, const Poll& 
   return swept;
 }
 
-// Whether `checker/linearizability/excerpts` can use a culprit or suspects. It cannot cut up the other objects.
-bool has_excerpts(Model model) {
-  return model != Model::mutex && model != Model::counter && model != Model::list && model != Model::text;
+// The result names operations by their indices in the history.
+Swept sweep_key(const History& history, std::span<const Id> members, const Object& object, const Poll& is_over) {
+  Swept swept = sweep_or_search(history, object, is_over);
+  if (swept.status == Status::declined && history.model == Model::register_) {
+    auto [order, culprit] = registers::search(history, members, is_over);
+    if (order) return {"native", Status::found, std::move(*order)};
+    return {"native", culprit ? Status::stuck : Status::step_limit, {}, culprit.value_or(NONE)};
+  }
+  for (Id& op : swept.order) op = object.indices[op];
+  if (swept.culprit != NONE) swept.culprit = object.indices[swept.culprit];
+  return swept;
 }
+
+// Whether `checker/linearizability/excerpts` can cut a window out of such an object.
+bool has_windows(Model model) { return model != Model::mutex && model != Model::list && model != Model::text; }
+
+// Whether a legal history stays legal when all operations on one item are removed.
+bool has_items(Model model) { return model != Model::register_ && model != Model::counter; }
 
 void name_suspects(const History& history, Object object, const Poll& is_over, Findings& found) {
   const auto is_stuck = [&](const Object& some) { return sweep_one(history, some, is_over).status == Status::stuck; };
@@ -91,20 +106,19 @@ std::optional<Findings> sweep(const History& history, Id narrow_above, const Pol
     const std::span<const Id> members = objects[number];
     std::optional<Object> object = lower(history, members, is_over);
     if (!object) return std::nullopt;
-    Swept swept = sweep_or_search(history, *object, is_over);
+    Swept swept = sweep_key(history, members, *object, is_over);
     if (swept.status == Status::found) {
-      for (const Id op : swept.order) merged.add(number, object->indices[op]);
+      for (const Id op : swept.order) merged.add(number, op);
       ++found.engines[swept.engine];
       continue;
     }
     found.left.insert(found.left.end(), members.begin(), members.end());
-    if (has_stuck_object || members.size() <= narrow_above || !has_excerpts(history.model)) continue;
-    // A legal history of a register does not stay legal when all operations on one value are removed.
-    const bool is_narrowed = swept.status == Status::stuck && history.model != Model::register_;
+    if (has_stuck_object || members.size() <= narrow_above || !has_windows(history.model)) continue;
+    const bool is_narrowed = swept.status == Status::stuck && has_items(history.model);
     if (swept.culprit == NONE && !is_narrowed) continue;
     found.stuck.assign(members.begin(), members.end());
     radix_sort(found.stuck, [&](Id i) { return history.returns[i]; });
-    found.culprit = swept.culprit == NONE ? std::nullopt : std::optional(object->indices[swept.culprit]);
+    found.culprit = swept.culprit == NONE ? std::nullopt : std::optional(swept.culprit);
     if (is_narrowed) name_suspects(history, std::move(*object), is_over, found);
     has_stuck_object = swept.status == Status::stuck;
   }

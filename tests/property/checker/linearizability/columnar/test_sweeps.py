@@ -206,3 +206,16 @@ def test_longer_histories_on_several_keys_have_certificates(name: str) -> None:
         assert cell.flaw != "valid" or not isinstance(verdict, NotLinearizable), cell
         wrong = verify(history, certify(history, verdict, model=model.name), model)
         assert wrong is None or (wrong.is_undecided and cell.values == "few"), cell
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("flaw", ["valid", "altered", "anomaly"])
+def test_a_store_with_deletes_and_many_clients_has_the_verdict_of_the_general_search(
+    flaw: str,
+) -> None:
+    model = find_model("kv")
+    for size in range(600, 600 + COUNT // 10):
+        history = history_of(Cell("kv", 20, size, "distinct", 0.02, flaw))
+        verdict = check(history, model)
+        assert verdict.kind is check(history, model, engine="native", shrink=False).kind, size
+        assert verify(history, certify(history, verdict, model=model.name), model) is None, size

@@ -9,7 +9,7 @@ from msgspec import structs
 
 from benchmarks.built_in_models.grid_histories import OBJECTS, Cell, history_of
 from gong import load
-from gong.checker import Linearizable, NotLinearizable, find_model
+from gong.checker import Linearizable, NotLinearizable, cut_down, find_model
 from gong.checker.budget import Budget, Meter
 from gong.checker.errors import OperationError
 from gong.checker.formal import check
@@ -56,6 +56,7 @@ def columns(operations: list[Operation]) -> Columns:
         Cell("stack", 5, 10_000, "few", 0.02, "valid"),
         Cell("stack", 5, 10_000, "distinct", 0.02, "valid"),
         Cell("priority-queue", 20, 10_000, "distinct", 0.02, "valid"),
+        Cell("kv", 20, 10_000, "distinct", 0.02, "valid"),
         Cell("kv append", 100, 1_000, "few", 0.0, "valid"),
         Cell("counter amounts", 20, 10_000, "distinct", 0.02, "valid"),
         *(Cell("set all", 100, size, "distinct", 0.1, "valid") for size in range(1_500, 1_505)),
@@ -113,6 +114,19 @@ def test_suspects_that_fail_only_in_isolation_cause_no_false_positive(
     )
     monkeypatch.setattr(sweeps, "sweep", lambda *_: wrong)
     assert check(history, QUEUE)
+
+
+@pytest.mark.medium
+@pytest.mark.parametrize("name", ["counter", "counter amounts"])
+def test_a_violation_of_a_counter_is_found_in_a_window(name: str) -> None:
+    history = history_of(Cell(name, 5, 1_000, "distinct", 0.0, "anomaly"))
+    model = find_model("counter")
+    verdict = check(history, model, shrink=False)
+    assert isinstance(verdict, NotLinearizable)
+    assert verdict.counterexample.window
+    assert verdict.counterexample.explanation.startswith("Stale read: the counter went back")
+    certificate = certify(history, cut_down(history, verdict, model), model=model.name)
+    assert verify(history, certificate, model) is None
 
 
 def test_a_window_includes_operations_that_timed_out_long_before_it(tmp_path: Path) -> None:
