@@ -90,6 +90,8 @@ def _outages(history: Measured, limit_s: float) -> Iterator[tuple[_Outcome, str]
         yield "failed", f"{text}; --max-unavailable allows {limit_s:g} s"
     for text in unconfirmed_delays(history.summary.failovers, limit_s):
         yield "undecided", text
+    if history.possibly_overlong:
+        yield "undecided", history.possibly_overlong
     if not history.summary.load.ok:
         yield "undecided", "no operation succeeded"
     if (refused := history.refused_writes) and refused.confirmed.longest_s > limit_s:

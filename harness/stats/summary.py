@@ -234,6 +234,8 @@ class Measured:
     plots: Plots | None
     overlong: list[Overlong]
     """The outages that exceed the limit."""
+    possibly_overlong: str | None
+    """A sentence about a period that may have exceeded it."""
     suspects: list[str]
     """A sentence for each set of requests that has stopped working."""
     by_shard: Mapping[str, Mapping[str, Availability]]
@@ -277,6 +279,7 @@ def measure(
         most_in_flight=figures.most_in_flight if is_compared else None,
         plots=_plots(figures) if is_plotted and history.has_times else None,
         overlong=[*service.overlong(allowed_s)],
+        possibly_overlong=service.possibly_overlong(allowed_s),
         suspects=suspects,
         by_shard=service.by_shard,
         refused_writes=service.refused_writes,
@@ -339,7 +342,7 @@ def summarize(figures: Figures, *, name: str, outcome: str | None, is_virtual: b
         unpaired=_unpaired(figures),
         errors=_errors(figures),
         leader_changes=figures.leader_changes if figures.timeline.leaders else None,
-        warnings=[*map(str, history.warnings), *_notes(figures)],
+        warnings=[*map(str, history.warnings), *_notes(figures), *_possible_outages(figures)],
         minor_warnings=[*routine_notes(figures.timeline)],
     )
 
@@ -418,6 +421,18 @@ def _outages(kinds: Mapping[str, Availability], overall: Unavailability | None =
             for kind, each in found.items()
         },
     )
+
+
+def _possible_outages(figures: Figures) -> Iterator[str]:
+    """Mention a period that would be the longest outage of its kind if it were one."""
+    for kind, each in figures.by_kind.items():
+        if each.possible.longest_s > each.outages.longest_s:
+            period = max(each.possible.windows, key=lambda window: window.seconds)
+            yield (
+                f"from {period.begin_s:.1f} s, no {kind} were served for {period.seconds:.2f} s, but "
+                "they all went to nodes that had just failed; gong counts no outage, because the "
+                "other nodes may have been available"
+            )
 
 
 def _rounded(seconds: float | None) -> float | None:

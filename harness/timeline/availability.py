@@ -21,6 +21,7 @@ from math import inf
 from typing import Final, NamedTuple
 
 from gong.harness.timeline.access import TXN, Access
+from gong.harness.timeline.downtimes import Downtimes
 from gong.harness.timeline.failovers import Failover, failovers_of
 from gong.harness.timeline.load import Load
 from gong.harness.timeline.outages import Found, OutageSearch
@@ -52,8 +53,12 @@ class Availability:
 
     outages: Unavailability
     confirmed: Unavailability
-    """The same, without the time from the last unserved request to the next success. If a set gets few
-    requests, it may have been available in that time."""
+    """The same, without the time in which requests went only to nodes that were down, and that from the
+    last unserved request to the next success. The set may have been available in those times."""
+    possible: Unavailability
+    """The periods that are no outages, but in which no request went to a node that was up."""
+    periods: Sequence[Found]
+    """The outages and the `possible` ones, with the history's own times."""
     recoveries_s: list[float | None]
     """For each fault, its failover, or else the longest outage that overlaps it. It is None if there
     was no end, or if the fault met no request."""
@@ -77,7 +82,7 @@ class Overlong(NamedTuple):
     @property
     def requests(self) -> str:
         """The words for the requests that waited."""
-        return (self.kind or "operations") + (f" of shard {self.shard}" if self.shard else "")
+        return _requests_text(self.kind, self.shard)
 
 
 class Stall(NamedTuple):
@@ -118,11 +123,11 @@ class Service:
     @cached_property
     def outages(self) -> Unavailability:
         """The periods in which clients waited, and no operation of any kind was served."""
-        return self._outages(self._overall)
+        return self._outages([each.wait for each in self._overall if each.is_outage])
 
     @cached_property
-    def _overall(self) -> list[Wait]:
-        return [each.wait for each in self._waits(self.responses.served, ())]
+    def _overall(self) -> list[Found]:
+        return self._periods(self.responses.served, ())
 
     @cached_property
     def by_kind(self) -> dict[str, Availability]:
@@ -168,7 +173,7 @@ class Service:
             pairs = zip(places, accesses, strict=True)
             accesses = bytes(Access.READ if place in reading else each for place, each in pairs)
         timings = self.responses.served.at(places)
-        of_any_kind = [each.wait for each in self._waits(timings, self._overall)]
+        of_any_kind = self._periods(timings, self._overall)
         return self._availabilities(_split(timings, accesses), of_any_kind)
 
     @cached_property
@@ -183,15 +188,49 @@ class Service:
 
         Those of one set begin with the longest.
         """
-        for outage in _longer_than(limit_s, self.outages):
-            yield Overlong(None, None, outage, is_confirmed=True)
+        for kind, shard, periods in self._sets():
+            found = list[Overlong]()
+            for each in periods:
+                start = each.confirmed_start
+                if self._seconds(start, self._end_of(each, kind, shard)) > limit_s:
+                    is_confirmed = not kind or self._seconds(start, each.confirmed_end) > limit_s
+                    outages = self._outages([each.wait]).windows
+                    found += (Overlong(kind, shard, outage, is_confirmed) for outage in outages)
+            yield from sorted(found, key=lambda each: -each.outage.seconds)
+
+    def possibly_overlong(self, limit_s: float) -> str | None:
+        """Describe a period that exceeds a limit only with the requests to nodes that were down."""
+        for kind, shard, periods in self._sets():
+            for each in periods:
+                end = self._end_of(each, kind, shard)
+                is_within = self._seconds(each.confirmed_start, end) <= limit_s
+                if is_within and self._seconds(each.wait.start, end) > limit_s:
+                    seconds = self._seconds(each.wait.start, each.wait.end)
+                    begin_s = (each.wait.start - self.load.start) / NS_PER_S
+                    return (
+                        f"no {_requests_text(kind, shard)} were served for {seconds:.2f} s, "
+                        f"starting at {begin_s:.1f} s, but too few went to nodes that were up "
+                        f"to show whether that broke the limit of {limit_s:g} s; raise --rate or "
+                        "--clients"
+                    )
+        return None
+
+    def _sets(self) -> Iterator[tuple[str | None, str | None, Sequence[Found]]]:
+        """Yield the kind, the shard and the periods of each set to which a limit applies."""
+        yield None, None, self._overall
         for shard, kinds in ((None, self.by_kind), *self.by_shard.items()):
-            for kind, each in kinds.items():
-                confirmed = {outage.begin_s for outage in _longer_than(limit_s, each.confirmed)}
-                for outage in _longer_than(limit_s, each.outages):
-                    # One of many shards gets so few requests that the pauses between them are long.
-                    if (shard is None and not self.load.is_of_run) or outage.begin_s in confirmed:
-                        yield Overlong(kind, shard, outage, outage.begin_s in confirmed)
+            yield from ((kind, shard, each.periods) for kind, each in kinds.items())
+
+    def _end_of(self, period: Found, kind: str | None, shard: str | None) -> float:
+        """Return until when a period counts towards a limit."""
+        # One of many shards gets so few requests that the pauses between them are long.
+        has_pauses = shard is not None or (kind is not None and self.load.is_of_run)
+        return period.confirmed_end if has_pauses else period.wait.end
+
+    def _seconds(self, start: float, end: float) -> float:
+        """Return the length of the part of a period that lies within the load."""
+        first, last = self._counted
+        return (min(end, last) - max(start, first)) / NS_PER_S
 
     def without_success(self, limit_s: float) -> str | None:
         """Describe the longest period beyond a limit in which nothing succeeded, if it is no outage.
@@ -309,24 +348,27 @@ class Service:
         return _split(self.responses.served, self.responses.accesses)
 
     def _availabilities(
-        self, kinds: Mapping[str, Timings], wider: Sequence[Wait]
+        self, kinds: Mapping[str, Timings], wider: Sequence[Found]
     ) -> dict[str, Availability]:
         if not self.timeline.history.has_times:
             return {}
         return {kind: self._availability(timings, wider) for kind, timings in kinds.items()}
 
-    def _availability(self, timings: Timings, wider: Sequence[Wait]) -> Availability:
+    def _availability(self, timings: Timings, wider: Sequence[Found]) -> Availability:
         faults, threshold_s = self.timeline.faults, self.threshold_s
-        found = self._waits(timings, wider)
-        waits = [wait for wait, _ in found]
+        periods = self._periods(timings, wider)
+        found = [each for each in periods if each.is_outage]
+        waits = [each.wait for each in found]
         recoveries = recoveries_of(faults, waits, timings.ok_returns, threshold_s=threshold_s)
         met = requests_met(faults, timings, threshold_s=threshold_s)
         aftermaths = aftermaths_of(faults, waits, timings, threshold_s=threshold_s)
         pairs = list(zip(recoveries, met, strict=True))
-        confirmed = [wait._replace(end=end) for wait, end in found]
+        confirmed = [wait._replace(start=start, end=end) for wait, start, end in found]
         return Availability(
             outages=self._outages(waits),
             confirmed=self._outages(confirmed),
+            possible=self._outages([each.wait for each in periods if not each.is_outage]),
+            periods=periods,
             confirmed_after_ends=aftermaths_of(faults, confirmed, timings, threshold_s=threshold_s),
             recoveries_s=[s if has_met or s != 0 else None for s, has_met in pairs],
             met_requests=[has_met or s != 0 for s, has_met in pairs],
@@ -336,21 +378,38 @@ class Service:
             ],
         )
 
-    def _waits(self, timings: Timings, wider: Sequence[Wait]) -> list[Found]:
+    def _periods(self, timings: Timings, wider: Sequence[Found]) -> list[Found]:
         if not self.timeline.history.has_times:
             return []
         if not (gaps := waits_of(timings, threshold_s=self.threshold_s, end=self.load.end)):
             return []
-        search = OutageSearch(timings, self._parts.sources, threshold=self.threshold_s * NS_PER_S)
-        return [*search.outages(gaps, wider)]
+        everything = self._downtimes
+        own = everything if timings is everything.timings else self._downtimes_of(timings)
+        search = OutageSearch(own, everything)
+        return [*search.periods(gaps, [each for each in wider if each.is_outage])]
+
+    @cached_property
+    def _downtimes(self) -> Downtimes:
+        return self._downtimes_of(self.responses.served)
+
+    def _downtimes_of(self, timings: Timings) -> Downtimes:
+        return Downtimes(timings, self._parts.sources, threshold=self.threshold_s * NS_PER_S)
+
+    @cached_property
+    def _counted(self) -> tuple[float, float]:
+        """The period in which outages count. A run's start-up lasts until its first success."""
+        load, successes = self.load, self.timeline.timings.ok_returns
+        return successes[0] if load.is_of_run and successes else load.start, load.end
 
     def _outages(self, waits: Sequence[Wait]) -> Unavailability:
-        """Keep the parts that lie within the load. A run's start-up lasts until its first success."""
-        load, successes = self.load, self.timeline.timings.ok_returns
-        first = successes[0] if load.is_of_run and successes else load.start
+        """Keep the parts that lie within the load."""
         return Unavailability.of(
-            waits, origin=load.start, within=(first, load.end), threshold_s=self.threshold_s
+            waits, origin=self.load.start, within=self._counted, threshold_s=self.threshold_s
         )
+
+
+def _requests_text(kind: str | None, shard: str | None) -> str:
+    return (kind or "operations") + (f" of shard {shard}" if shard else "")
 
 
 def _is_unserved(timings: Timings, place: int, now: float, has_waited: float) -> bool:

@@ -181,14 +181,14 @@ def test_a_key_that_is_refused_leaves_a_run_undecided_without_a_model(tmp_path):
 # Each claim has the rules without which it must fail: a function, a piece of it, and its replacement.
 RULES = {
     an_outage_exceeds_a_clearly_shorter_limit_only: [
-        (Service, "overlong", ", *self.by_shard.items())", ",)"),
+        (Service, "_sets", ", *self.by_shard.items())", ",)"),
         (servers, "check_outages", "if each.is_confirmed", "if each.kind is None"),
     ],
     timeouts_that_outlast_an_outage_do_not_hide_it: [
-        (OutageSearch, "_is_excused", "calls[place]) <= gap.start", "calls[place]) <= inf"),
+        (OutageSearch, "_first_not_down_after", "is_few and downtime.has_shared_load and ", ""),
     ],
     a_dead_follower_is_no_outage: [
-        (OutageSearch, "outages", "if not self._is_excused(p, gap, down)", ""),
+        (OutageSearch, "_downtime", "min(own.start, start), end=max(own.end, end)", "inf, end=0"),
         (suspects._Search, "periods", "active and not is_of_node", "active"),
     ],
     errors_by_chance_make_no_suspect: [

@@ -27,27 +27,55 @@ def is_unserved(row):
     return row.outcome != "ok" or row.end - row.call > THRESHOLD
 
 
-def served_after(time, rows):
-    return min((row.end for row in rows if row.outcome == "ok" and row.call > time), default=inf)
+def next_success(row, rows):
+    return next((each.end for each in rows if each.outcome == "ok" and each.call > row.call), inf)
 
 
-def streak(row, rows):
-    """Return the period of a success, or that of its node's run of failures."""
-    runs = groupby((one for one in rows if one.node == row.node), lambda one: one.outcome == "ok")
-    run = [row] if row.outcome == "ok" else next(r for r in ([*g] for _, g in runs) if row in r)
-    return run[0].call, max(one.end or inf for one in run)
+def downtime(row, rows):
+    """Return the first call and the last response of the requests with which a node was down."""
+    of_node = groupby((each for each in rows if each.node == row.node), is_unserved)
+    parts = [[]]
+    for each in next(run for run in ([*group] for _, group in of_node) if row in run):
+        if any(earlier.outcome == "ok" and earlier.end <= each.call for earlier in parts[-1]):
+            parts.append([])
+        parts[-1].append(each)
+    part = next(part for part in parts if row in part)
+    return part[0].call, max(each.end or inf for each in part)
 
 
-def is_excused(row, start, rows):
-    """Whether the rows show that other nodes served while that of this one was down."""
-    if served_after(row.call, rows) <= start:
-        return True
-    following = rows[rows.index(row) + 1 :]
-    if not following or is_unserved(following[0]):
-        return False
-    since, until = streak(row, rows)
-    served = served_after(since, rows)
-    return served <= start or served + THRESHOLD < until
+def has_shared_load(row, rows):
+    """Whether another node served between the start of a node's last service and its downtime."""
+    down = downtime(row, rows)[0]
+    earlier = (each for each in rows if each.node == row.node and each.call < down)
+    starts = [next(run).call for is_down, run in groupby(earlier, is_unserved) if not is_down]
+    others = (each for each in rows if each.node != row.node and not is_unserved(each))
+    return any(max(starts, default=-inf) < each.call < down for each in others)
+
+
+def times_down(row, rows, everything):
+    return *downtime(row, rows), *downtime(row, everything)
+
+
+def were_down_before(unserved, start, rows, everything):
+    """Whether the nodes of a gap's requests were down when the last request before it was served."""
+    served = (row.call for row in rows if not is_unserved(row) and row.end <= start)
+    last = max(served, default=-inf)
+    return all(min(times_down(row, rows, everything)) < last for row in unserved)
+
+
+def stayed_down(unserved, start, rows, everything):
+    """Whether a few nodes that had shared the load were down when another served after their gap."""
+    following = next((row for row in rows if not is_unserved(row) and row.end > start), None)
+    down = {row.node for row in unserved}
+    return (
+        following is not None
+        and following.node not in down
+        and len(down) <= len({row.node for row in everything if not is_unserved(row)}) / 2
+        and all(has_shared_load(row, rows) for row in unserved)
+        and all(
+            max(times_down(row, rows, everything)) > following.end + THRESHOLD for row in unserved
+        )
+    )
 
 
 class Naive:
@@ -73,42 +101,32 @@ class Naive:
 
     def waits(self, rows, wider=()):
         """Return the outages of some rows. `wider` has those of a set that includes them."""
-        rows = sorted(rows, key=lambda row: row.call)
+        rows, everything = (sorted(each, key=lambda row: row.call) for each in (rows, self.rows))
         successes = sorted(row.end for row in rows if row.outcome == "ok")
         last = max(row.end or max(row.call, self.end) for row in rows)
         found = []
         for left, right in pairwise([-inf, *successes, inf]):
-            waiting = [row for row in rows if (row.end or inf) > left and row.call < right]
-            start, end = max(left, min((r.call for r in waiting), default=inf)), min(right, last)
-            if end - start > THRESHOLD:
-                periods = self.periods(waiting, start, end, rows, wider)
-                has_ended = right != inf
-                found += ((a, b, has_ended or b < end) for a, b in periods if b - a > THRESHOLD)
+            unserved = [
+                row
+                for row in rows
+                if is_unserved(row)
+                and row.call < right
+                and (row.end or next_success(row, rows)) > left
+            ]
+            start, end = max(left, min((r.call for r in unserved), default=inf)), min(right, last)
+            if end - start <= THRESHOLD:
+                continue
+            parts = [
+                (max(a, start, min(calls)), b, has_ended)
+                for a, b, has_ended in wider
+                if a < end and b > start
+                if (calls := [r.call for r in unserved if r.call < b and (r.end or inf) > a])
+            ]
+            if were_down_before(unserved, start, rows, everything):
+                found += (part for part in parts if part[1] - part[0] > THRESHOLD)
+            elif parts or not stayed_down(unserved, start, rows, everything):
+                found.append((start, end, right != inf))
         return found
-
-    def periods(self, waiting, start, end, rows, wider):
-        """Yield the part of a gap from its first counted request, and the wider outages before it."""
-        unserved = [
-            row
-            for row in waiting
-            if is_unserved(row) and (row.end or served_after(row.call, rows) > start)
-        ]
-        ending = {row.node for row in waiting if row.outcome == "ok" and row.end == end}
-        down = {
-            r.node for r in unserved if served_after(streak(r, rows)[0], rows) <= start
-        } - ending
-        counted = [
-            r.call for r in unserved if r.node not in down and not is_excused(r, start, rows)
-        ]
-        begin = max(start, min(counted, default=end))
-        for left, right, _ in [each for each in wider if each[1] > start and each[0] < begin]:
-            calls = [row.call for row in unserved if (row.end or inf) > left]
-            since = max(start, left, min(calls, default=inf))
-            if right < begin:
-                yield since, right
-            else:
-                begin = min(begin, since)
-        yield begin, end
 
     def outages(self, rows, wider=()):
         waits = self.waits(rows, wider)

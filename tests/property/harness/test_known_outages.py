@@ -1,5 +1,6 @@
 """The reported outages agree with a simulation that knows when its service was down."""
 
+from dataclasses import replace
 from itertools import pairwise
 
 import pytest
@@ -64,21 +65,41 @@ def test_clients_that_all_wait_show_an_outage_of_each_kind_that_they_wait_for(sy
                 assert longest_s > scenario.outage_s - 0.15, scenario
 
 
-def test_a_dead_follower_is_no_outage():
+@pytest.mark.parametrize("routing", ["pinned", "random"])
+def test_a_dead_follower_is_no_outage(routing):
     for seed in range(100):
-        scenario = drawn(
-            seed, routing=("pinned",), clients=(2, 3, 6, 30), rate=(10, 50), **FOLLOWER
-        )
+        choices = {"clients": (3, 6, 30), "rate": (10, 50), "timeout_s": (0.5, 1)}
+        scenario = drawn(seed, routing=(routing,), **choices, **FOLLOWER)
         (_, windows), *_ = reported(scenario)
         assert windows == [], scenario
 
 
-def test_a_dead_follower_counts_only_while_no_request_goes_to_another_node():
-    """At its death and at its return, such requests look just like those of a leader's outage."""
+def test_a_dead_follower_counts_only_if_the_requests_are_too_few_to_show_that_others_serve():
+    """One example is that all clients wait until the follower itself responds, as for a leader."""
+    counted = []
     for seed in range(300):
         scenario = drawn(seed, routing=("pinned", "random"), clients=(2, 3, 6, 30), **FOLLOWER)
         for operations, windows in reported(scenario):
             others = [each for each in operations if each.node != "n0"]
-            assert len(windows) <= 2, scenario
+            counted.append(bool(windows))
             for begin, end in windows:
                 assert end - begin <= interval_s(others, begin, end), scenario
+    assert sum(counted) < 0.04 * len(counted)
+
+
+def test_a_history_that_fits_a_follower_and_a_leader_neither_breaks_nor_passes_a_limit():
+    """If no request goes to another node for some time, an election may have taken that long."""
+    undecided = 0
+    for seed in range(200):
+        follower = drawn(seed, routing=("random",), clients=(3, 6), rate=(2, 10), **FOLLOWER)
+        history = history_of(follower)
+        later = [each for each in history.operations if each.call_time / NS_PER_S > DOWN_AT_S]
+        elected_s = next(each.call_time for each in later if each.node != "n0") / NS_PER_S
+        leader = replace(follower, outage_s=elected_s - DOWN_AT_S - 1e-6)
+        assert history_of(leader).operations == history.operations
+        if elected_s - later[0].call_time / NS_PER_S > 0.3:
+            service = Service(Timeline(history))
+            has_failed = any(each.kind is None for each in service.overlong(0.3))
+            assert has_failed or service.possibly_overlong(0.3), leader
+            undecided += not has_failed
+    assert undecided > 20

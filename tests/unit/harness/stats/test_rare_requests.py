@@ -62,3 +62,22 @@ def test_a_slow_failover_that_too_few_writes_confirm_is_undecided(
     judgement = judge([measured], [], limits)
     assert judgement.outcome == outcome
     assert ("too few writes" in str(judgement.reasons)) == (outcome == "undecided")
+
+
+@pytest.mark.parametrize(("limit_s", "outcome"), [(2, "undecided"), (4, "passed")])
+def test_requests_that_reach_only_a_dead_node_decide_no_limit(tmp_path, limit_s, outcome):
+    """n0 dies at second 3, and gets all requests until second 6. It may have been a follower."""
+    path, tick = tmp_path / "history.jsonl", 0
+    with Recorder(path, lambda: tick * 10**8) as recorder:
+        for tick in range(80):
+            node = "n0" if 30 <= tick < 60 else f"n{(tick + 1) % 3}"
+            call = recorder.invoke(0, "put", tick, key="a", node=node)
+            if node == "n0" and 30 <= tick < 70:
+                recorder.fail(call, "connection refused")
+            else:
+                recorder.ok(call, tick)
+    limits, source = Limits(unavailable_s=limit_s), Source(name="history")
+    measured = measure(source, load(path), is_compared=False, is_plotted=False, limits=limits)
+    assert judge([measured], [], limits).outcome == outcome
+    assert measured.summary.longest_unavailable_s["writes"] == 0
+    assert "from 3.0 s, no writes were served for 3.00 s" in " ".join(measured.summary.warnings)
