@@ -202,8 +202,13 @@ class HttpClient(TextClient):
     def _redirect(self, request: str, reply: str) -> tuple[Node, str] | None:
         status, _, location = reply.partition(" ")
         method, path, *body = request.split(" ", 2)
-        # Servers also use 302 as 303, for a request that they have executed (RFC 9110, 15.4).
-        is_moved = status in ("301", "307", "308") or (status, method) == ("302", "GET")
+        # A client may turn a POST into a GET after 301 or 302 (RFC 9110, 15.4.2 and 15.4.3), so
+        # servers also send them for a request that they have executed, and 302 for any method.
+        is_moved = (
+            status in ("307", "308")
+            or (status == "301" and method != "POST")
+            or (status == "302" and method == "GET")
+        )
         if not is_moved or not re.fullmatch(r"\S+", location):
             return None
         # Some servers name only the leader. As a relative path, its name would become a key.

@@ -67,10 +67,11 @@ def test_a_reply_that_a_crash_has_cut_off_is_an_error(kind, reply):
             kind(NODES[0])._exchange(ours, "GET /k")
 
 
-def test_only_a_get_is_repeated_after_302():
+@pytest.mark.parametrize("status", [301, 302])
+def test_a_post_is_not_repeated_after_a_status_that_allows_a_get_instead(status):
     client = HttpClient(NODES[0])
-    assert client._redirect("GET /k", "302 127.0.9.2:20") == (NODES[1], "GET /k")
-    assert client._redirect("POST /k v1", "302 /k") is None
+    assert client._redirect("GET /k", f"{status} 127.0.9.2:20") == (NODES[1], "GET /k")
+    assert client._redirect("POST /k v1", f"{status} /k") is None
 
 
 @pytest.mark.parametrize(
