@@ -124,11 +124,13 @@ def confusable(cells: Iterable[str]) -> set[str]:
 def _merged(numbers: Mapping[str, int | float]) -> set[str]:
     """Return the unusual spellings of the numbers that have several, such as 3.10 beside 3.1.
 
-    They may be labels, such as CLIENT.COUNTER. An integer with separators or with `.0` is not one.
+    They may be labels, such as CLIENT.COUNTER. An integer with separators or with `.0` is not one, nor
+    is a number with a signed exponent, as a spreadsheet's scientific format writes it.
     """
     spellings = defaultdict[int | float, list[str]](list)
     for text, number in numbers.items():
-        spellings[number].append(text)
+        if not re.search("[eE][+-]", text):
+            spellings[number].append(text)
     found: set[str] = set()
     for number, texts in spellings.items():
         if len(texts) > 1 and len({_digits(text, number) for text in texts}) > 1:
