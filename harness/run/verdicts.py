@@ -26,7 +26,7 @@ from gong.harness.cluster.client_assertions import reporting_assertions
 from gong.harness.cluster.network.namespaces import why_not as why_no_namespaces
 from gong.harness.diagnosis.cause import cause_of
 from gong.harness.diagnosis.logged_errors import frequent_errors
-from gong.harness.diagnosis.next_step import to_check, to_shrink
+from gong.harness.diagnosis.next_step import to_check, to_judge, to_shrink
 from gong.harness.diagnosis.sequence import request_story
 from gong.harness.diagnosis.stale_reads import signature_of_read
 from gong.harness.faults.injected import obstacles
@@ -166,7 +166,8 @@ def _judge(
         replay=_replay_command(directory, is_named=options.test != UNNAMED),
     )
     if setting.original and setting.has_original_failed:
-        result = replace(result, answer=why_no_fix(setting.original, result))
+        answer = why_no_fix(result)
+        result = replace(result, answer=answer, next=answer and to_check(setting.original))
     if result.outcome != "failed" and checked is rest:
         result = _with_violation(result, verdict)
     if result.outcome == "failed":
@@ -274,9 +275,16 @@ def _with_leads(result: RunResult, run: EndedRun) -> RunResult:
     path = run.directory.path
     shown = [each.text for each in result.findings if each.level != "note" or each.is_prominent]
     result = replace(result, logged=frequent_errors(path / "logs", shown=shown))
-    if result.outcome != "failed" or run.options.test in {UNNAMED, PYTEST}:
+    if run.options.test in {UNNAMED, PYTEST}:
         return result
-    return replace(result, next=to_check(path) if is_shrunk(path) else to_shrink(path))
+    if result.outcome == "failed":
+        return replace(result, next=to_check(path) if is_shrunk(path) else to_shrink(path))
+    limit_s = run.options.check_time_limit_s or run.observed.setting.check_s
+    limit_s = limit_s or budget_of(run.options).time_limit_s
+    is_unchecked = result.findings[0].kind == FindingKind.NOT_CHECKED
+    if is_unchecked and limit_s and result.checking_s >= limit_s:
+        return replace(result, next=to_judge(path, limit_s))
+    return result
 
 
 def _conclusion(verdict: Verdict, found: list[Finding], observed: Observed) -> RunResult:

@@ -1,7 +1,6 @@
 """Read the options and the plan with which a stored run is repeated."""
 
 import os
-import shlex
 from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
@@ -97,15 +96,14 @@ def has_failed(run: Path) -> bool:
     return False
 
 
-def why_no_fix(original: str, result: RunResult) -> str | None:
+def why_no_fix(result: RunResult) -> str | None:
     """Say why a replay that has passed shows no fix of the run that has failed."""
     is_identical = result.virtual_time and result.virtual_time.replay == "identical"
     if result.outcome != "passed" or is_identical:
         return None
-    name = shlex.quote(original)
     return (
         "This pass shows no fix, because the replay took another course than the run that failed. "
-        f"To try its steps under many schedules:\ngong replay {name} --search 120"
+        "The next command tries its steps under many schedules."
     )
 
 

@@ -149,7 +149,7 @@ def test_only_a_search_shows_a_fix(job, tmp_path):
     assert code == 0, result["reason"]
     assert "server.py changed" in result["virtual_time"]["difference"]
     assert "shows no fix" in result["answer"]
-    assert f"{job[2]} --search" in result["answer"]
+    assert f"{job[2]} --search" in result["next"]
     check = "--replay", job[2], "--search=0.01", "--jobs=1"
     code, result = gong_run(folder, *check)
     assert (code, "DEPLOY_KEY" in result["reason"]) == (2, True)

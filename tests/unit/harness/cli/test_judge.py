@@ -101,6 +101,7 @@ def test_other_limits_need_no_new_run(gong, monkeypatch, tmp_path):
     monkeypatch.setattr("gong.harness.run.checks.invariants.Thread.start", lambda _: None)
     done = gong("judge", path.parent)
     assert (done.code, "reached the time limit" in done.out) == (2, True)
+    assert done.out.endswith(f"gong judge {path.parent} --check-time-limit 1m\n")
     monkeypatch.undo()
     monkeypatch.chdir(PROJECT)
     done = gong("judge", path.parent, "--check-time-limit", "1m")
