@@ -127,7 +127,8 @@ def check_outages(run: EndedRun) -> Iterator[Finding]:
     if limit_s is None:
         return
     late = [_late(each, run, limit_s) for each in service.failovers if each.stalled_s > limit_s]
-    is_suspect = any(service.overlong(limit_s)) or service.suspects(under_faults_s=limit_s)
+    is_long = any(service.overlong(limit_s)) or service.possibly_overlong(limit_s)
+    is_suspect = is_long or service.suspects(under_faults_s=limit_s)
     workload = run.test.own_workload
     if is_suspect and (predictions := predictions_of(workload, run.history, run.verdict)):
         service = Service(
@@ -143,6 +144,7 @@ def check_outages(run: EndedRun) -> Iterator[Finding]:
     if found:
         return
     doubts = [service.without_success(limit_s), *unconfirmed_delays(service.failovers, limit_s)]
+    doubts.append(service.possibly_overlong(limit_s))
     yield from findings(Level.INCONCLUSIVE, doubts, UNLESS_FAILED, kind=FindingKind.UNAVAILABLE)
     if is_suspect:  # without their shards, it is unknown whether these keys exceed the limit
         others = service.suspects()
