@@ -1,14 +1,13 @@
 """Let the model decide whether values such as `["Ann", null]` are `[key value]` pairs or arguments.
 
 A wrong split passes a history in which two keys got the same ticket, and a missing one convicts a
-correct history. A reader of files cannot tell, so it keeps both readings; see `gong.history.schema.keyed`.
+correct history. A reader of files cannot tell, so it keeps both; see `gong.history.schema.readings`.
 """
 
-from collections.abc import Callable, Hashable, Iterator, Sequence
+from collections.abc import Callable, Hashable, Sequence
 from contextlib import suppress
-from dataclasses import replace
-from itertools import chain, islice
-from typing import Final, TypeVar, cast
+from functools import partial
+from typing import Final, TypeVar
 
 from gong.checker.budget import Budget, Meter
 from gong.checker.errors import CheckerError
@@ -20,15 +19,8 @@ from gong.checker.models.built_in import is_built_in
 from gong.checker.values import token
 from gong.checker.verdict import Undecided, Verdict
 from gong.history import History, Operation, Outcome
-from gong.history.schema.keyed import (
-    LOOKED_AT,
-    both_readings,
-    confirmed,
-    is_blank,
-    is_pair,
-    repeats_keys,
-    unsplit,
-)
+from gong.history.schema.keyed import LOOKED_AT, is_blank, is_pair
+from gong.history.schema.readings import settled, unsplit
 
 _Given = TypeVar("_Given")
 
@@ -40,25 +32,7 @@ _STEPS_MAX: Final = 100
 
 def with_keys_for(given: _Given, model: Model) -> _Given:
     """Return the history in the reading that fits the model. If both do, it keeps its other reading."""
-    if isinstance(given, Iterator):
-        # Any other iterator is left to the check, which reads it within the limits of its budget.
-        first = list(islice(given, 1))
-        rest = chain(first, given)
-        given = cast("_Given", rest if both_readings(first) is None else list(rest))
-    if isinstance(given, Sequence) and (loaded := both_readings(given)) is not None:
-        both = with_keys_for(loaded, model)
-        return cast("_Given", both.operations if both.other_reading is None else both)
-    if not isinstance(given, History) or given.other_reading is None:
-        return given
-    whole = given.other_reading
-    if len(whole.operations) != len(given.operations):  # the caller has selected some of them
-        selection = both_readings(given.operations)
-        whole_selection = None if selection is None else selection.other_reading
-        return cast("_Given", with_keys_for(replace(given, other_reading=whole_selection), model))
-    is_keyed = _is_keyed(whole, given, model)
-    if is_keyed is None:
-        return given
-    return cast("_Given", confirmed(given) if is_keyed else unsplit(given))
+    return settled(given, partial(_is_keyed, model=model))
 
 
 def doubting_keys(
@@ -96,9 +70,7 @@ def _is_keyed(whole: History, by_key: History, model: Model) -> bool | None:
         return False
     keys = [token(operation.key) for operation in split]
     as_whole, as_split = _misfits(plain, keys, model), _misfits(split, keys, model)
-    if as_whole != as_split:
-        return as_split < as_whole
-    return True if repeats_keys(whole) else None
+    return None if as_whole == as_split else as_split < as_whole
 
 
 def _are_arguments(operations: Sequence[Operation], model: Model) -> bool:

@@ -38,7 +38,7 @@ from gong.history.marks import Marks, marks_of
 from gong.history.operation import is_log_transaction
 from gong.history.schema.fields import describe_fields as listed, plain
 from gong.history.schema.header import DEADLINE, facts_in
-from gong.history.schema.keyed import for_any_model
+from gong.history.schema.readings import for_any_model
 from gong.history.values import check_value
 
 _TARGETS: Final = (gong.FORMAT, finished.NAME, jepsen_edn.NAME, cbor.NAME)

@@ -13,7 +13,8 @@ from gong.history.files.opening import Source, is_cbor, name_of, opened
 from gong.history.formats import completions, extra_fields
 from gong.history.formats.detect import AUTO, CBOR, FORMAT_NAMES, format_of, module_of, unrecognised
 from gong.history.history import History
-from gong.history.schema.keyed import linked, split
+from gong.history.schema.keyed import split
+from gong.history.schema.readings import linked
 
 if TYPE_CHECKING:
     from gong.history.schema.mapping import FieldMap

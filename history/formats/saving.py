@@ -21,7 +21,7 @@ from gong.history.history import History
 from gong.history.marks import Marks, marks_of
 from gong.history.operation import Operation
 from gong.history.rich_values import snapshot_of
-from gong.history.schema.keyed import for_any_model
+from gong.history.schema.readings import for_any_model
 from gong.history.typed_values import for_file, opaque_parts
 from gong.history.unpairing import events_of
 from gong.history.values import check_value

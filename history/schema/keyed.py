@@ -3,10 +3,10 @@
 Jepsen's independent keys wrap the value of every operation. A read is invoked with `[3 nil]` and
 returns `[3 7]`; a cas is invoked with `[3 [7 8]]`, or with `[3 7 8]` by other tools. No field
 declares this, and the same values may be the two arguments of a method. So a history that can be read
-in both ways keeps both readings, and `gong.checker.input.keys` asks the model. Until then, it is split.
+in both ways is split, and keeps the whole values as its `other_reading`; see `readings`.
 """
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator
 from dataclasses import replace
 from itertools import islice, repeat
 from typing import Any, Final, NamedTuple
@@ -73,91 +73,6 @@ def split(history: History, keyed: bool | None) -> History:
         except HistoryError as why:
             found = f"the value in {place(why.line)} is not"
     return replace(history, warnings=[*history.warnings, _MAY_BE_KEYED.format(why=found)])
-
-
-class _Operations(list[Operation]):
-    other_reading: Sequence[Operation] | None = None
-
-
-class _UnconfirmedOperation(Operation, frozen=True):
-    """An operation whose key may be its first argument. It equals the plain operation."""
-
-    def __eq__(self, other: object) -> bool:
-        return isinstance(other, Operation) and structs.astuple(self) == structs.astuple(other)
-
-    def __ne__(self, other: object) -> bool:
-        return not self == other
-
-    def __hash__(self) -> int:
-        return hash(_as(Operation, self))
-
-    def __repr__(self) -> str:
-        return repr(_as(Operation, self))
-
-
-def _as(cls: type[Operation], operation: Operation, **changes: object) -> Operation:
-    fields: dict[str, Any] = structs.asdict(operation) | changes
-    return cls(**fields)
-
-
-def linked(history: History) -> History:
-    """Attach the other reading to the operations too, because a caller may check or copy them."""
-    if history.other_reading is None:
-        return history
-    cls = Operation if repeats_keys(history.other_reading) else _UnconfirmedOperation
-    operations: OperationsView | _Operations
-    if isinstance(history.operations, OperationsView):
-        history.operations.columns.operation_class = cls
-        operations = OperationsView(history.operations.columns)
-    elif cls is Operation:
-        operations = _Operations(history.operations)
-    else:
-        operations = _Operations(_as(cls, each) for each in history.operations)
-    operations.other_reading = history.other_reading.operations
-    return replace(history, operations=operations)
-
-
-def both_readings(operations: Sequence[Operation]) -> History | None:
-    """Return a history for a copy of loaded operations, or None if their keys are not in doubt."""
-    whole = getattr(operations, "other_reading", None)
-    if whole is not None:
-        return History(operations=operations, other_reading=History(operations=whole))
-    if not operations or not all(type(each) is _UnconfirmedOperation for each in operations):
-        return None
-    whole = [_as(Operation, each, key=None, value=[each.key, each.value]) for each in operations]
-    return History(operations=operations, other_reading=History(operations=whole))
-
-
-def confirmed(history: History) -> History:
-    """Drop the other reading. The operations become plain, because native code takes only those."""
-    operations, columns = history.operations, history.columns
-    if operations and type(operations[0]) is _UnconfirmedOperation:
-        if isinstance(operations, OperationsView):
-            columns = Columns(operations.columns.native)
-            operations = OperationsView(columns)
-        else:
-            operations = [_as(Operation, each) for each in operations]
-    return replace(history, operations=operations, columns=columns, other_reading=None)
-
-
-def for_any_model(history: History) -> History:
-    """Undo a split that only a model could confirm, so that a saved copy keeps both readings."""
-    whole = history.other_reading
-    return history if whole is None or repeats_keys(whole) else unsplit(history)
-
-
-def unsplit(history: History) -> History:
-    """Return the history in its other reading, in which the pairs are whole values."""
-    whole = history.other_reading
-    assert whole is not None
-    return replace(
-        history,
-        operations=whole.operations,
-        columns=whole.columns,
-        nil_reads=whole.nil_reads,
-        warnings=[one for one in history.warnings if not one.endswith(SPLIT)],
-        other_reading=None,
-    )
 
 
 def has_keys(history: History) -> bool:
