@@ -138,7 +138,7 @@ def scalars(value: Value) -> list[Hashable]:
 
 def show(value: Value) -> str:
     """Format a value for a message, as JSON if possible, cutting the middle of a long one."""
-    text = _words(value)
+    text = whole_text(value)
     if len(text) <= _SHOWN_CHARACTERS_MAX:
         return text
     half = _SHOWN_CHARACTERS_MAX // 2
@@ -149,7 +149,7 @@ def show_apart(one: Value, other: Value) -> tuple[str, str] | None:
     """Return the first parts in which two values differ, if `show` makes them look alike."""
     if ELLIPSIS not in (shown := show(one)) or shown != show(other):
         return None
-    texts = _words(one), _words(other)
+    texts = whole_text(one), whole_text(other)
     if texts[0] == texts[1]:
         return None
     pairs = enumerate(zip(*texts, strict=False))
@@ -159,12 +159,13 @@ def show_apart(one: Value, other: Value) -> tuple[str, str] | None:
     return first + ELLIPSIS, second + ELLIPSIS
 
 
-def _words(value: Value) -> str:
+def whole_text(value: Value) -> str:
+    """Format a value as `show` does, but without cutting it."""
     if type(value) is int and value.bit_length() < _SHOWN_CHARACTERS_MAX:
         return str(value)
     if isinstance(value, Token) and value.kind == "set":
         assert isinstance(value.content, frozenset)
-        return f"{{{', '.join(sorted(map(_words, value.content)))}}}"
+        return f"{{{', '.join(sorted(map(whole_text, value.content)))}}}"
     value = value_of(value)
     import json  # noqa: PLC0415 - only messages need it
 

@@ -25,7 +25,7 @@ def explain(case: Case, verdict: Verdict, unshrunk: Unshrunk | None) -> Verdict:
         case NotLinearizable():
             return _explain_violation(case, verdict, unshrunk)
         case Invalid():
-            return _with_refused_write(case, verdict)
+            return _with_origin(case, verdict)
         case Undecided() if verdict.hard_keys and case.options.consistency == "linearizable":
             from gong.checker.linearizability.facts.decide import helpful_facts
 
@@ -48,7 +48,7 @@ def _explain_violation(case: Case, verdict: NotLinearizable, unshrunk: Unshrunk 
                     if verdict.is_confirmed or not explaining.needs_core:
                         unshrunk.task.meter = allowance
                     verdict = _with_smaller_core(case, verdict, unshrunk)
-                verdict = _with_refused_write(case, verdict)
+                verdict = _with_origin(case, verdict)
         return doubts.of_class(case, verdict)
 
 
@@ -67,14 +67,18 @@ def _with_smaller_core(case: Case, settled: NotLinearizable, unshrunk: Unshrunk)
     return replace(settled, counterexample=found, shrinking_s=shrinking_s)
 
 
-def _with_refused_write(case: Case, verdict: _Violation) -> _Violation:
+def _with_origin(case: Case, verdict: _Violation) -> _Violation:
+    """Say where a value that was never written may have come from."""
     if verdict.counterexample.anomaly != Anomaly.NEVER_WRITTEN:
         return verdict
     from gong.checker.linearizability.excerpts.refused_write import with_refused_write
+    from gong.checker.linearizability.excerpts.wrong_part import with_wrong_part
 
     try:
         with limited(case.meter.rest()):
             found = with_refused_write(verdict.counterexample, case.history, case.model)
+            if found is verdict.counterexample:
+                found = with_wrong_part(found, case.history, case.model)
     except LimitReached:  # the shorter explanation is also right
         return verdict
     return replace(verdict, counterexample=found)
