@@ -12,7 +12,7 @@ import trio
 
 from gong.clients.connection import CannotConnect, Distrust
 from gong.clients.errors import Indeterminate, Rejected
-from gong.clients.layout import CannotDescribe, Found, discover
+from gong.clients.layout import Found, discover
 from gong.clients.ordered import WINDOW, OrderedSession, open_session
 from gong.clients.routing import BACK_OFF_S, Router
 from gong.clients.session import ShardClient
@@ -149,8 +149,6 @@ class Client:
             self._use(await discover(endpoints, self._master, self._cluster, self._tls))
         except Distrust as error:
             raise Rejected(str(error)) from error
-        except CannotDescribe:
-            self._use_given_addresses()
         except CannotConnect as error:
             self._why_not_located = str(error)
             await trio.sleep(BACK_OFF_S * (0.5 + self._random.random()))

@@ -40,6 +40,7 @@ from gong.node.wire.messages import (
     StatusReply,
     StatusRequest,
     TooLarge,
+    explain_unknown,
 )
 from gong.node.wire.preface import Speaker, preface
 
@@ -204,7 +205,7 @@ class ReplicaConnection:
             case Goodbye(reason):
                 if reason.startswith((NEEDS_TLS, OTHER_CLUSTER)):
                     self._distrust = reason
-                raise _Dismissed(reason)
+                raise _Dismissed(explain_unknown(reason))
             case StatusReply():
                 question = self._pending.pop(None, None)
             case Opened(client, _):

@@ -17,6 +17,7 @@ from gong.node.wire.messages import (
     ClusterReply,
     ClusterRequest,
     Located,
+    explain_unknown,
 )
 
 ANSWER_TIMEOUT_S: Final = 3.0
@@ -27,13 +28,6 @@ On a busy machine, a healthy replica may need a second.
 
 NEXT_ENDPOINT_AFTER_S: Final = 0.25
 """How long an endpoint may be silent before the next one is tried concurrently."""
-
-_UNKNOWN_REQUEST: Final = "tag 100 is not one of"
-"""How a replica refuses a `ClusterRequest` if its version is older than that message."""
-
-
-class CannotDescribe(CannotConnect):
-    """The replica is running, but its version cannot describe the cluster."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -62,8 +56,8 @@ async def discover(
             ) as replica:
                 reply = await replica.ask(ClusterRequest(), ClusterReply)
         except Refused as error:
-            kind = CannotDescribe if str(error).startswith(_UNKNOWN_REQUEST) else CannotConnect
-            raise kind(f"{address} does not describe its cluster: {error}") from error
+            why = explain_unknown(str(error))
+            raise CannotConnect(f"{address} does not describe its cluster: {why}") from error
         shards = own_cluster(address, reply)
         return Found(
             reply.protocol, shards, reply.cluster, (reply.shard, address), replica.affiliation
@@ -120,8 +114,6 @@ def _combined(errors: Sequence[Exception]) -> Exception:
     message = f"none of the {len(errors)} endpoints can be used: {'; '.join(map(str, errors))}"
     if all(isinstance(error, Distrust) for error in errors):
         return Distrust(message)
-    if any(isinstance(error, CannotDescribe) for error in errors):
-        return CannotDescribe(message)
     return CannotConnect(message)
 
 

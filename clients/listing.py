@@ -16,8 +16,8 @@ from gong.node.wire.kv import (
     Page,
     decode_page,
     encode_listing,
-    is_listing_unknown,
 )
+from gong.node.wire.messages import explain_unknown
 
 ItemT = TypeVar("ItemT")
 
@@ -88,12 +88,7 @@ class Listing(Generic[ItemT]):
                 cursor.has_more = has_more
                 if pairs:
                     cursor.after = pairs[-1][0]
-            case Invalid(reason) if is_listing_unknown(reason):
-                raise Rejected(
-                    f"{replica} that received the request runs an older version of gong, which "
-                    "cannot list keys; upgrade all replicas"
-                )
             case Invalid(reason):
-                raise Rejected(reason)
+                raise Rejected(explain_unknown(reason))
             case Indexing():
                 pass

@@ -34,7 +34,14 @@ from gong.node.bridge import Owned
 from gong.node.dispatch import NO_PREDECESSOR
 from gong.node.readers import Readers
 from gong.node.types import Address, ClientId, RequestNumber
-from gong.node.wire.messages import COMMAND_BYTES_MAX, Affiliation, Executed, Failed
+from gong.node.wire.messages import (
+    COMMAND_BYTES_MAX,
+    TOO_OLD,
+    UPGRADE_STEP,
+    Affiliation,
+    Executed,
+    Failed,
+)
 
 WINDOW: Final = 64
 """The default limit on a session's operations in flight."""
@@ -275,7 +282,7 @@ class OrderedSession(Owned):
                 break
             if self.is_rejection(outcome):
                 # Only a leader of an older version executes such an operation, and it goes on.
-                why = "an earlier operation was rejected, but its shard runs an older version"
+                why = f"an earlier operation was rejected, but {TOO_OLD}. {UPGRADE_STEP}"
                 self._overrule_all(Indeterminate(why))
                 break
         if moved:

@@ -25,6 +25,8 @@ from gong.node.wire.messages import (
     ReadyRequest,
     StatusReply,
     StatusRequest,
+    is_too_old,
+    too_old,
 )
 
 
@@ -40,9 +42,9 @@ class View:
     """The replicas that this command or other replicas cannot reach, each with the reason."""
     protocol: str = ""
     conditions: Mapping[ReplicaId, ConditionReply] = field(default_factory=dict)
-    """What impairs each replica. A replica that is starting or runs an older version is missing."""
+    """What impairs each replica. A replica that is starting or too old is missing."""
     obstacles: Mapping[ReplicaId, str] = field(default_factory=dict)
-    """Why each of those replicas is not ready, or "" if it is."""
+    """Why each replica that has started is not ready, or "" if it is."""
 
     @property
     def is_leaderless(self) -> bool:
@@ -272,13 +274,13 @@ async def _look_at(shard: int, located: Located, protocol: str) -> View:
                 statuses[status.replica] = status
                 if status.change.startswith(LOADING):
                     return  # it would refuse other requests
-                with suppress(CannotConnect):  # An older version does not know these requests.
-                    replies[status.replica] = await replica.ask(ClusterRequest(), ClusterReply)
-                    conditions[status.replica] = await replica.ask(
-                        ConditionRequest(), ConditionReply
-                    )
-                    ready = await replica.ask(ReadyRequest(), ReadyReply)
-                    obstacles[status.replica] = ready.obstacle
+                if is_too_old(status.version):
+                    obstacles[status.replica] = too_old(status.replica)
+                    return
+                replies[status.replica] = await replica.ask(ClusterRequest(), ClusterReply)
+                conditions[status.replica] = await replica.ask(ConditionRequest(), ConditionReply)
+                ready = await replica.ask(ReadyRequest(), ReadyReply)
+                obstacles[status.replica] = ready.obstacle
         except (CannotConnect, ValueError) as error:
             silent.setdefault(info.replica, error)
 

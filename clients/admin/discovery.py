@@ -32,6 +32,8 @@ from gong.node.wire.messages import (
     StatusRequest,
     TransferReply,
     TransferRequest,
+    is_too_old,
+    too_old,
 )
 
 __all__ = [
@@ -155,7 +157,9 @@ class Contact:
                     f"{self.source}: {address} is not the client address of a replica: {error}"
                 )
             return again  # A replica closes its port briefly when it has finished starting.
-        reason = status.change or "it has only just started, or runs an older version of gong"
+        if is_too_old(status.version):
+            return AdminError(too_old(status.replica))
+        reason = status.change or "it has only just started"
         return CannotConnect(
             f"replica {status.replica} at {address} cannot describe the cluster: {reason}; "
             "use another replica or the master"

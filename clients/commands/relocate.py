@@ -14,8 +14,6 @@ from gong.clients.errors import ClientError
 from gong.command_line import ExitCode
 
 _SHOWN_MAX: Final = 10
-_TOO_OLD: Final = "tag 113 is not one of"
-"""How a replica refuses `AllowMisplaced` if its version is older than that message."""
 
 
 @dataclass(slots=True)
@@ -107,8 +105,7 @@ def relocate(keep: Preference | None) -> ExitCode:
     try:
         trio.run(move_all)
     except (CannotConnect, ClientError) as error:
-        why = "a replica runs an older version of gong" if _TOO_OLD in str(error) else error
-        click.echo(f"gong: not done: {why}; keys moved so far: {moved:,}", err=True)
+        click.echo(f"gong: not done: {error}; keys moved so far: {moved:,}", err=True)
         return ExitCode.NOT_VALID
     advice = f"; conflicts: {left:,}; choose with --keep owner or --keep misplaced" if left else ""
     click.echo(f"keys moved: {moved:,}{advice}")

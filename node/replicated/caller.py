@@ -22,7 +22,7 @@ from gong.node.core.interface import Propose, Read
 from gong.node.outcomes import ClientError, Indeterminate, Rejected
 from gong.node.replicated.machine import CHECKPOINT
 from gong.node.replicated.shortage import absence_of
-from gong.node.replicated.state import NotExecutableError, ObjectState
+from gong.node.replicated.state import ObjectState
 from gong.node.runtime.ticker import clock_ns
 from gong.node.state_machine.sessions import Told
 from gong.node.types import OPEN_SESSION, ClientId, Command, Query, RequestNumber
@@ -153,9 +153,6 @@ class Caller:
 
     def declare_absent(self, silent: Iterable[int]) -> None:
         """Propose that a MemoryError need not wait for these members."""
-        # A member of 0.7.0 would ignore its absence, and go on serving.
-        if not self._state.offers.is_switched:
-            return
         for member in silent:
             if not self._state.shortage.is_absent(member):
                 self.tell_all(absence_of(member))
@@ -268,7 +265,7 @@ class Caller:
 
     def announce(self) -> None:
         """Propose this member's offer, unless it is in the log or on its way there."""
-        due = self._state.offers.due(is_new_cluster=not self._state.exists)
+        due = self._state.offers.due()
         if self._post is None or due == self._announcement or not self._has_space():
             return
         self._announcement = due
@@ -284,14 +281,13 @@ class Caller:
             return None  # this member's announcement comes first
         if (body := self._state.missing(self._initial)) is None:
             return None
-        try:
-            return self._state.admit(body, is_read=False)
-        except NotExecutableError as error:
-            if self._state.exists and self._state.offers.is_switched:
-                self._state.lacks_attributes = True  # the old methods do not need them
-            else:
-                self._set_up_obstacle = f"the object cannot be set up yet, because {error}"
-            return None
+        if not (problem := self._state.why_held(body, is_read=False)):
+            return body
+        if self._state.exists:
+            self._state.lacks_attributes = True  # the old methods do not need them
+        else:
+            self._set_up_obstacle = f"the object cannot be set up yet, because {problem}"
+        return None
 
     def _set_up(self) -> None:
         if self._sent or not self._may_set_up():
@@ -306,13 +302,10 @@ class Caller:
 
     def _admits(self, call: Call) -> bool:
         """Hold a call back, and return False, unless all members can execute it."""
-        try:
-            call.body = self._state.admit(call.body, is_read=call.is_read)
-        except NotExecutableError as error:
-            call.obstacle = str(error)
+        if problem := self._state.why_held(call.body, is_read=call.is_read):
+            call.obstacle = problem
             self._held[call] = None
-            return False
-        return True
+        return not problem
 
     def _advance(self) -> None:
         """Send what can be sent now."""

@@ -155,7 +155,7 @@ class Calls:
             if is_old and (old := encoder.old([result], ("result",))):
                 return _RETURNED + old, _RETURNED + comparable(old)
             data, compared = encoder.both([result], ("result",))
-            if is_old:  # a member of 0.7.0 has failed to encode this result
+            if is_old:  # that version has failed to encode this result
                 return _RETURNED + data, _RAISED
             return _RETURNED + data, _RETURNED + compared
         except NotEncodable as error:

@@ -11,7 +11,6 @@ import sys
 from collections import Counter, OrderedDict, defaultdict, deque
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import suppress
-from copy import copy
 from dataclasses import MISSING, dataclass, field
 from datetime import UTC, date, datetime, time, timedelta, timezone
 from decimal import Decimal
@@ -38,7 +37,6 @@ from gong.node.replicated.models import (
     EXACT_IN_TEXT,
     FIELDS_SET,
     Model,
-    as_in_old_style,
     model_of,
     parametrized,
     pydantic_values,
@@ -72,7 +70,7 @@ def _datetime_from(parts: Any) -> datetime:  # noqa: ANN401 - from one of the fu
     return datetime(*parts[:-1], fold=parts[-1])  # noqa: DTZ001 - a part
 
 
-_CONVERSIONS: Final[dict[type, Conversion]] = {
+CONVERSIONS: Final[dict[type, Conversion]] = {
     complex: (attrgetter("real", "imag"), lambda parts: complex(*parts)),
     range: (attrgetter("start", "stop", "step"), lambda parts: range(*parts)),
     Decimal: (str, Decimal),
@@ -114,7 +112,7 @@ _NEWER_CONVERSIONS: Final[dict[type, Conversion]] = {
     re.Pattern: (attrgetter("pattern", "flags"), lambda parts: re.compile(*parts)),
 }
 
-_NEWER: Final = (*_NEWER_CONVERSIONS, *generics.ALIASES, SentinelName)
+NEWER_TYPES: Final = (*_NEWER_CONVERSIONS, *generics.ALIASES, SentinelName)
 """The types that `Style.OLD` lacks."""
 
 _BASES: Final[tuple[type, ...]] = (
@@ -128,7 +126,7 @@ class Style(Enum):
     """A way to take instances apart. A reader need not know which one was used."""
 
     OLD = auto()
-    """Exactly the bytes of gong 0.7.0, whose members must read them and compare their digests."""
+    """Exactly the bytes of gong 0.7.0; see `old_style`."""
     EXACT = auto()
     """This has more types, and treats the fields of attrs and pydantic like those of a dataclass."""
     COMPARED = auto()
@@ -238,7 +236,7 @@ class Classes:
 
     def __init__(self, root: type, others: Iterable[type] = ()) -> None:
         """Offer `root`, `others`, and the classes that the modules of `root` define or import."""
-        standard = (*ATOMS, *_CONVERSIONS, *_BASES, *_NEWER, Counter, type)
+        standard = (*ATOMS, *CONVERSIONS, *_BASES, *NEWER_TYPES, Counter, type)
         self._by_name: dict[str, type] = {f".{kind.__name__}": kind for kind in standard}
         self._by_name[ROOT] = root
         self._names = {kind: name for name, kind in self._by_name.items()}
@@ -261,11 +259,12 @@ class Classes:
         self._shapes: dict[type, Shape] = {}
         self._styles = {self.style: self}
 
-    def styled(self, style: Style) -> "Classes":
-        """Return the same classes with the shapes of another style."""
+    def styled(self, style: Style, kind: "type[Classes] | None" = None) -> "Classes":
+        """Return the same classes with the shapes of another style, which a subclass may define."""
         if style not in self._styles:
-            other = copy(self)
-            other.style, other._shapes = style, {}  # noqa: SLF001 - of this class
+            other = object.__new__(kind or Classes)
+            vars(other).update(vars(self))
+            other.style, other._shapes = style, {}
             self._styles[style] = other
         return self._styles[style]
 
@@ -316,8 +315,6 @@ class Classes:
         raise ClassMismatch(f"this member does not know the class {name}")
 
     def _find_name(self, kind: type) -> str | None:
-        if self.style is Style.OLD:
-            return None if kind in _NEWER or kind in self._of_pydantic else self._names.get(kind)
         if parametrized(kind):
             # pydantic validates with these arguments, so none of them may be replaced.
             name = generics.written(kind, self._names.get, unnamed="?")
@@ -348,7 +345,7 @@ class Classes:
             return self._name, self._class
         if kind is SentinelName:
             return str, self.sentinels.by_name.__getitem__
-        if kind is datetime and self.style is not Style.OLD:
+        if kind is datetime:
             return _datetime_text, _datetime_from
         if kind in generics.ALIASES:
             return self._alias_conversion(kind)
@@ -357,14 +354,19 @@ class Classes:
         if issubclass(kind, Enum):
             names = {id(member): member.name for member in kind}
             return lambda it: names.get(id(it)) or _nameless(it), kind.__members__.__getitem__
-        return _CONVERSIONS.get(kind) or _NEWER_CONVERSIONS.get(kind) or self._of_pydantic.get(kind)
+        return CONVERSIONS.get(kind) or _NEWER_CONVERSIONS.get(kind) or self._of_pydantic.get(kind)
+
+    def _layout(self, kind: type) -> tuple[Model, list[str]]:
+        """Return the declaration of a class, and its slots in the order of their encoding."""
+        model = model_of(kind)
+        return model, _slots_in_order(kind, model)
 
     def _describe(self, kind: type) -> Shape | None:
         if (name := self._find_name(kind)) is None:
             return None
         conversion = self._conversion(kind)
         if conversion is None:
-            shape = _composite(kind, name, self.style)
+            shape = _composite(kind, name, self.style, *self._layout(kind))
             self.note_caches(kind)
         else:
             is_numbered = kind is NotANumber and self.style is Style.EXACT
@@ -374,15 +376,12 @@ class Classes:
         return shape
 
 
-def _composite(kind: Any, name: str, style: Style) -> Shape | None:  # noqa: ANN401 - any class
+def _composite(kind: Any, name: str, style: Style, model: Model, slots: list[str]) -> Shape | None:  # noqa: ANN401
     base: Any = next((base for base in _BASES if issubclass(kind, base)), object)
     try:
         base.__new__(kind)
     except TypeError:  # a base class that is written in C has contents that cannot be seen
         return None
-    model = model_of(kind)
-    if style is Style.OLD:
-        model = as_in_old_style(model)
     options = getattr(kind, "__dataclass_params__", None)
     is_value = base in (tuple, frozenset) or bool(options and options.frozen and options.eq)
     # The generated hash of a frozen dataclass only combines those of its fields, like a tuple's.
@@ -392,7 +391,6 @@ def _composite(kind: Any, name: str, style: Style) -> Shape | None:  # noqa: ANN
     not_compared = _not_compared(kind, model)
     is_compared = style is Style.COMPARED
     omitted = not_compared if is_compared else ()
-    slots = slots_of(kind) if style is Style.OLD else _slots_in_order(kind, model)
     return Shape(
         kind,
         name,

@@ -16,8 +16,8 @@ from gong.node.config import ClusterConfig, ReplicaConfig
 from gong.node.core.multipaxos.reconfiguration import named, obstacle_to_adding
 from gong.node.errors import ConfigError, WireError
 from gong.node.outcomes import Indeterminate, Rejected
-from gong.node.runtime.bootstrap.newcomer import TIMEOUT_S, ask
-from gong.node.runtime.network.peer_probe import ask_identity
+from gong.node.runtime.bootstrap.newcomer import TIMEOUT_S
+from gong.node.runtime.network.peer_probe import ask, ask_identity
 from gong.node.runtime.replica import Replica
 from gong.node.tls.names import replica_name
 from gong.node.types import (

@@ -150,18 +150,6 @@ def _is_constant(value: Any) -> bool:  # noqa: ANN401 - any value
     )
 
 
-def as_in_old_style(model: Model) -> Model:
-    """Return what gong 0.7.0 sees of a model."""
-    if model.library != "dataclasses":
-        return PLAIN
-    defaults = {
-        name: value
-        for name, value in model.defaults.items()
-        if type(value) in ATOMS or isinstance(value, Enum) or (type(value) is tuple and not value)
-    }
-    return model._replace(defaults=defaults)
-
-
 def _has(kind: type, name: str) -> bool:
     """Unlike `hasattr`, this does not ask a metaclass, which may claim to have every name."""
     return any(name in vars(base) for base in kind.__mro__)

@@ -1,22 +1,15 @@
 """Know what the class of each member can execute, so that no other call enters the log.
 
 Each member announces an offer, which lists its methods and classes, when it starts. The announcements
-go through the log as commands of no session, which gong 0.7.0 ignores. The last offer of a member counts
-while it is down, because it will have to execute all that it has missed.
+go through the log as commands of no session. The last offer of a member counts while it is down, because
+it will have to execute all that it has missed.
 
 A process that joins announces its offer when it has executed the log. It is READY once it has also executed
 that announcement, and only then does the leader add it. It repeats the announcement until it is a member,
 so the offer of one that gives up counts only for a while.
 
-A member of 0.7.0 announces nothing, and is assumed to have the same class. It also needs `Style.OLD`.
-The members leave that style in three stages, because an offer may be from a member that has since been
-rolled back to 0.7.0:
-
-    STARTED   the member is newer than 0.7.0
-    READY     it has seen offers of all others, so it was still running when the last one started
-    SWITCHED  it has seen that all others are ready. The first such announcement changes the style.
-
-A new cluster skips the first two stages, so that its log has nothing in the old style.
+An object of gong 0.7.0 has no offers, and is encoded in `Style.OLD`. The first announcement of a member
+changes the style. A new cluster begins with one, so that its log has nothing in the old style.
 
 Invariant: all members change the style at the same slot. The offers themselves may differ for a moment,
 because a snapshot of 0.7.0 has none. So they decide what is proposed, and never what a call does.
@@ -37,16 +30,13 @@ from gong.node.replicated.reading import Use
 from gong.node.replicated.sentinels import SentinelName
 
 STARTED, READY, SWITCHED = 0, 1, 2
+"""The stages of a process: it is joining, it may be added, and it is a member."""
 
 JOINING_TIMEOUTS: Final = 3.0
 """For how many election timeouts the offer of a joining process counts. It repeats it after each."""
 
 _EXCUSING: Final = "#excusing"
-"""A key of `Offer.required` that names no class. It says that the member knows `releases._Excusing`.
-
-gong 0.9.0 would drop a new field from its snapshots, but keeps this key. A member that returns to 0.9.0
-also finds that its offer has changed, and so announces another.
-"""
+"""A key of `Offer.required` that names no class. gong 0.10.0 excuses absent members only if all have it."""
 
 _Parameter = tuple[str, int, bool]
 """A name, a kind, and whether there is a default."""
@@ -64,7 +54,7 @@ class Offer(msgspec.Struct, frozen=True):
     name: str = ""
     """The name of the replicated class."""
     release: int | None = None
-    """The member's release, or 0. A member of gong 0.8.0 reports none, and knows no releases."""
+    """The member's release, or 0. The offers that gong 0.8.0 has stored have none."""
 
 
 class _Announcement(msgspec.Struct, frozen=True):
@@ -119,23 +109,10 @@ class Offers:
         known = self._announced.get(member)
         return None if known is None else known.offer.release
 
-    @property
-    def all_know_releases(self) -> bool:
-        """Whether no member runs a version of gong that would fail on the commands of `releases`."""
-        announced = self._announced.keys() & self.others()
-        return self.is_switched and None not in map(self.release_of, announced)
-
-    @property
-    def all_know_excusing(self) -> bool:
-        """Whether every other member, also one that is down, can execute `releases._Excusing`."""
-        announced = map(self._announced.get, self.others())
-        return all(it is not None and _EXCUSING in it.offer.required for it in announced)
-
     def may_add(self, newcomer: int) -> bool:
-        """Whether a process can execute the log. Before the switch, it may be one of 0.7.0."""
+        """Whether a process has shown that it can execute the log."""
         known = self._announced.get(newcomer)
-        is_ready = newcomer in self._joining and known is not None and known.stage == READY
-        return is_ready or not self.is_switched
+        return newcomer in self._joining and known is not None and known.stage == READY
 
     def pass_time(self, timeouts: float) -> None:
         """Stop waiting for the processes that have given up joining."""
@@ -152,23 +129,16 @@ class Offers:
         """Return the ids of the other members."""
         return [member for member in self.members() or self._announced if member != self.me]
 
-    def due(self, *, is_new_cluster: bool) -> bytes | None:
+    def due(self) -> bytes | None:
         """Return this member's announcement, unless the log has it already."""
-        me = self.me
+        is_known = self.me in self._announced and self.me not in self._differing
         if self.is_joining:
-            is_known = me in self._announced and me not in self._differing
-            stage = READY if is_known and self.is_switched else STARTED
-            return msgspec.json.encode(_Announcement(me, stage, self._own))
-        stage = SWITCHED
-        if not (self.is_switched or is_new_cluster):
-            for other in self.others():
-                known = self._announced.get(other)
-                stage = min(stage, STARTED if known is None else known.stage + 1)
-        last = self._announced.get(me)
-        is_current = last is not None and (self.is_switched or stage == last.stage)
-        if is_current and me not in self._differing:
+            stage = READY if is_known else STARTED
+        elif is_known and self.is_switched:
             return None
-        return msgspec.json.encode(_Announcement(me, stage, self._own))
+        else:
+            stage = SWITCHED
+        return msgspec.json.encode(_Announcement(self.me, stage, self._own))
 
     def take(self, body: bytes) -> None:
         """Execute an announcement."""
@@ -206,9 +176,7 @@ class Offers:
     @property
     def all_are_alike(self) -> bool:
         """Whether every member can execute whatever this one can."""
-        if not self._differing:
-            return self.is_switched
-        return self.is_switched and self._differing.keys().isdisjoint(self._concerned())
+        return not self._differing or self._differing.keys().isdisjoint(self._concerned())
 
     def obstacle(self, call: Invocation, uses: list[Use], release: int) -> str:
         """Return why another member cannot execute a call that this one can, or an empty string."""

@@ -29,6 +29,7 @@ import cbor2
 from gong.node.errors import ClassMismatch
 from gong.node.replicated.classes import COLLECTIONS, MAPPINGS, Classes, Conversion, Shape, Style
 from gong.node.replicated.models import CONTAINERS
+from gong.node.replicated.old_style import in_old_style
 
 MIXED, SHARED = 0, 1
 """What a column begins with, if it has neither atoms nor the instances of one class."""
@@ -243,7 +244,7 @@ class _ColumnReader:
             return shape, map(dict, self._contents(dict))
         if form == STATES:
             if not shape.has_hooks:  # the old style uses the hooks of attrs and pydantic too
-                shape = self._classes.styled(Style.OLD).named(shape.name)
+                shape = in_old_style(self._classes).named(shape.name)
                 self._runs_own_code = True
             states = self._column()
             self._check_order()

@@ -52,7 +52,7 @@ class _Unexecuted(msgspec.Struct, frozen=True, tag="unexecuted"):
 
 
 class _Excusing(_Unexecuted, frozen=True, tag="excusing"):
-    """The same, but it does not wait for absent members. gong 0.9.0 cannot execute this command."""
+    """The same, but it does not wait for absent members."""
 
 
 class _Record(msgspec.Struct):
@@ -191,11 +191,11 @@ class Releases:
         """Whether this member has certainly never executed the calls that it has skipped."""
         return self.behind_at > 0 and self.cleanly_stopped == self.needed
 
-    def statement(self, me: int, members: Sequence[int], *, may_excuse: bool) -> bytes | None:
+    def statement(self, me: int, members: Sequence[int]) -> bytes | None:
         """Return this member's `_Unexecuted`, if it is true and the log lacks it."""
         record = self._record
         lacks_member = any(self._is_excused(it, self.behind_at) for it in members if it != me)
-        kind = _Excusing if may_excuse and lacks_member else _Unexecuted
+        kind = _Excusing if lacks_member else _Unexecuted
         statement = kind(me, self.own, self.behind_at, tuple(members), record.opened_in)
         if not self.can_vouch or record.statements.get(me) == statement:
             return None

@@ -96,7 +96,7 @@ class Starting:
         elif releases.behind_at:
             self._advance_from_behind()
         elif self._caller.is_set_up:
-            self._begins_release()  # the last member of an older gong may have been upgraded
+            self._begins_release()  # an object of gong 0.7.0 may have left the old style
 
     def check_release(self) -> None:
         """Raise WrongRelease if this member would wait forever."""
@@ -119,14 +119,13 @@ class Starting:
         # A member that was removed since might have acknowledged the skipped calls.
         changed = self._machine.configuration
         if changed is None or changed.slot < releases.behind_at:
-            may_excuse = offers.all_know_excusing
-            self._propose(releases.statement(offers.me, offers.members(), may_excuse=may_excuse))
+            self._propose(releases.statement(offers.me, offers.members()))
 
     def _begins_release(self) -> bool:
         """Work towards this member's release, and return False if there is nothing to wait for."""
         state = self._state
         beginning = state.releases.beginning()
-        if beginning is None or not state.offers.all_know_releases:
+        if beginning is None or not state.offers.is_switched:
             return False
         state.missing(self._initial)  # it refuses an unsafe class while the old release still works
         if not state.offers.is_joining:

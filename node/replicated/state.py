@@ -28,9 +28,8 @@ from gong.node.replicated.calls import (
     Calls,
     Invocation,
 )
-from gong.node.replicated.classes import Style
-from gong.node.replicated.models import FIELDS_SET
 from gong.node.replicated.offers import Offers, Roster
+from gong.node.replicated.old_style import first_attributes
 from gong.node.replicated.reach import Reach
 from gong.node.replicated.reading import Use, comparable, notes_of, with_notes
 from gong.node.replicated.releases import Releases
@@ -59,15 +58,9 @@ _SHORTAGE: Final = "shortage"
 _RELEASES: Final = "releases"
 """The note that says which release is in force."""
 
-_NEEDS_UPGRADE: Final = "its values need all members to run a newer version of gong than 0.7.0"
-
 _outside_state_of = cache(OutsideState)
 _reach_of = cache(Reach)
 """A class attribute outlives a member. One that is opened again must not take its data for a constant."""
-
-
-class NotExecutableError(Exception):
-    """Some member cannot execute a call yet. The message says why."""
 
 
 class UnsafeChange(ClassMismatch):
@@ -220,25 +213,17 @@ class ObjectState:
             return {}
         return {k: v for k, v in attributes.items() if k in stored and stored[k] is v}
 
-    def admit(self, body: bytes, *, is_read: bool) -> bytes:
-        """Return this member's own call in a form that all can execute. Raises NotExecutableError."""
+    def why_held(self, body: bytes, *, is_read: bool) -> str:
+        """Return why some member cannot execute a call now, or an empty string."""
         if problem := self.why_unusable():
-            raise NotExecutableError(problem)
-        if self.offers.all_are_alike:
-            return body
+            return problem
         # A read runs only here. But a new method may need the attributes that are still waiting.
         may_need_attributes = self.lacks_attributes and bool(body)
-        if is_read and not may_need_attributes:
-            return body
+        if self.offers.all_are_alike or (is_read and not may_need_attributes):
+            return ""
         uses: list[Use] = []
         call = self._calls.decode(body, uses)
-        if problem := self.offers.obstacle(call, uses, self.releases.in_force):
-            raise NotExecutableError(problem)
-        if is_read or self.offers.is_switched:
-            return body
-        if old := self._encoder.old(call.as_values(), ("arguments",)):
-            return old
-        raise NotExecutableError(_NEEDS_UPGRADE)
+        return self.offers.obstacle(call, uses, self.releases.in_force)
 
     def obstacle(self, body: bytes, *, is_read: bool) -> str:
         """Return why another process's call must not be performed now, or an empty string."""
@@ -254,12 +239,7 @@ class ObjectState:
             return f"this member's {self._calls.name}.{method} is not marked with @gong.read_only"
         if not self.exists:
             return "the object has not been created yet"
-        try:
-            admitted = self.admit(body, is_read=is_read)
-        except NotExecutableError as error:
-            return str(error)
-        # A client's request enters the log as it is, so it cannot be rewritten in the old style.
-        return "" if admitted == body else _NEEDS_UPGRADE
+        return self.why_held(body, is_read=is_read)
 
     # ── Calls ────────────────────────────────────────────────────────────────────────────────
 
@@ -321,12 +301,7 @@ class ObjectState:
             self._initialized = self._first_attributes(given)
 
     def _first_attributes(self, given: object) -> list[str]:
-        """Return the stored attributes as gong 0.7.0 lists them, because the digest includes this."""
-        stored = self._attributes(given)
-        shape = self._calls.classes.styled(Style.OLD).shape_of(given)
-        if FIELDS_SET in stored:  # of a pydantic model, it sees only what the hooks name
-            stored = given.__getstate__()  # type: ignore[assignment]
-        return [name for name in shape.attributes(given) if name in stored]
+        return first_attributes(self._calls.classes, given, self._attributes(given))
 
     def query(self, body: bytes) -> bytes:
         """Perform a read. If a check finds that it has changed the object, the change is undone."""
@@ -465,7 +440,6 @@ class ObjectState:
     def _encoded(self) -> bytes:
         values = self._values()
         old = None if self.offers.is_switched else self._encoder.old(values, ("self",))
-        # A member of 0.7.0 stops anyway if it holds a value that it cannot encode.
         data = old or self._encoder.encode(values, ("self",))
         self._size = len(data)
         return data

@@ -42,6 +42,7 @@ from gong.node.replicated.classes import (
     UnsupportedError,
 )
 from gong.node.replicated.models import ATOMS, CONTAINERS
+from gong.node.replicated.old_style import in_old_style
 from gong.node.replicated.ordering import Ordering
 from gong.node.replicated.reading import (
     ATTRIBUTES,
@@ -157,7 +158,7 @@ class Encoder:
         """Return the bytes that gong 0.7.0 writes, or None if it cannot encode the values."""
         if data := _of_atoms(values):
             return data
-        writer = _Writer(self._classes.styled(Style.OLD))
+        writer = _Writer(in_old_style(self._classes))
         try:
             return writer.encode(values, names)
         except NotEncodable:

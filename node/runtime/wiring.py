@@ -161,6 +161,7 @@ class Replica:
             replica=self.replica,
             admit=self.peers.admit,
             on_left=self.peers.leave,
+            require_version=self.peers.require_version,
             is_dismissed=self._is_dismissed,
             limits=self.config.limits,
             inbox=self.inbox,

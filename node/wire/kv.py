@@ -178,8 +178,3 @@ def decode_page(body: bytes) -> Page | Indexing | Invalid:
         return _PAGES.decode(body)
     except DECODING_ERRORS as error:
         raise MalformedFrame(str(error)) from error
-
-
-def is_listing_unknown(reason: str) -> bool:
-    """Whether an `Invalid` response comes from a version of gong that has no listings."""
-    return reason.startswith("tag 6 is not one of")

@@ -25,6 +25,7 @@ by `(client, number)`, so responses may arrive in any order, and a request may b
 connection.
 """
 
+import re
 from dataclasses import dataclass
 from typing import Annotated, Any, Final
 
@@ -112,6 +113,9 @@ DIRECTORY_BYTES_MAX: Final = 160
 
 TOO_OLD: Final = "a member runs a version of gong before 0.10.0"
 """How the refusal of such a member begins."""
+UPGRADE_STEP: Final = (
+    "Upgrade all members and clients to 0.10.0 first, or stop all members and start them together"
+)
 
 OTHER_CLUSTER: Final = "two different clusters have the same name"
 """How a goodbye begins when cluster ids differ. Nothing sent on that connection was executed."""
@@ -146,6 +150,11 @@ class Affiliation:
     """Identifies a directory that has no id yet; 0 if it has no token either."""
     expects: ClusterId | None
     """For a replica of another shard: the id under which the sender knows that shard."""
+
+
+@dataclass(frozen=True, slots=True)
+class RecentAffiliation(Affiliation):
+    """The response of a peer port, if both replicas run a version after 0.10.0."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -376,7 +385,7 @@ LOADING: Final = "it is loading its data"
 
 @dataclass(frozen=True, slots=True)
 class ConditionRequest:
-    """Asks a replica what impairs it. Older versions close the connection."""
+    """Asks a replica what impairs it."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -647,17 +656,21 @@ PEER_MESSAGES: Final[dict[int, type]] = {
     104: StateDigest,
     107: Vouched,
     112: Affiliation,
+    120: RecentAffiliation,
 }  # 64 was a hello without addresses
 HANDSHAKE_CODEC: Final[Codec[Any]] = Codec(PEER_MESSAGES)
 """The messages that begin and end a link. Each protocol defines the messages in between."""
 
 
+def is_too_old(version: str) -> bool:
+    """Whether the version in a status is before 0.10.0."""
+    major, _, rest = version.partition(".")
+    return major == "0" and rest.find(".") == 1
+
+
 def too_old(replica: int) -> str:
-    """Return the refusal of a replica whose handshake is that of an older version."""
-    return (
-        f"{TOO_OLD}: replica {replica}. Upgrade all members and clients to 0.10.0 first, or stop"
-        " all members and start them together"
-    )
+    """Return the refusal of a replica of a version before 0.10.0."""
+    return f"{TOO_OLD}: replica {replica}. {UPGRADE_STEP}"
 
 
 def explain_goodbye(replica: int, reason: str) -> str:
@@ -665,6 +678,13 @@ def explain_goodbye(replica: int, reason: str) -> str:
     openings = (Affiliation, IdentityRequest)
     unknown = (f"tag {tag} is not one of" for tag, cls in PEER_MESSAGES.items() if cls in openings)
     return too_old(replica) if reason.startswith(tuple(unknown)) else reason
+
+
+def explain_unknown(reason: str) -> str:
+    """Return the reason for refusing a client, or the upgrade step if its request was unknown."""
+    if re.match(r"tag \d+ is not one of", reason):
+        return f"the request is unknown there, so that is not a replica of 0.10.0 or later. {UPGRADE_STEP}"
+    return reason
 
 
 CLIENT_CODEC: Final[Codec[Any]] = Codec(

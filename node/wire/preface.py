@@ -25,6 +25,8 @@ PREFACE_BYTES: Final = _PREFACE.size
 _READS_AFFILIATIONS: Final = 1
 _IS_OPERATOR: Final = 2
 _READS_EVICTIONS: Final = 4
+_IS_RECENT_PEER: Final = 8
+"""The sender is a replica of a version after 0.10.0."""
 
 
 class Speaker(enum.IntEnum):
@@ -45,7 +47,7 @@ def preface(
     is_operator: bool = False,
     reads_evictions: bool = False,
 ) -> bytes:
-    """What `speaker` sends first. Older versions ignore the flags.
+    """What `speaker` sends first. The receiver ignores a flag that it does not know.
 
     `reads_affiliations` asks for cluster ids. `is_operator` asks for one of the connections that are
     reserved for inspecting and administering a cluster. `reads_evictions` asks for `Evicted` instead
@@ -54,6 +56,7 @@ def preface(
     flags = _READS_AFFILIATIONS if reads_affiliations else 0
     flags |= _IS_OPERATOR if is_operator else 0
     flags |= _READS_EVICTIONS if reads_evictions else 0
+    flags |= _IS_RECENT_PEER if speaker is Speaker.PEER else 0
     return _PREFACE.pack(_MAGIC, PROTOCOL_VERSION, speaker, flags)
 
 
@@ -70,6 +73,11 @@ def asks_for_evictions(data: bytes) -> bool:
 def is_from_peer(data: bytes) -> bool:
     """Whether these first bytes of a connection claim to come from another replica."""
     return len(data) >= PREFACE_BYTES and _PREFACE.unpack_from(data)[2] == Speaker.PEER
+
+
+def is_from_recent_peer(data: bytes) -> bool:
+    """Whether the sender of this preface is a replica of a version after 0.10.0."""
+    return bool(data[PREFACE_BYTES - 1] & _IS_RECENT_PEER)
 
 
 def is_from_operator(data: bytes) -> bool:

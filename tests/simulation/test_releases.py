@@ -15,7 +15,6 @@ from gong.harness.store.simulation.replicas.releases.ledger import (
 )
 from gong.harness.store.simulation.replicas.releases.run import BOUNDED, ENDS, FORWARDS
 from gong.harness.store.simulation.worlds.world import Fault, Kind, Size
-from gong.node.replicated.offers import Offers
 
 pytestmark = pytest.mark.slow
 
@@ -69,17 +68,14 @@ def results(*faults):
     return [(each.at, each.text) for each in done if each.at < world.horizon]
 
 
-@pytest.mark.parametrize("all_know", [True, False])
-def test_a_dead_member_stalls_an_upgrade_only_if_it_has_an_older_gong(all_know, monkeypatch):
-    if not all_know:
-        monkeypatch.setattr(Offers, "all_know_excusing", False)
+def test_a_dead_member_does_not_stall_an_upgrade():
     outcomes = results(
         {"kind": Kind.TRANSFER, "at": 600 * MS, "target": 1},
         {"kind": Kind.CRASH, "at": 800 * MS, "target": 3, "until": 9 * SECOND},
         {"kind": Kind.STOP, "at": 1500 * MS, "target": 2, "until": 1800 * MS},
         {"kind": Kind.DEPLOY_TOGETHER, "at": 1580 * MS, "target": 0},
     )
-    assert any(at > 1800 * MS and text.endswith("ok") for at, text in outcomes) == all_know
+    assert any(at > 1800 * MS and text.endswith("ok") for at, text in outcomes)
 
 
 def test_no_call_of_a_running_member_fails_in_a_rolling_deployment():

@@ -60,6 +60,7 @@ from gong.node.wire.messages import (
     Introduction,
     PeerHello,
     explain_goodbye,
+    too_old,
 )
 from gong.node.wire.preface import PREFACE_BYTES, Speaker, asks_for_affiliations, check_preface
 
@@ -177,8 +178,8 @@ class Founding:
         }
         """The replicas to ask, and their peer addresses."""
         self._replies: dict[ReplicaId, IdentityReply] = {}
-        self._affiliations: dict[ReplicaId, Affiliation | None] = {}
-        """One for each reply; None where that replica runs a version without cluster ids."""
+        self._affiliations: dict[ReplicaId, Affiliation] = {}
+        """One for each reply."""
         self._blank = blank_affiliation(
             config.journal_path(replica).parent,
             cluster=config.cluster,
@@ -259,9 +260,10 @@ class Founding:
 
     def with_cluster_id(self, founder: Founder) -> Founder:
         """`founder`, with the source of its cluster id."""
-        told = list(self._affiliations.values())
-        ids = [each.cluster_id for each in told if each is not None and each.cluster_id is not None]
-        creates_id = None not in told and not any(map(is_witness, self._replies.values()))
+        ids = [
+            each.cluster_id for each in self._affiliations.values() if each.cluster_id is not None
+        ]
+        creates_id = not any(map(is_witness, self._replies.values()))
         return replace(founder, creates_id=creates_id, cluster_id=next(iter(ids), None))
 
     def _judge(self) -> Identity:
@@ -292,7 +294,7 @@ class Founding:
                 _log.warning("%s", reason)
             await trio.sleep(SAY_AFTER_S)
 
-    def _note(self, reply: IdentityReply, affiliation: Affiliation | None) -> None:
+    def _note(self, reply: IdentityReply, affiliation: Affiliation) -> None:
         """Store a reply, unless that replica has already given its final reply as a witness."""
         before = self._replies.get(reply.replica)
         if before is None or not is_witness(before):
@@ -332,8 +334,10 @@ class Founding:
             credentials=self._credentials,
         )
         match reply:
-            case IdentityReply():
+            case IdentityReply() if affiliation is not None:
                 self._note(reply, affiliation)
+            case IdentityReply():
+                self._refusals[other] = too_old(other)
             case Goodbye(reason):
                 self._refusals[other] = explain_goodbye(other, reason)
             case _:
@@ -368,8 +372,8 @@ class Founding:
             case IdentityRequest():
                 self._check(stream, message.sender)
                 if not asks_for_affiliations(data):
-                    return [self._reply(message, None)]
-                return [self._blank, self._reply(message, self._blank)]
+                    return [Goodbye(too_old(message.sender))]
+                return [self._blank, self._reply(message)]
             case Introduction(hello) | (PeerHello() as hello):
                 self._check(stream, hello.sender)
                 self._meet(hello)
@@ -383,9 +387,7 @@ class Founding:
     def _check(self, stream: trio.abc.Stream, sender: ReplicaId) -> None:
         check_is(stream, cluster=self._config.cluster, server=replica_name(sender))
 
-    def _reply(
-        self, request: IdentityRequest, affiliation: Affiliation | None
-    ) -> IdentityReply | Goodbye:
+    def _reply(self, request: IdentityRequest) -> IdentityReply | Goodbye:
         if (request.cluster, request.to) != (self._config.cluster, self._replica):
             return Goodbye(f"this is replica {self._replica} of cluster {self._config.cluster!r}")
         if problem := difference(self._settings, request.sender, request.settings):
@@ -398,7 +400,7 @@ class Founding:
             IdentityReply(
                 sender, request.directory_id, named if request.directory_id else (), 0, (), 0, False
             ),
-            affiliation,
+            self._blank,
         )
         members = self._members if self._directory_id else ()
         return IdentityReply(self._replica, self._directory_id, members, 0, (), 0, False)

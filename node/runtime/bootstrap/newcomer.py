@@ -10,7 +10,7 @@ joined.
 """
 
 from functools import partial
-from typing import Final, TypeVar
+from typing import Final
 
 import trio
 
@@ -18,28 +18,17 @@ from gong.node.config import ClusterConfig
 from gong.node.errors import ConfigError, WireError
 from gong.node.protocols.registry import OBJECT_PROTOCOL
 from gong.node.runtime.logs import logger
-from gong.node.tls.credentials import Credentials, connect
+from gong.node.runtime.network.peer_probe import ask_status
 from gong.node.tls.names import replica_name
 from gong.node.types import Address, ReplicaId
-from gong.node.wire.framing import FrameDecoder, frame
 from gong.node.wire.messages import (
-    CLIENT_CODEC,
-    FRAME_BYTES_MAX,
-    ClientHello,
-    Goodbye,
     StatusReply,
-    StatusRequest,
 )
-from gong.node.wire.preface import Speaker, preface
-
-T = TypeVar("T")
 
 _log = logger("newcomer")
 
 TIMEOUT_S: Final = 3.0
 """The timeout for all responses together. A healthy replica responds within milliseconds."""
-
-_CHUNK_BYTES: Final = 4096
 
 
 def join_option(config: ClusterConfig) -> str:
@@ -88,34 +77,3 @@ async def check_is_new(config: ClusterConfig, replica: ReplicaId) -> None:
             f"{option}: cannot check that replica {replica} is new, because no other replica"
             f" reported the members (asked: {named})"
         )
-
-
-async def ask_status(
-    address: Address, cluster: str, credentials: Credentials | None
-) -> StatusReply:
-    """Request a replica's status. Raises OSError, BrokenResourceError or WireError."""
-    return await ask(address, cluster, credentials, StatusRequest(), StatusReply)
-
-
-async def ask(
-    address: Address, cluster: str, credentials: Credentials | None, request: object, kind: type[T]
-) -> T:
-    """Send one request to a client port, and return its response, with the errors of `ask_status`."""
-    async with await connect(address, credentials, cluster=cluster) as stream:
-        asked = [
-            frame(CLIENT_CODEC.encode(message), FRAME_BYTES_MAX)
-            for message in (ClientHello(cluster), request)
-        ]
-        await stream.send_all(preface(Speaker.CLIENT) + b"".join(asked))
-        decoder = FrameDecoder(FRAME_BYTES_MAX)
-        while data := await stream.receive_some(_CHUNK_BYTES):
-            decoder.receive_data(bytes(data))
-            payload = decoder.next_frame()
-            if payload is not None:
-                reply = CLIENT_CODEC.decode(payload)
-                if isinstance(reply, kind):
-                    return reply
-                if isinstance(reply, Goodbye):
-                    raise WireError(reply.reason)
-                raise WireError(f"expected a {kind.__name__}, received {reply!r}")
-    raise trio.BrokenResourceError("the connection was closed before a response arrived")

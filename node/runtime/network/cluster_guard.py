@@ -8,7 +8,7 @@
 
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
-from dataclasses import replace
+from dataclasses import fields, replace
 from functools import partial
 from typing import Final
 
@@ -34,7 +34,7 @@ from gong.node.runtime.logs import logger
 from gong.node.runtime.network.connection import Connection
 from gong.node.runtime.persistence.cluster_file import ClusterFile, Stored
 from gong.node.types import ReplicaId, Role
-from gong.node.wire.messages import Affiliation
+from gong.node.wire.messages import Affiliation, RecentAffiliation
 
 _log = logger("cluster")
 
@@ -71,12 +71,18 @@ class ClusterGuard:
     def announcing(self, connection: Connection, peer: ReplicaId | None = None) -> Iterator[None]:
         """Send the affiliation now and whenever it changes, if the other side can read it."""
         if connection.reads_affiliations:
-            connection.post(self.affiliation(peer))
+            self._announce(connection, peer)
             self._listeners[connection] = peer
         try:
             yield
         finally:
             self._listeners.pop(connection, None)
+
+    def _announce(self, connection: Connection, peer: ReplicaId | None) -> None:
+        ours = self.affiliation(peer)
+        if peer is not None and connection.is_recent_peer:
+            ours = RecentAffiliation(*(getattr(ours, field.name) for field in fields(ours)))
+        connection.post(ours)
 
     def check_client(self, expected: Affiliation) -> None:
         """Raise WireError unless this replica is of the cluster that a client has used so far."""
@@ -177,7 +183,7 @@ class ClusterGuard:
         if (before.cluster_id, before.token) == (stored.cluster_id, stored.token):
             return
         for connection, peer in self._listeners.items():
-            connection.post(self.affiliation(peer))
+            self._announce(connection, peer)
         if stored.cluster_id and stored.cluster_id.text != (
             before.cluster_id and before.cluster_id.text
         ):

@@ -19,7 +19,12 @@ from gong.node.runtime.nursery import bare_errors
 from gong.node.wire.codec import Codec
 from gong.node.wire.framing import FrameDecoder, frame
 from gong.node.wire.messages import FRAME_BYTES_MAX, HELLO_BYTES_MAX, Goodbye
-from gong.node.wire.preface import asks_for_affiliations, asks_for_evictions, is_from_operator
+from gong.node.wire.preface import (
+    asks_for_affiliations,
+    asks_for_evictions,
+    is_from_operator,
+    is_from_recent_peer,
+)
 
 CHUNK_BYTES: Final = 64 * 1024
 
@@ -64,6 +69,8 @@ class Connection:
         """The other side has asked for cluster ids in its preface."""
         self.reads_evictions = False
         """The other side has asked for `Evicted` in its preface."""
+        self.is_recent_peer = False
+        """The preface shows that the other side is a replica of a version after 0.10.0."""
         self.is_operator = False
         """The other side has said in its preface that it is an administrative command."""
         self.frames = 0
@@ -271,6 +278,7 @@ class Connection:
         self._decoder.receive_data(data[length:])
         self.reads_affiliations = asks_for_affiliations(data)
         self.reads_evictions = asks_for_evictions(data)
+        self.is_recent_peer = is_from_recent_peer(data)
         self.is_operator = is_from_operator(data)
         if not self.is_operator:
             self._connections.check_is_within_limit(self)

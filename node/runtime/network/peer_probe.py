@@ -1,4 +1,4 @@
-"""Send identity requests to peer ports, and detect a replica that is running twice.
+"""Send single requests to other replicas, and detect a replica that is running twice.
 
    a second replica 3 ── IdentityRequest to 3 ──▶ the configured and recorded addresses of 3
                       ◀── IdentityReply ───────── the replica 3 that is running there
@@ -8,7 +8,7 @@ Two replicas with the same id would vote as one member, each unaware of the othe
 
 from collections.abc import Iterable
 from contextlib import suppress
-from typing import Final
+from typing import Final, TypeVar
 
 import trio
 
@@ -20,14 +20,21 @@ from gong.node.tls.names import replica_name
 from gong.node.types import Address, ReplicaId
 from gong.node.wire.framing import FrameDecoder, frame
 from gong.node.wire.messages import (
+    CLIENT_CODEC,
     FRAME_BYTES_MAX,
     HANDSHAKE_CODEC,
     HELLO_BYTES_MAX,
     Affiliation,
+    ClientHello,
+    Goodbye,
     IdentityReply,
     IdentityRequest,
+    StatusReply,
+    StatusRequest,
 )
 from gong.node.wire.preface import Speaker, preface
+
+T = TypeVar("T")
 
 _TWIN_S: Final = 0.5
 """How long to wait for a duplicate. It delays startup if the replica's address is unreachable."""
@@ -98,6 +105,37 @@ async def check_runs_nowhere_else(
                 f"replica {replica} is already running at {text}; stop it before you start it"
                 " here, or give this replica an unused id"
             )
+
+
+async def ask_status(
+    address: Address, cluster: str, credentials: Credentials | None
+) -> StatusReply:
+    """Request a replica's status. Raises OSError, BrokenResourceError or WireError."""
+    return await ask(address, cluster, credentials, StatusRequest(), StatusReply)
+
+
+async def ask(
+    address: Address, cluster: str, credentials: Credentials | None, request: object, kind: type[T]
+) -> T:
+    """Send one request to a client port, and return its response, with the errors of `ask_status`."""
+    async with await connect(address, credentials, cluster=cluster) as stream:
+        asked = [
+            frame(CLIENT_CODEC.encode(message), FRAME_BYTES_MAX)
+            for message in (ClientHello(cluster), request)
+        ]
+        await stream.send_all(preface(Speaker.CLIENT) + b"".join(asked))
+        decoder = FrameDecoder(FRAME_BYTES_MAX)
+        while data := await stream.receive_some(_CHUNK_BYTES):
+            decoder.receive_data(bytes(data))
+            payload = decoder.next_frame()
+            if payload is not None:
+                reply = CLIENT_CODEC.decode(payload)
+                if isinstance(reply, kind):
+                    return reply
+                if isinstance(reply, Goodbye):
+                    raise WireError(reply.reason)
+                raise WireError(f"expected a {kind.__name__}, received {reply!r}")
+    raise trio.BrokenResourceError("the connection was closed before a response arrived")
 
 
 async def receive(stream: trio.abc.Stream, decoder: FrameDecoder) -> object:

@@ -45,6 +45,7 @@ from gong.node.runtime.network.heard_states import HeardStates
 from gong.node.runtime.network.limits import Connections
 from gong.node.runtime.network.outbox import PeerOutbox
 from gong.node.runtime.network.settings_check import difference, misdirected
+from gong.node.runtime.network.versions import VersionCheck
 from gong.node.runtime.nursery import bare_errors
 from gong.node.settings import Limits
 from gong.node.tls.credentials import check_is
@@ -63,6 +64,7 @@ from gong.node.wire.messages import (
     Introduction,
     Outdone,
     PeerHello,
+    RecentAffiliation,
     SharedSetting,
     StateDigest,
     Vouched,
@@ -127,6 +129,7 @@ class PeerLink:
         introduce: Callable[[PeerHello], Introduction] | None = None,
         way_back: str = "",
         guard: ClusterGuard | None = None,
+        version: VersionCheck | None = None,
         secured: Secured | None = None,
         slowed: Slowed | None = None,
     ) -> None:
@@ -136,6 +139,7 @@ class PeerLink:
         compares cluster ids; without it, none is sent.
         """
         self._guard = guard
+        self._version = version
         self._check_timeout_s = _CHECK_TIMEOUT_MIN_S
         self._introduce = introduce
         self._way_back = way_back
@@ -279,6 +283,8 @@ class PeerLink:
             while (payload := decoder.next_frame()) is not None:
                 message = HANDSHAKE_CODEC.decode(payload)
                 if isinstance(message, Affiliation) and self._guard is not None:
+                    if self._version is not None and not isinstance(message, RecentAffiliation):
+                        await self._version.require()
                     await self._guard.meet(self._peer, message)
                     is_checked.set()
                 else:
@@ -334,6 +340,7 @@ class PeerPort:
         guard: ClusterGuard | None = None,
         comparison: Comparison | None = None,
         on_left: Callable[[ReplicaId], None] = lambda _replica: None,
+        require_version: Callable[[ReplicaId], Awaitable[None]] | None = None,
     ) -> None:
         """`protocol` defines the messages of a link, and peers must agree on `settings`.
 
@@ -350,6 +357,7 @@ class PeerPort:
         self._carries = tuple(protocol.messages.values())
         self._on_left = on_left
         """Called when the last connection from an admitted replica has closed."""
+        self._require_version = require_version
         self._comparison = comparison
         self._limits = limits
         self._inbox = inbox
@@ -391,6 +399,8 @@ class PeerPort:
                     await self._check_cluster(sender, theirs, connection)
                     self._welcome(hello, connection, first)
                     try:
+                        if self._require_version is not None and not connection.is_recent_peer:
+                            await self._require_version(sender)
                         await self._receive(hello, connection)
                     finally:
                         self._forget(sender, connection)

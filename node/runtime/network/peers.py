@@ -33,6 +33,7 @@ from gong.node.runtime.network.delay import sent_late
 from gong.node.runtime.network.outbox import PeerOutbox
 from gong.node.runtime.network.peerlink import PeerLink
 from gong.node.runtime.network.settings_check import shared_settings
+from gong.node.runtime.network.versions import VersionCheck
 from gong.node.tls.credentials import Credentials
 from gong.node.tls.names import replica_name
 from gong.node.types import Address, ReplicaId, ReplicaInfo
@@ -56,6 +57,7 @@ class Peer:
     info: ReplicaInfo
     outbox: PeerOutbox
     link: PeerLink
+    version: VersionCheck
     life: trio.CancelScope
     is_guest: bool
     """Whether the peer is known only from its own hello."""
@@ -149,6 +151,10 @@ class Peers:
         self._meet(self._named.get(sender, info), is_guest=True)
         return ""
 
+    async def require_version(self, replica: ReplicaId) -> None:
+        """Raise WrongPeer if a replica that has just been admitted is too old."""
+        await self._all[replica].version.require()
+
     def send_to_shard(self, frame: bytes) -> None:
         """Send a frame to this shard's peers."""
         for replica, peer in self._all.items():
@@ -186,6 +192,7 @@ class Peers:
             server = replica_name(info.replica)
             secured = partial(self._credentials.call, cluster=self._config.cluster, server=server)
         delay_s = self._config.delay_s(self._replica, info.replica)
+        version = VersionCheck(info, self._config.cluster, self._credentials)
         link = PeerLink(
             hello=PeerHello(
                 self._config.cluster,
@@ -201,10 +208,11 @@ class Peers:
             introduce=lambda hello: Introduction(hello, self._settings, self.hard_state),
             way_back=self.way_back,
             guard=self._guard,
+            version=version,
             secured=secured,
             slowed=partial(sent_late, delay_s=delay_s, later=self.later) if delay_s else None,
         )
-        peer = Peer(info, outbox, link, trio.CancelScope(), is_guest)
+        peer = Peer(info, outbox, link, version, trio.CancelScope(), is_guest)
         self._all[info.replica] = peer
         self.outboxes[info.replica] = outbox
         if info.replica not in self._elsewhere:

@@ -191,7 +191,7 @@ def blank_affiliation(
 
 
 def _id_of(founder: Founder | None, directory_id: int) -> ClusterId | None:
-    """The id with which a founder begins; None if a member runs a version without ids."""
+    """The id with which a founder begins; None if the cluster exists, and has no id yet."""
     if founder is None:
         return None
     if not founder.creates_id:

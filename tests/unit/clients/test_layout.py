@@ -52,7 +52,7 @@ async def test_a_client_outlives_its_only_endpoint(autojump_clock, protocol):
         assert await KvClient(client).get(key_in(0)) == "12"
 
 
-async def test_a_replica_that_is_too_old_to_describe_its_cluster_is_used_as_given(
+async def test_a_replica_that_is_too_old_to_describe_its_cluster_is_refused(
     autojump_clock, network
 ):
     async def old_replica(talker):
@@ -64,8 +64,8 @@ async def test_a_replica_that_is_too_old_to_describe_its_cluster_is_used_as_give
             await talker.say(execute(request))
 
     async with network.serve(A, old_replica), open_client([A]) as client:
-        await KvClient(client).put("k", "v")
-        assert client.responder("k") == A
+        with pytest.raises(Rejected, match="Upgrade all members and clients"):
+            await KvClient(client).put("k", "v")
 
 
 @pytest.mark.slow

@@ -63,7 +63,7 @@ async def test_a_listing_continues_at_another_replica_without_gaps_or_repeats(
 @pytest.mark.parametrize(
     ("result", "message"),
     [
-        (Invalid("tag 6 is not one of [1, 2, 3, 4, 5, 16, 17, 18]"), "runs an older version"),
+        (Invalid("tag 6 is not one of [1, 2, 3, 4, 5, 16, 17, 18]"), "to 0.10.0 first"),
         (Invalid("another reason"), "^another reason$"),
         (Done(None), "did not respond with a list of keys"),
     ],

@@ -246,7 +246,7 @@ async def test_operations_after_one_that_an_older_leader_executed_as_invalid_are
         await zero.execute(1, Invalid("too long"))
         with pytest.raises(Rejected, match="too long"):
             await first
-        with pytest.raises(Indeterminate, match="older version"):
+        with pytest.raises(Indeterminate, match="Upgrade all members"):
             await second
         assert session.is_over
 

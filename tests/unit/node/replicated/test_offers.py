@@ -100,23 +100,16 @@ async def test_a_new_attribute_that_refers_to_an_old_one_is_refused(target):
         log.start(1, Reporting)
 
 
-def test_the_style_does_not_change_while_a_member_is_rolled_back_to_an_older_gong():
-    members = {me: Offers(Calls(Notes), 0, Roster(me, lambda: (1, 2, 3))) for me in (1, 2, 3)}
-
-    def run(*running):
-        for me in running * 3:
-            if body := members[me].due(is_new_cluster=False):
-                for offers in members.values():
-                    offers.take(body)
-        return {offers.is_switched for offers in members.values()}
-
-    assert run(1) == run(2, 3) == {False}
-    assert run(1, 2, 3) == {True}
+def test_the_old_style_ends_without_waiting_for_the_members_that_are_down():
+    offers = Offers(Calls(Notes), 0, Roster(1, lambda: (1, 2, 3)))
+    offers.take(offers.due())
+    assert offers.is_switched
+    assert offers.due() is None
 
 
 async def test_a_new_method_waits_for_a_joiner_until_that_has_given_up():
     log, joiner = Log(Tagged, size=1), Offers(Calls(Notes), 0, Roster(2))
-    log[1].state.offers.take(joiner.due(is_new_cluster=True))
+    log[1].state.offers.take(joiner.due())
     log[1].state.offers.pass_time(JOINING_TIMEOUTS - 1)
     with pytest.raises(gong.Rejected, match="member 2 cannot execute it"):
         log.call(1, "tag")

@@ -16,7 +16,7 @@ MEMBERS = (1, 2, 3)
 CALL = "a call of release 1"
 
 
-def after_statements(log, *, may_excuse=True, overtaking=()):
+def after_statements(log, *, overtaking=()):
     """Return the releases of members 1 and 2, which have release 2, once both have vouched."""
     states = [ObjectState(Calls(Notes), 2) for _ in (1, 2)]
 
@@ -34,7 +34,7 @@ def after_statements(log, *, may_excuse=True, overtaking=()):
     statements = []
     for me, state in enumerate(states, 1):
         state.releases.cleanly_stopped = 1
-        statements.append(state.releases.statement(me, MEMBERS, may_excuse=may_excuse))
+        statements.append(state.releases.statement(me, MEMBERS))
     execute(100, [statements[0], *overtaking, statements[1]])
     return [(state.releases.in_force, state.releases.is_stalled) for state in states]
 
@@ -42,7 +42,6 @@ def after_statements(log, *, may_excuse=True, overtaking=()):
 @pytest.mark.parametrize("log", [[b"?absent 3", CALL], [b"?absent 3", CALL, b"?absent 3"]])
 def test_a_member_that_was_absent_before_the_calls_is_not_needed(log):
     assert after_statements(log) == [(2, False)] * 2
-    assert after_statements(log, may_excuse=False) == [(1, True)] * 2
 
 
 @pytest.mark.parametrize(
@@ -57,16 +56,9 @@ def test_a_member_that_returns_before_the_last_statement_is_needed(overtaking):
     assert after_statements([b"?absent 3", CALL], overtaking=overtaking) == [(1, True)] * 2
 
 
-def test_the_offer_of_an_older_gong_forbids_excusing():
-    members = {me: Offers(Calls(Notes), 1, Roster(me, lambda: MEMBERS)) for me in MEMBERS}
-    for offers in members.values():
-        assert not members[1].all_know_excusing
-        members[1].take(offers.due(is_new_cluster=True))
-    assert members[1].all_know_excusing
-    older = msgspec.json.decode(members[3].due(is_new_cluster=True))
-    older["offer"]["required"] = {}
-    members[1].take(msgspec.json.encode(older))
-    assert not members[1].all_know_excusing
+def test_an_offer_has_the_key_without_which_gong_0_10_would_excuse_no_member():
+    announcement = Offers(Calls(Notes), 1, Roster(1, lambda: MEMBERS)).due()
+    assert "#excusing" in msgspec.json.decode(announcement)["offer"]["required"]
 
 
 async def test_a_member_that_has_loaded_a_snapshot_serves_only_after_a_later_session():

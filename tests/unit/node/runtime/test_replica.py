@@ -4,7 +4,7 @@ import errno
 import time
 from collections.abc import AsyncIterator, Callable
 from contextlib import AsyncExitStack, asynccontextmanager
-from dataclasses import replace
+from dataclasses import fields, replace
 from pathlib import Path
 from random import Random
 from typing import Any
@@ -33,7 +33,7 @@ from gong.node.runtime.persistence.journal import FILE_HEADER_BYTES, open_journa
 from gong.node.runtime.replica import Replica, open_replica
 from gong.node.settings import Timing
 from gong.node.types import Address, ReplicaId
-from gong.node.wire.messages import Affiliation, Introduction, PeerHello
+from gong.node.wire.messages import Affiliation, Introduction, PeerHello, RecentAffiliation
 from gong.node.wire.preface import Speaker, preface
 from tests.support.node.codecs import PEER_CODEC, RECORD_CODEC
 from tests.support.node.fake_disk import FakeDisk
@@ -98,7 +98,8 @@ async def peer_of(network: FakeNetwork, replica: ReplicaId) -> AsyncIterator[Tal
 
 async def accept_link(talker: Talker) -> None:
     """Answer an affiliation as replica 2 of the same cluster would."""
-    await talker.say(replace(await talker.hear(), replica=TWO))
+    own = replace(await talker.hear(), replica=TWO)
+    await talker.say(RecentAffiliation(*(getattr(own, field.name) for field in fields(own))))
 
 
 async def wait(condition: Callable[[], bool]) -> None:

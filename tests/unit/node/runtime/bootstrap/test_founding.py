@@ -24,6 +24,7 @@ from gong.node.runtime.replica import open_replica
 from gong.node.settings import Timing
 from gong.node.types import Address, ReplicaId, ReplicaInfo
 from gong.node.wire.messages import (
+    Affiliation,
     Goodbye,
     IdentityReply,
     IdentityRequest,
@@ -76,6 +77,7 @@ def who_has_begun(
     async def answer(talker: Talker) -> None:
         asked = await talker.hear()
         assert isinstance(asked, IdentityRequest)
+        await talker.say(Affiliation(asked.cluster, asked.to, 0, "", None, 0, None))
         await talker.say(IdentityReply(asked.to, 0, infos, configured_in, removed, 0, False))
 
     return answer
