@@ -67,6 +67,8 @@ class Row(NamedTuple):
     """A command that prepares a file, and is not timed."""
     has_verdict: bool = True
     """Whether its status is 1 for a violation. Otherwise only the valid history is used."""
+    accepted: Sequence[str] = ()
+    """Flags that accept a doubt. An earlier commit may not know them, and runs without."""
 
 
 class Measured(NamedTuple):
@@ -116,8 +118,8 @@ def rows() -> Iterator[Row]:
     for name in (*grid_histories.OBJECTS, *models.MODELS, "txn-list-append"):
         # The grid's lock without sessions is a semaphore, which any process may release.
         accepted = ("--known-failure", "foreign release") if name == "mutex" else ()
-        model = name.split()[0]
-        yield Row(f"model {name}", name, _gong("check {}.jsonl --model", model, *accepted))
+        command = _gong("check {}.jsonl --model", name.split()[0])
+        yield Row(f"model {name}", name, command, accepted=accepted)
     for form, module, name in (
         ("class", classes, "Map"),
         ("class", classes, "Register"),
@@ -221,7 +223,8 @@ class _Bench:
     def _run(self, python: str, row: Row, stem: Path) -> Measured:
         if row.before:
             self._measure(python, row.before, stem)
-        return self._measure(python, row.command, stem)
+        accepted = row.accepted if python == sys.executable else ()
+        return self._measure(python, [*row.command, *accepted], stem)
 
     def cells(self, row: Row, *, is_wrong: bool) -> tuple[float, list[str]]:
         """Return the ratio to the floor at the largest size, and the row of the table."""

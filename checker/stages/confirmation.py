@@ -17,7 +17,6 @@ from gong.checker.linearizability.columnar.operations import operations_at
 from gong.checker.linearizability.engine import HistoryRefuted, Task
 from gong.checker.linearizability.shrink.explaining import current_explaining
 from gong.checker.model import defines
-from gong.checker.models.classes.model import class_model
 from gong.checker.stages.case import Case, Decision, Options, Unshrunk, listed
 from gong.checker.verdict import NotLinearizable, Undecided, Verdict
 from gong.history import Operation
@@ -97,6 +96,7 @@ def shrink(decision: Decision, options: Options) -> Verdict:
 def _with_first_core(decision: Unshrunk, options: Options) -> NotLinearizable | None:
     """Return the verdict with a core that takes no search, or None if shrinking is the quicker way to one."""
     from gong.checker.linearizability.shrink.cut_down import cut_at_culprit
+    from gong.checker.models.classes.model import class_model
 
     task, verdict = decision.task, decision.verdict
     found = verdict.counterexample

@@ -12,7 +12,6 @@ from gong.checker import (
     Valid,
     Verdict,
 )
-from gong.checker.explain.wording.timeline import place
 from gong.harness.formatting.plurals import violated_keys_text
 from gong.harness.formatting.verdict_json import as_json
 from gong.history import Operation
@@ -90,6 +89,8 @@ def _others_involved(found: Counterexample, operations: Sequence[Operation]) -> 
     culprit = operations[found.operation]
     near = sorted(others, key=lambda index: abs(index - culprit.index))[:_CONSIDERED_MAX]
     closest = sorted(near, key=lambda index: abs(operations[index].call - culprit.call))
+    from gong.checker.explain.wording.timeline import place  # noqa: PLC0415 - only for a violation
+
     places = [place(operations[index]) for index in sorted(closest[:_SHOWN_MAX])]
     if len(others) > _SHOWN_MAX:
         places.append(f"and {len(others) - _SHOWN_MAX} more (--json lists all of them)")
