@@ -5,6 +5,7 @@ Start with `main`, then read the module named after a command. All commands shar
 bug in gong.
 """
 
+import gc
 import importlib
 import os
 import sys
@@ -202,7 +203,19 @@ def main(arguments: list[str] | None = None) -> None:
     sys.exit(exit_code_of(partial(_perform, arguments)))
 
 
+def _import_permanently(command: str) -> None:
+    """Hide a command's modules from the collector, whose passes over them take a fifth of a short check."""
+    gc.disable()
+    try:
+        group.get_command(click.Context(group), command)
+    finally:
+        gc.freeze()
+        gc.enable()
+
+
 def _perform(arguments: list[str] | None) -> int:
+    if arguments is None and sys.argv[1:] and sys.argv[1] in _PORTABLE:  # the process is gong's own
+        _import_permanently(sys.argv[1])
     try:
         code: int | None = group.main(arguments, prog_name="gong", standalone_mode=False)
     except click.exceptions.NoArgsIsHelpError as question:
