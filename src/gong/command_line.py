@@ -1,11 +1,13 @@
 """What the commands of `node`, `clients` and `harness` share: exit codes, and times as arguments."""
 
 import math
-import re
+from contextlib import suppress
 from enum import IntEnum
 from typing import Any, Final
 
 import click
+
+from gong.durations import seconds_in
 
 
 class ExitCode(IntEnum):
@@ -38,10 +40,6 @@ class Finite(click.FloatRange):
         return "" if self.min is None and self.max is None else super()._describe_range()
 
 
-_UNITS_S: Final = {"ms": 0.001, "s": 1, "m": 60, "h": 3600}
-_AMOUNT: Final = r"(\d+(?:\.\d*)?|\.\d+)(ms|s|m|h)"
-
-
 class Seconds(Finite):
     """A time in seconds, which may also be written with units, as in `2m` or `1h30m`."""
 
@@ -54,8 +52,8 @@ class Seconds(Finite):
         ctx: click.Context | None,
     ) -> float:
         """Return the number of seconds."""
-        if re.fullmatch(f"(?:{_AMOUNT})+", str(value)):
-            value = sum(float(n) * _UNITS_S[unit] for n, unit in re.findall(_AMOUNT, value))
+        with suppress(ValueError):  # a number needs no unit
+            value = seconds_in(str(value))
         try:
             seconds = float(value)
         except ValueError:

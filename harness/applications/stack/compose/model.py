@@ -2,16 +2,14 @@
 
 import re
 from pathlib import Path
-from typing import Any, Final
+from typing import Any
 
 from msgspec import Struct, convert, field
 from msgspec.structs import asdict
 
+from gong.durations import seconds_in
 from gong.harness.applications.stack.compose.scalars import split_command
 from gong.harness.errors import InputError
-
-_UNITS_S: Final = {"ns": 1e-9, "us": 1e-6, "µs": 1e-6, "ms": 1e-3, "s": 1, "m": 60, "h": 3600}
-_PART_OF_DURATION: Final = re.compile(rf"(\d+(?:\.\d*)?|\.\d+)({'|'.join(_UNITS_S)})")
 
 
 class Build(Struct):
@@ -222,7 +220,9 @@ def size_bytes(text: str) -> int:
 
 def duration_s(text: str, default: float) -> float:
     """Return the seconds of a duration such as "1m30s", or the default for "". Raises InputError."""
-    if text != "0" and _PART_OF_DURATION.sub("", text):
-        raise InputError(f"{text!r:.40} is not a duration; expected one such as 10s or 1m30s")
-    parts = _PART_OF_DURATION.findall(text)
-    return sum(float(number) * _UNITS_S[unit] for number, unit in parts) if text else default
+    if text in ("", "0"):
+        return 0.0 if text else default
+    try:
+        return seconds_in(text)
+    except ValueError as error:
+        raise InputError(f"{error}; expected one such as 10s or 1m30s") from error
