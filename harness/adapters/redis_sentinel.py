@@ -16,6 +16,7 @@ from gong.harness import adapters
 from gong.harness.adapters import Node
 from gong.harness.adapters.connection import Connection, Declined, Unreachable
 from gong.harness.adapters.programs import find_program
+from gong.harness.adapters.resp import Reply, encode_command, read_reply
 from gong.harness.adapters.settings import Configurable
 from gong.harness.adapters.waiting import wait_until
 
@@ -37,30 +38,24 @@ def ask(connection: Connection, *words: str | bytes) -> Any:  # noqa: ANN401 - a
 
 
 def _request(connection: Connection, *words: str | bytes) -> Any:  # noqa: ANN401 - any RESP value
-    command = b"*%d\r\n" % len(words)
-    for word in words:
-        encoded = word if isinstance(word, bytes) else word.encode()
-        command += b"$%d\r\n%b\r\n" % (len(encoded), encoded)
-    connection.send(command)
-    return _reply(connection)
+    connection.send(encode_command([w if isinstance(w, bytes) else w.encode() for w in words]))
+    return _value_of(read_reply(connection.line, connection.exactly))
 
 
-def _reply(connection: Connection) -> Any:  # noqa: ANN401 - any RESP value
-    line = connection.line()
-    kind, rest = line[:1], line[1:].decode()
-    match kind:
-        case b"+":
-            return rest
-        case b"-":
-            raise Declined(rest)
-        case b":":
-            return int(rest)
-        case b"$":
-            return None if rest == "-1" else connection.exactly(int(rest) + 2)[:-2].decode()
-        case b"*":
-            return [_reply(connection) for _ in range(int(rest))]
+def _value_of(reply: Reply) -> Any:  # noqa: ANN401 - any RESP value
+    if isinstance(reply, list):
+        return [*map(_value_of, reply)]
+    if not isinstance(reply, str):
+        return None if reply is None else reply.decode()
+    match reply[:1]:
+        case "+":
+            return reply[1:]
+        case "-":
+            raise Declined(reply[1:])
+        case ":":
+            return int(reply[1:])
         case _:
-            raise ConnectionError(f"invalid Redis reply: {line!r}")
+            raise ConnectionError(f"invalid Redis reply: {reply!r}")
 
 
 class Operations(ABC):
