@@ -2,6 +2,7 @@
 
 from typing import Final
 
+from gong.harness.faults.record import AUDIT
 from gong.harness.timeline.bands import Band
 from gong.harness.timeline.declared import declared_by, family_of, is_crash, is_pause
 from gong.harness.timeline.faults import annotations_of
@@ -14,7 +15,8 @@ _AT_CRASH_POINTS: Final = {"kill": CRASH, "power": POWER_CUT, "torn": POWER_CUT}
 
 def families_in(history: History) -> tuple[str, ...]:
     """Return the families of the faults of a run, as `Signature.needs` lists them."""
-    return tuple(sorted({*map(family_of_action, annotations_of(history).bands)}))
+    actions = (each for each in annotations_of(history).bands if each.kind != AUDIT)
+    return tuple(sorted({*map(family_of_action, actions)}))
 
 
 def family_of_action(band: Band) -> str:

@@ -21,7 +21,7 @@ AT_CALL = {"nemesis": "at-call:api", "declares": {"family": "network"}, "ids": [
         ),
         ([("sole-witness", DRILL | {"crash_point": "torn write after `a`"})], ("a power cut",)),
         ([("sole-witness", DRILL | {"crash_point": "disk-full after `a`"})], ("a disk fault",)),
-        ([("kill", DRILL)], ("a crash",)),
+        ([("kill", DRILL), ("audit", DRILL)], ("a crash",)),
         ([("pause-caller", AT_CALL), ("http-503", AT_CALL)], ("a pause", "http-503")),
         ([("slow", {"nemesis": "storm", "declares": {}, "is_part": True})], ("a network fault",)),
     ],
