@@ -177,7 +177,7 @@ def _loop(subject: Subject, options: argparse.Namespace) -> Loop:
     return Loop(
         fingerprint=shrunk["fingerprint"] or "not reproduced",
         families=families_in(load(subject.folder / run / "history.jsonl")),
-        has_finished=shrunk["reproduced"] and shrunk["stopped_by"] is None,
+        has_finished=shrunk["reproduced"] and shrunk["stopped_by"] != "interrupt",
         unrepaired=unrepaired,
         repaired=repaired,
         half_repaired=[subject.check(run, left, options.check_cpu)[0] for left in halves],
@@ -191,10 +191,15 @@ def _has_passed_unrepaired(loop: Loop) -> bool:
     return loop.unrepaired == "fixed" or is_never_seen
 
 
+def _count(families: Sequence[str]) -> int:
+    """Count the families. All faults of the network are one."""
+    return len({"a network fault" if each == "a partition" else each for each in families})
+
+
 def _totals(loops: dict[str, Loop]) -> str:
     found = {name: loop for name, loop in loops.items() if loop.fingerprint}
     minimal = sum(
-        len(loop.families) <= max(_FAMILIES_MAX.get(bug, 1) for bug in name.split("+"))
+        _count(loop.families) <= max(_FAMILIES_MAX.get(bug, 1) for bug in name.split("+"))
         for name, loop in found.items()
     )
     counts = {

@@ -32,6 +32,7 @@ _ENDINGS = {
     None: "no smaller candidate failed in the same way",
     "budget": "the budget ran out, so a smaller run may fail too",
     "interrupt": "it was interrupted, so a smaller run may fail too",
+    "stagnation": "the last ones removed little; raise --attempts to go on",
 }
 
 

@@ -20,6 +20,10 @@ from gong.harness.shrink.search import Attempt
 
 _PATIENCE: Final = 3
 """A candidate gets its next schedule after this many other candidates have had theirs."""
+_VAIN_TRIES: Final = 8
+"""Once the faults are settled, so many tries for each schedule must remove a tenth of the requests.
+Trying each of the rest would take many minutes, and tell the user little."""
+_FEW_REQUESTS: Final = 10
 
 
 @dataclass(kw_only=True)
@@ -34,17 +38,33 @@ class ExactSearch:
     schedules_max: int
     jobs: int
     on_accepted: Callable[[], None] = lambda: None
-    stopped_by: Literal["budget", "interrupt"] | None = "interrupt"
+    stopped_by: Literal["budget", "interrupt", "stagnation"] | None = "interrupt"
     _rejected: list[Removal] = field(default_factory=list)
     _tries: Counter[Removal] = field(default_factory=Counter)
     """The number of schedules with which each removal has been tried."""
+    _milestone: int = 0
+    """The number of requests after the last real progress."""
+    _vain_tries: int = 0
 
     async def run(self, deadline: float) -> None:
-        """Shrink the run until no candidate is left, or until the deadline."""
+        """Shrink the run until no candidate is left, it hardly gets smaller, or the deadline has come."""
         with trio.move_on_at(deadline) as budget:
             while batch := self._next_tries():
+                if self._vain_tries >= _VAIN_TRIES * self.schedules_max:
+                    self.stopped_by = "stagnation"
+                    return
+                requests = {each.name for each in self.best.requests}
                 await self._try(batch)
+                self._note_progress(sum(bool(each.parts & requests) for each, _ in batch))
         self.stopped_by = "budget" if budget.cancelled_caught else None
+
+    def _note_progress(self, tries: int) -> None:
+        requests = len(self.best.requests)
+        is_open = requests <= _FEW_REQUESTS or not self.needs_its_faults
+        if is_open or not self._milestone or requests <= 0.9 * self._milestone:
+            self._milestone, self._vain_tries = requests, 0
+        else:
+            self._vain_tries += tries
 
     @property
     def needs_its_faults(self) -> bool:

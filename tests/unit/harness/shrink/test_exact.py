@@ -47,7 +47,7 @@ GIVEN = Parts(
 NEEDED = {(0, 0), (2, 5)}
 
 
-async def shrunk(fails, *, schedules=3, jobs=2, given=GIVEN):
+async def shrunk(fails, *, schedules=3, jobs=2, given=GIVEN, stopped_by=None):
     async def perform(changes):
         await trio.sleep(1)
         end_s = changes.load_s or GIVEN.load_s
@@ -69,7 +69,7 @@ async def shrunk(fails, *, schedules=3, jobs=2, given=GIVEN):
         jobs=jobs,
     )
     await search.run(1e6)
-    assert search.stopped_by is None
+    assert search.stopped_by == stopped_by
     return search.best
 
 
@@ -143,6 +143,15 @@ def test_a_candidate_ends_soon_after_a_failure_that_has_ended_the_load(tmp_path)
     assert parts.without(next(parts.removals())).load_s == 8
 
 
+async def test_a_search_ends_if_the_faults_are_settled_and_no_request_can_go(autojump_clock):
+    def fails(parts):
+        return len(parts.requests) == 40 and 7 in {each.seed for each in parts.faults}
+
+    best = await shrunk(fails, stopped_by="stagnation")
+    assert [each.seed for each in best.faults] == [7]
+    assert trio.current_time() < 25
+
+
 def has_the_cause(parts):
     return {1, 3} <= {f.seed for f in parts.faults} and {r.name for r in parts.requests} >= NEEDED
 
@@ -161,7 +170,7 @@ async def test_another_schedule_brings_back_a_failure_that_a_removal_has_hidden(
     def fails(parts):
         return has_the_cause(parts) and bool(parts.changes.branches)
 
-    assert await shrunk(fails, schedules=1) == GIVEN
+    assert await shrunk(fails, schedules=1, stopped_by="stagnation") == GIVEN
     best = await shrunk(fails, schedules=2)
     assert {each.name for each in best.requests} == NEEDED
     assert all(each.is_only_schedule for each in best.changes.branches)
