@@ -14,6 +14,7 @@ import zlib
 from abc import ABC, abstractmethod
 from collections.abc import Mapping, Sequence
 from contextlib import closing
+from functools import partial
 from http.client import HTTPConnection, HTTPException, HTTPResponse
 from io import BufferedReader, BytesIO
 from itertools import count
@@ -24,6 +25,7 @@ from urllib.parse import urljoin, urlsplit
 from gong.harness.adapters import Node
 from gong.harness.adapters.connection import Unreachable, connect
 from gong.harness.adapters.program_client import run_program
+from gong.harness.adapters.resp import Reply, encode_command, read_reply
 
 __all__ = [
     "CommandClient",
@@ -254,25 +256,9 @@ class RespClient(TextClient):
         if self.has_quoted_words:
             found = _RESP_WORD.finditer(request)
             words = [(word[1] or shlex.split(word[0])[0]).encode() for word in found]
-        strings = b"".join(b"$%d\r\n%b\r\n" % (len(word), word) for word in words)
-        connection.sendall(b"*%d\r\n%b" % (len(words), strings))
+        connection.sendall(encode_command(words))
         with connection.makefile("rb") as file:
-            return self._read(file)
-
-    def _read(self, file: BufferedReader) -> str:
-        line = _read_line(file).decode(errors="replace").strip()
-        if line in ("$-1", "*-1", "_"):
-            return "(nil)"
-        if re.fullmatch(r"\*\d+", line):
-            return "*" + " ".join(self._read(file) for _ in range(int(line[1:])))
-        if re.fullmatch(r"\$\d+", line):
-            size = int(line[1:])
-            string = file.read(min(size, _REPLY_BYTES_MAX))
-            if len(string) < size:
-                raise ConnectionError("the reply is incomplete")
-            _read_line(file)
-            return "$" + string.decode(errors="replace")
-        return line
+            return _resp_text(read_reply(partial(_read_line, file), partial(_read_exactly, file)))
 
 
 class CommandClient(_Client):
@@ -318,6 +304,21 @@ def _read_line(file: BufferedReader) -> bytes:
     if not line.endswith(b"\n"):
         raise ConnectionError("the server closed the connection before the end of its reply")
     return line
+
+
+def _read_exactly(file: BufferedReader, size: int) -> bytes:
+    string = file.read(min(size, _REPLY_BYTES_MAX))
+    if len(string) < size:
+        raise ConnectionError("the reply is incomplete")
+    return string
+
+
+def _resp_text(reply: Reply) -> str:
+    if isinstance(reply, list):
+        return "*" + " ".join(map(_resp_text, reply))
+    if isinstance(reply, bytes):
+        return "$" + reply.decode(errors="replace")
+    return "(nil)" if reply is None else reply
 
 
 def _content_type(body: str) -> str:
