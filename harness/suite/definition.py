@@ -1,8 +1,6 @@
 """What a suite runs: its cells, their seeds, and when it ends."""
 
 import re
-import tomllib
-from codecs import BOM_UTF16_BE, BOM_UTF16_LE
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from itertools import product
 from math import prod
@@ -16,6 +14,8 @@ from msgspec.structs import replace
 from gong.harness.errors import InputError
 from gong.harness.formatting.secret_values import Secrets, masking_errors, secrets_among
 from gong.harness.planning.options import OPTIONS, flag_of
+from gong.node.errors import ConfigError
+from gong.node.toml import read_toml
 
 Scalar: TypeAlias = str | int | float | bool
 Table: TypeAlias = Mapping[str, Scalar | list[Scalar | list[Scalar]]]
@@ -24,7 +24,6 @@ Table: TypeAlias = Mapping[str, Scalar | list[Scalar | list[Scalar]]]
 CELLS_MAX: Final = 10_000
 ALIASES: Final = {each.alias[2:]: flag_of(name)[2:] for name, each in OPTIONS.items() if each.alias}
 """For each alias of an option, the name that cells use, so that their names do not depend on it."""
-_BYTES_MAX: Final = 1 << 20
 _NAMED_BY_VALUE: Final = ("test", "system", "workload", "nemesis")
 
 
@@ -120,47 +119,23 @@ def _resolved(table: Table, known: Collection[str], path: Path | None) -> dict[s
 def read_suite_file(path: Path) -> SuiteFile:
     """Read a TOML file. Raises InputError."""
     try:
-        content = _parse(_text_of(path))
+        content = read_toml(path, masked=_masked)
         if isinstance(content.get("matrix"), dict):
             content["matrix"] = [content["matrix"]]
         file = msgspec.convert(content, SuiteFile)
-    except OSError as error:
-        raise InputError(f"{path}: {error.strerror}") from error
-    except UnicodeDecodeError as error:
-        raise InputError(f"{path}: {error}; save the file as UTF-8") from error
-    except RecursionError as error:
-        raise InputError(f"{path}: the values are nested too deeply") from error
+    except ConfigError as error:
+        raise InputError(str(error)) from error
     except msgspec.ValidationError as error:
         keys = ", ".join(SuiteFile.__struct_encode_fields__)
         hint = f"; expected one of {keys}" if "unknown field" in str(error) else ""
         raise InputError(f"{path}: {error}{hint}") from error
-    except ValueError as error:  # invalid TOML, or an integer with thousands of digits
-        raise InputError(f"{path}: {error}") from error
     if not any(file.matrix) and replace(file, matrix=[]) == SuiteFile():
         raise InputError(f"{path} defines nothing; expected entries under [options] or [[matrix]]")
     return file
 
 
-def _parse(text: str) -> dict[str, Any]:
-    """Parse TOML. An error quotes its line, which reveals a character such as a no-break space."""
-    try:
-        return tomllib.loads(text)
-    except tomllib.TOMLDecodeError as error:
-        if not (place := re.search(r"at line (\d+), column \d+\)$", str(error))):
-            raise
-        line = text.split("\n")[int(place[1]) - 1]
-        line = Secrets(secrets_among([("", line)])).masked_text(line)
-        raise ValueError(f"{error}: {line[:100]!r}; expected TOML") from error
-
-
-def _text_of(path: Path) -> str:
-    """Read UTF-8, or the UTF-16 that Windows PowerShell writes, with any kind of line ending."""
-    with path.open("rb") as file:
-        data = file.read(_BYTES_MAX + 1)
-    if len(data) > _BYTES_MAX:
-        raise InputError(f"{path} is larger than the limit of {_BYTES_MAX >> 20} MB")
-    text = data.decode("utf-16" if data.startswith((BOM_UTF16_LE, BOM_UTF16_BE)) else "utf-8-sig")
-    return text.replace("\r\n", "\n").replace("\r", "\n")
+def _masked(line: str) -> str:
+    return Secrets(secrets_among([("", line)])).masked_text(line)
 
 
 def define(file: SuiteFile, given: Table) -> Definition:

@@ -72,9 +72,12 @@ def test_a_report_lists_a_limited_number_of_fields(tmp_path):
     assert write_run_report(run.path).stat().st_size < 1_000_000
 
 
-@pytest.mark.parametrize("encoding", ["utf-8-sig", "utf-16"])
-def test_a_suite_file_from_windows_is_read(tmp_path, encoding):
-    (tmp_path / "s.toml").write_bytes('[options]\r\nsystem = "é.py"\r\n'.encode(encoding))
+def test_a_suite_file_from_windows_is_read_if_it_is_utf_8(tmp_path):
+    text = '[options]\r\nsystem = "é.py"\r\n'
+    (tmp_path / "s.toml").write_bytes(text.encode("utf-16"))
+    with pytest.raises(InputError, match="save the file as UTF-8"):
+        read_suite_file(tmp_path / "s.toml")
+    (tmp_path / "s.toml").write_bytes(text.encode("utf-8-sig"))
     assert read_suite_file(tmp_path / "s.toml").options == {"system": "é.py"}
 
 

@@ -164,7 +164,7 @@ def test_both_names_of_an_option_give_the_same_cells(runs, gong, text, arguments
     ("text", "message"),
     [
         ("[matrix]\nnodes = 3\nreplicas = 5", "nodes and replicas are one option"),
-        ("repeat = ", "s.toml: Invalid value"),
+        ("repeat = ", "s.toml: is not valid TOML: Invalid value"),
         ("repeat = 0", "Expected `int` >= 1 - at `$.repeat`"),
         ("system = 'etcd'", "unknown field `system`; expected one of repeat, budget"),
         ("[matrix]\nsistem = 'etcd'", "'sistem' is not one of the options system, workload,"),
