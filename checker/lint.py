@@ -16,6 +16,7 @@ from gong.checker.budget import Meter, with_memory_limit
 from gong.checker.doubting.readings import keys_of, twins
 from gong.checker.doubting.recording import WALL_CLOCK, mixed_clocks, without_key
 from gong.checker.errors import CheckerError
+from gong.checker.explain.wording.phrases import count_of
 from gong.checker.formal import check
 from gong.checker.guarantee import GuaranteeModel
 from gong.checker.input.beginning import first_rows, place_of
@@ -294,7 +295,7 @@ def _times(operations: list[Operation]) -> Iterator[str]:
     backwards = [o for o in operations if o.return_time is not None and o.return_time < o.call_time]
     if backwards:
         yield (
-            f"{_count(len(backwards), 'operation')} returned before the call (first "
+            f"{count_of(len(backwards), 'operation')} returned before the call (first "
             f"{place_of(backwards[0])}): take call and return times from the same monotonic clock"
         )
     completed = [operation for operation in operations if operation.outcome is Outcome.OK]
@@ -465,10 +466,6 @@ def _hint(value: Any, written: set[Hashable]) -> str:  # noqa: ANN401 - any JSON
 def _more(count: int, shown: int = _EXAMPLES_MAX) -> str:
     more = count - shown
     return f", and {more} more" if more > 0 else ""
-
-
-def _count(number: int, noun: str) -> str:
-    return f"{number} {noun}" if number == 1 else f"{number} {noun}s"
 
 
 def _have(number: int) -> str:

@@ -12,6 +12,7 @@ from gong.checker import (
     Valid,
     Verdict,
 )
+from gong.checker.explain.wording.phrases import count_of
 from gong.harness.formatting.plurals import violated_keys_text
 from gong.harness.formatting.verdict_json import as_json
 from gong.history import Operation
@@ -35,7 +36,7 @@ def in_words(
 def headline(verdict: Verdict, consistency: str, seconds: float) -> str:
     """Return the first line: the verdict, and what was checked."""
     numbers = verdict.statistics
-    judged = _count(numbers.operations, "operation")
+    judged = count_of(numbers.operations, "operation")
     if numbers.partitions > 1:
         judged += f" on {numbers.partitions} keys"
     judged += f": {numbers.ok} ok, {numbers.failed} failed, {numbers.crashed} unknown"
@@ -125,7 +126,3 @@ def _weaker_in_words(verdict: NotLinearizable) -> str:
             else "The history is not sequentially consistent either."
         )
     return " ".join(sentences)
-
-
-def _count(number: int, noun: str) -> str:
-    return f"{number} {noun}" if number == 1 else f"{number} {noun}s"
