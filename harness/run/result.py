@@ -453,7 +453,7 @@ class RunResult(Struct, frozen=True, kw_only=True):
     logged: list[str] = []
     """If the run did not pass, the most frequent errors in the servers' logs, with their counts."""
     next: str | None = None
-    """After a failure or its fix, the command that comes next."""
+    """The command that comes next, unless that is your decision."""
     answer: str | None = None
     """What a replay or a search shows about the fix of an earlier failure."""
     counterexample: Violation | None = None
