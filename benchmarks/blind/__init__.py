@@ -1,1 +1,1 @@
-"""Two replicated servers with bugs from public reports, on which the search was not tuned."""
+"""Replicated servers with bugs from public reports, on which the search was not tuned."""

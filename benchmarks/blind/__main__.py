@@ -1,6 +1,6 @@
-"""Print how many bugs of the blind set a gong finds, without naming any.
+"""Print how many bugs of a blind set a gong finds, without naming any.
 
-    python -m benchmarks.blind --gong PATH --seed N --cpu 180 --results FILE
+    python -m benchmarks.blind --gong PATH [--set second] --seed N --cpu 180 --results FILE
 
 Each search that has ended is kept in the results file, so the same command continues an interrupted
 measurement. The tests and the runs are in the directory of that name without its suffix.
@@ -19,7 +19,7 @@ from typing import Final
 import msgspec
 from msgspec import Struct
 
-from benchmarks.blind.catalogue import BUGS, OUTCOMES, SERVERS, environment, first_test
+from benchmarks.blind.catalogue import OUTCOMES, SETS, environment, first_test
 from benchmarks.cpu_time import children_cpu_s
 from benchmarks.real_bugs.logged_search import cpu_seconds
 
@@ -29,8 +29,6 @@ _COUNTED_FACTOR: Final = 1.1
 """A failure counts up to this multiple of the budget, because its report also takes time."""
 _ENDED_FACTOR: Final = 1.5
 """A search that overruns its budget is ended at this multiple."""
-_SEARCHED: Final = {**BUGS, **{server: server for server in SERVERS}}
-"""The server of each bug, and the correct servers."""
 
 
 class Search(Struct):
@@ -47,18 +45,34 @@ class Results(Struct):
     gong: str
     seed: int
     budget_s: float
+    bug_set: str = "first"
     searches: dict[str, Search] = {}
+
+    @property
+    def bugs(self) -> dict[str, str]:
+        """The server of each bug."""
+        return SETS[self.bug_set]
+
+    @property
+    def searched(self) -> dict[str, str]:
+        """The server of each bug, and the correct servers."""
+        return {**self.bugs, **{server: server for server in self.bugs.values()}}
+
+    @property
+    def correct(self) -> list[str]:
+        """The outcomes of the correct servers."""
+        return [search.outcome for name, search in self.searches.items() if name not in self.bugs]
 
     def totals(self) -> str:
         """Describe the results without naming a bug."""
-        bugs = [search for name, search in self.searches.items() if name in BUGS]
-        correct = [search.outcome for name, search in self.searches.items() if name in SERVERS]
+        bugs = [search for name, search in self.searches.items() if name in self.bugs]
+        correct = self.correct
         failed = [search for search in bugs if search.outcome == "failed"]
         found = sum(search.cpu_s <= _COUNTED_FACTOR * self.budget_s for search in failed)
         undecided = sum(search.outcome == "undecided" for search in bugs)
         cpu_s = sum(search.cpu_s for search in bugs)
         return (
-            f"seed {self.seed}, {self.budget_s:g} CPU seconds for each search: "
+            f"{self.bug_set} set, seed {self.seed}, {self.budget_s:g} CPU seconds for each search: "
             f"found {found} of {len(bugs)} bugs in {cpu_s:.0f} CPU seconds; "
             f"{len(failed) - found} more after the budget; {undecided} searches undecided; "
             f"{correct.count('passed')} of {len(correct)} correct servers passed, "
@@ -68,13 +82,15 @@ class Results(Struct):
 
 def _search(results: Results, name: str, folder: Path) -> Search:
     """Search one bug or one correct server. Raises RuntimeError."""
-    test = first_test(Path(results.gong), _SEARCHED[name], folder)
-    out = folder / str([*_SEARCHED].index(name))  # a list of processes must not show the name
+    test = first_test(Path(results.gong), results.searched[name], folder)
+    out = folder / str(
+        [*results.searched].index(name)
+    )  # a list of processes must not show the name
     shutil.rmtree(out, ignore_errors=True)
     out.mkdir()
     command = [results.gong, "search", str(test), "--jobs=1", f"--cpu={results.budget_s:g}"]
     command += [f"--seed={results.seed * _SEEDS_APART}", f"--out={out}"]
-    variables = environment(name if name in BUGS else "")
+    variables = environment(name if name in results.bugs else "")
     before_s, seen_s = children_cpu_s(), 0.0
     with (
         (summary := out / "summary.txt").open("w") as log,
@@ -98,10 +114,12 @@ def _measure(results: Results, file: Path) -> None:
     """Perform the missing searches, and store the results after each. Raises RuntimeError."""
     if file.exists():
         old = msgspec.json.decode(file.read_bytes(), type=Results)
-        if (old.gong, old.seed, old.budget_s) != (results.gong, results.seed, results.budget_s):
-            raise RuntimeError(f"{file} is for another gong, seed or budget; pass another file")
+        if msgspec.structs.replace(old, searches={}) != results:
+            raise RuntimeError(
+                f"{file} is for another gong, set, seed or budget; pass another file"
+            )
         results.searches = old.searches
-    for name in _SEARCHED:
+    for name in results.searched:
         if name not in results.searches:
             results.searches[name] = _search(results, name, file.with_suffix(""))
             partial = file.with_suffix(".part")
@@ -113,6 +131,7 @@ def main() -> int:
     """Complete the measurement, print its totals, and return the exit status."""
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
     parser.add_argument("--gong", type=Path, required=True, help="the program `gong` to measure")
+    parser.add_argument("--set", choices=SETS, default="first", help="the bugs to search for")
     parser.add_argument("--seed", type=int, default=1)
     parser.add_argument("--cpu", type=float, default=180, help="CPU seconds for each search")
     parser.add_argument("--results", type=Path, required=True, help="a file that ends in .json")
@@ -124,7 +143,7 @@ def main() -> int:
         parser.error("--cpu must be greater than 0")
     if options.results.suffix != ".json":
         parser.error("--results must end in .json")
-    results = Results(str(Path(gong).absolute()), options.seed, options.cpu)
+    results = Results(str(Path(gong).absolute()), options.seed, options.cpu, options.set)
     try:
         _measure(results, options.results.absolute())
     except RuntimeError as why:
@@ -134,7 +153,7 @@ def main() -> int:
         for name, search in results.searches.items():
             print(f"{name}: {search.outcome} after {search.cpu_s:.0f} CPU seconds")
     print(results.totals())
-    return int(any(results.searches[server].outcome != "passed" for server in SERVERS))
+    return int(any(outcome != "passed" for outcome in results.correct))
 
 
 if __name__ == "__main__":

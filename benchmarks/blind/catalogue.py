@@ -1,4 +1,4 @@
-"""The servers of the blind set, their bugs, and their tests as `gong init` writes them."""
+"""The servers of the blind sets, their bugs and their tests."""
 
 import compileall
 import os
@@ -7,6 +7,8 @@ import subprocess
 import sys
 from pathlib import Path
 from typing import Final
+
+from benchmarks.blind.viewstamped import bugs as viewstamped
 
 _HERE: Final = Path(__file__).resolve().parent
 BUGS: Final = {
@@ -23,12 +25,14 @@ BUGS: Final = {
     "fatal-torn-record": "paxos",
     "append-after-tear": "paxos",
 }
-"""The server of each bug."""
+"""The server of each bug of the first set."""
+SETS: Final = {"first": BUGS, "second": dict.fromkeys(viewstamped.FAULTS, "viewstamped")}
+"""The server of each bug, for each set that is scored separately."""
 SERVERS: Final = {
     "raft": ["--put", "PUT /kv/{key} {value}", "--get", "GET /kv/{key}"],
     "paxos": ["--api", "lines", "--put", "SET {key} {value}", "--get", "GET {key}"],
 }
-"""The requests of each server, as options of `gong init`."""
+"""The requests of each server that has no adapter, as options of `gong init`."""
 OUTCOMES: Final = {0: "passed", 1: "failed", 2: "undecided"}
 """The meanings of gong's exit status."""
 
@@ -39,12 +43,17 @@ def environment(bug: str) -> dict[str, str]:
 
 
 def first_test(gong: Path, server: str, folder: Path) -> Path:
-    """Return the server's test in this folder, which gong writes once. Raises RuntimeError."""
+    """Return the server's adapter, or the test that gong writes into this folder once.
+
+    Raises RuntimeError.
+    """
     test = folder.resolve() / f"{server}_test.py"
     compileall.compile_dir(_HERE, quiet=1)  # servers write no bytecode in virtual time
+    folder.mkdir(parents=True, exist_ok=True)
+    if server not in SERVERS:
+        return _HERE / server / "adapter.py"
     if test.exists():
         return test
-    folder.mkdir(parents=True, exist_ok=True)
     python = shlex.quote(os.path.realpath(sys.executable))
     command = f"PYTHONPATH={shlex.quote(str(_HERE.parents[1]))} {python} -S -u"
     command += f" -m benchmarks.blind.{server} {{id}} {{address}} {{all:{{address.peer}}}}"
