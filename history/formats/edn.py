@@ -124,9 +124,9 @@ def read_maps(
 def reject_look_alikes(values: Mapping[str, int], source: str | None) -> None:
     """Do what `read_maps` does for the texts of single values, each with its line."""
     if any('"' in text for text in values):
-        readers = ((values[text], _Reader(text, marks_strings=True)) for text in values)
-        marked = ((line, next(reader.read(unwrap=False))[1]) for line, reader in readers)
-        _reject_look_alikes(marked, source)
+        marked = _Reader("\n".join(values), marks_strings=True).read(unwrap=False)
+        pairs = zip(values.values(), marked, strict=True)
+        _reject_look_alikes(((line, value) for line, (_, value) in pairs), source)
 
 
 def _checked_part(record: Any) -> Any:  # noqa: ANN401
